@@ -6,6 +6,7 @@ mod connection;
 mod frame;
 mod listener;
 mod metrics;
+pub(crate) mod resolver;
 mod response_queue;
 mod server;
 

@@ -107,6 +107,26 @@ fn a_controller_that_was_away_for_long_takes_over_a_snapshot() {
 }
 
 #[test]
+fn a_controller_whose_log_was_purged_for_a_snapshot_that_it_never_wrote_catches_up() {
+    use super::log_store::{Durability, LogStore};
+    use openraft::storage::RaftLogStorage as _;
+
+    let mut cluster = Cluster::start();
+    let killed = cluster.leader();
+    cluster.create(killed, "a").expect("created");
+    cluster.until_alike(&["a"]);
+    cluster.kill(killed);
+    cluster.create(cluster.leader(), "b").expect("created");
+    let mut store =
+        LogStore::open(&cluster.quorum_log(killed), Durability::Always).expect("opened");
+    let last = store.last_log_id().expect("entries");
+    cluster.block_on(store.purge(last)).expect("purged");
+    drop(store);
+    cluster.restart(killed);
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
 fn a_leader_without_space_to_begin_its_epoch_begins_once_there_is_some() {
     let mut cluster = Cluster::start();
     let first = cluster.leader();

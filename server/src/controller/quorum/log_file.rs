@@ -45,7 +45,10 @@ pub(super) struct LogFile {
     path: PathBuf,
     file: File,
     end: u64,
+    /// What this process has forced to disk. What it found at the start may be in the page cache only.
     synced: u64,
+    /// Whether the directory is yet to be synced: a process that was killed may have just created or renamed the file.
+    needs_dir_sync: bool,
     reserved: u64,
 }
 
@@ -56,7 +59,6 @@ impl LogFile {
         mut on_record: impl FnMut(&[u8], Place) -> Result<(), MetadataError>,
     ) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("open", path, error);
-        let is_new = !path.exists();
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -70,14 +72,12 @@ impl LogFile {
             file,
             end: HEADER_BYTES,
             synced: 0,
+            needs_dir_sync: true,
             reserved: len,
         };
         if len < HEADER_BYTES {
             // New, or the write of the header was cut off: nothing was ever appended.
             log.write_header()?;
-            if is_new {
-                log.sync_dir()?;
-            }
             return Ok(log);
         }
         log.check_header()?;
@@ -97,7 +97,6 @@ impl LogFile {
                 }
             }
         }
-        log.synced = log.end;
         Ok(log)
     }
 
@@ -148,6 +147,10 @@ impl LogFile {
         self.file
             .sync_data()
             .map_err(|error| StorageError::io("flush", &self.path, error))?;
+        if self.needs_dir_sync {
+            self.sync_dir()?;
+            self.needs_dir_sync = false;
+        }
         self.synced = self.end;
         Ok(())
     }
@@ -199,6 +202,7 @@ impl LogFile {
             path: temporary.clone(),
             end: HEADER_BYTES,
             synced: 0,
+            needs_dir_sync: false,
             reserved: 0,
         };
         let written = new
@@ -216,8 +220,18 @@ impl LogFile {
             .map_err(|error| StorageError::io("rename", &temporary, error))?;
         new.path.clone_from(&self.path);
         *self = new;
-        self.sync_dir()?;
+        self.sync_dir()
+            .inspect_err(|_| self.needs_dir_sync = true)?;
         Ok(places)
+    }
+
+    /// Copies the file and returns the path of the copy.
+    pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
+        let backup = self.path.with_extension("backup");
+        std::fs::copy(&self.path, &backup)
+            .and_then(|_| File::open(&backup)?.sync_all())
+            .map_err(|error| StorageError::io("write", &backup, error))?;
+        Ok(backup)
     }
 
     fn write_header(&mut self) -> Result<(), MetadataError> {
@@ -425,5 +439,20 @@ mod tests {
         // Another kind of file.
         std::fs::write(&path, b"something else altogether").expect("written");
         assert!(open(&path).is_err());
+    }
+
+    #[test]
+    fn records_that_were_only_read_do_not_count_as_synced() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path().join("log");
+        written(&path, &[1]);
+        // Two processes in a row are killed before they sync; a power cut then loses only the earlier write.
+        let append = |number| open(&path).expect("opened").0.append(&[record(number)]);
+        let lost = append(2).expect("appended")[0];
+        append(3).expect("appended");
+        let mut bytes = std::fs::read(&path).expect("read");
+        bytes[lost.position as usize..][..lost.size_bytes() as usize].fill(0);
+        std::fs::write(&path, bytes).expect("written");
+        assert_eq!(open(&path).expect("a torn tail").1, [record(1)]);
     }
 }

@@ -1,5 +1,7 @@
 //! The quorum's log and vote on disk, as the consensus reads and writes them.
 
+mod purge;
+
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
@@ -20,8 +22,6 @@ use crate::metadata::MetadataError;
 const CACHE_BYTES: usize = 1 << 20;
 /// At most so much is sent in one request, but at least one entry.
 const MAX_READ_BYTES: u64 = 1 << 20;
-/// The file is written anew without what is purged when that takes more than this and more than half of it.
-const MIN_GARBAGE_BYTES: u64 = 1 << 20;
 
 /// When what was written is forced to disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +46,10 @@ struct Inner {
     vote: Option<Vote>,
     may_lack_entries: bool,
     purged: Option<LogId>,
+    /// A purge that is not in the file yet, because its snapshot is not on disk.
+    pending_purge: Option<LogId>,
+    /// Index after the last entry of the snapshot on disk. Until it is known, no purge waits.
+    snapshot_end: Option<u64>,
     /// All entries after `purged`, without a gap.
     slots: VecDeque<Slot>,
     /// The last entries of `slots`.
@@ -73,12 +77,14 @@ impl LogStore {
             state.take(path, record, place)
         })?;
         let brief = Arc::default();
-        let inner = Inner {
+        let mut inner = Inner {
             file,
             durability,
             vote: state.vote,
             may_lack_entries: state.may_lack_entries,
             purged: state.purged,
+            pending_purge: None,
+            snapshot_end: None,
             live_bytes: state.slots.iter().map(|slot| slot.place.size_bytes()).sum(),
             slots: state.slots,
             cache: VecDeque::new(),
@@ -86,6 +92,10 @@ impl LogStore {
             applied: state.applied,
             brief: Arc::clone(&brief),
         };
+        // A follower acknowledges entries that it has already without writing them again.
+        if inner.vote.is_some() {
+            inner.sync_unless_lazy()?;
+        }
         inner.tell();
         Ok(Self {
             inner: Arc::new(Mutex::new(inner)),
@@ -343,6 +353,8 @@ impl Inner {
         let has_request = entries
             .iter()
             .any(|entry| matches!(entry.payload, EntryPayload::Normal(_)));
+        // The file must have no gap.
+        self.write_pending_purge()?;
         self.append_entries(&[], entries)?;
         self.tell();
         match has_request {
@@ -365,40 +377,14 @@ impl Inner {
         Ok(())
     }
 
-    fn purge(&mut self, upto: LogId) -> Result<(), MetadataError> {
-        self.append_records(&[Record::Purge(upto)])?;
-        while self
-            .slots
-            .front()
-            .is_some_and(|slot| slot.log_id.index <= upto.index)
-        {
-            self.slots.pop_front();
-        }
-        self.purged = Some(upto);
-        self.tell();
-        self.reset_cache();
-        self.live_bytes = self.slots.iter().map(|slot| slot.place.size_bytes()).sum();
-        let garbage = self.file.end().saturating_sub(self.live_bytes);
-        if garbage <= MIN_GARBAGE_BYTES.max(self.live_bytes) {
-            return Ok(());
-        }
-        match self.rewrite() {
-            Err(error) if error.is_storage_full() => {
-                tracing::warn!(%error, "no space to write the quorum's log anew, it stays as it is");
-                Ok(())
-            }
-            result => result,
-        }
-    }
-
     /// The cache holds the last entries only.
     fn reset_cache(&mut self) {
         self.cache.clear();
         self.cache_bytes = 0;
     }
 
-    /// Writes the file anew without what is gone.
-    fn rewrite(&mut self) -> Result<(), MetadataError> {
+    /// Writes the file anew without what is gone. `first` begins a log that has no entries.
+    fn rewrite(&mut self, first: Option<&Entry>) -> Result<(), MetadataError> {
         let mut contents = Vec::new();
         contents.extend(self.vote.map(|vote| encode(&Record::Vote(vote))));
         contents.push(encode(&Record::MayLackEntries(self.may_lack_entries)));
@@ -408,10 +394,15 @@ impl Inner {
         for slot in &self.slots {
             contents.push(Ok(self.file.read(slot.place)?));
         }
+        contents.extend(first.map(encode_entry));
         let contents: Result<Vec<_>, _> = contents.into_iter().collect();
         let places = self.file.rewrite(&contents?)?;
         for (slot, place) in self.slots.iter_mut().zip(&places[before..]) {
             slot.place = *place;
+        }
+        if let Some((entry, place)) = first.zip(places.last()) {
+            self.slots.push_back(slot(entry, *place, -1));
+            self.live_bytes += place.size_bytes();
         }
         Ok(())
     }

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use openraft::error::{
-    InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError, Unreachable,
-};
+use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -25,6 +23,7 @@ use super::types::{LogId, QuorumTypes, node_id, raft_id};
 use crate::config::QuorumVoter;
 use crate::controller::QuorumView;
 use crate::controller::writer::now_ms;
+use crate::network::resolver::{Fallback, prefetch, resolve};
 
 /// The longest answer: none carries more than a vote and the name of a snapshot.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
@@ -43,6 +42,17 @@ pub(super) struct QuorumNetwork {
     pub(super) reachable: Reachable,
     /// What this node may do while it leads.
     pub(super) lease: Arc<Lease>,
+}
+
+impl QuorumNetwork {
+    /// Looks up the other controllers now, so that an election does not wait for a name server.
+    pub(super) fn prefetch_addresses(&self) {
+        for voter in self.voters.values() {
+            if voter.id != self.view.node_id() {
+                prefetch(&voter.host);
+            }
+        }
+    }
 }
 
 /// Which controllers answer, so that the log tells of it once when it changes. None is known at first.
@@ -103,19 +113,12 @@ pub(super) struct QuorumClient {
 }
 
 /// Why there is no answer.
-enum CallError {
-    /// The other one cannot be reached, or takes nothing now; rest before the next try.
-    Unreachable(io::Error),
-    /// The connection broke.
-    Broken(io::Error),
-}
+struct CallError(io::Error);
 
 impl<E: std::error::Error> From<CallError> for RPCError<u64, (), E> {
+    /// Always `Unreachable`: after any other error openraft retries without a backoff.
     fn from(error: CallError) -> Self {
-        match error {
-            CallError::Unreachable(error) => Unreachable::new(&error).into(),
-            CallError::Broken(error) => NetworkError::new(&error).into(),
-        }
+        Unreachable::new(&error.0).into()
     }
 }
 
@@ -127,7 +130,7 @@ impl QuorumClient {
                 self.answered = Some(Instant::now());
                 None
             }
-            Err(CallError::Unreachable(error) | CallError::Broken(error)) => Some(error),
+            Err(CallError(error)) => Some(error),
         };
         self.reachable.note(self.target, failure);
         // A port that refuses connections belongs to no process; anything else may be the network.
@@ -147,30 +150,32 @@ impl QuorumClient {
             target: self.target,
             message,
         };
-        let broken = CallError::Broken;
         let body = postcard::to_stdvec(&envelope)
-            .map_err(|error| broken(io::Error::new(io::ErrorKind::InvalidData, error)))?;
+            .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         let (mut stream, is_reused) = match self.stream.take() {
             Some(stream) => (stream, true),
-            None => (self.connect().await.map_err(CallError::Unreachable)?, false),
+            None => (self.connect().await.map_err(CallError)?, false),
         };
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = request_frame(self.correlation_id, &body);
         let answer = match exchange(&mut stream, &frame, self.correlation_id).await {
             Err(error) if is_reused && is_closed(&error) => {
                 // The other one has been started again meanwhile.
-                stream = self.connect().await.map_err(CallError::Unreachable)?;
+                stream = self.connect().await.map_err(CallError)?;
                 exchange(&mut stream, &frame, self.correlation_id).await
             }
             result => result,
         };
-        let answer = answer.map_err(broken)?;
+        let answer = answer.map_err(CallError)?;
         let answer = postcard::from_bytes(&answer)
-            .map_err(|error| broken(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-        self.stream = Some(stream);
+            .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         match answer {
-            Answer::Refused(reason) => Err(CallError::Unreachable(io::Error::other(reason))),
-            answer => Ok(answer),
+            // The connection is dropped: the address may be that of another node by now.
+            Answer::Refused(reason) => Err(CallError(io::Error::other(reason))),
+            answer => {
+                self.stream = Some(stream);
+                Ok(answer)
+            }
         }
     }
 
@@ -181,7 +186,8 @@ impl QuorumClient {
                 format!("no address of controller {} is configured", self.target),
             )
         })?;
-        let stream = TcpStream::connect((address.host.as_str(), address.port)).await?;
+        let addresses = resolve(&address.host, address.port, Fallback::LastKnown).await?;
+        let stream = TcpStream::connect(addresses.as_slice()).await?;
         stream.set_nodelay(true)?;
         Ok(stream)
     }
@@ -205,7 +211,7 @@ impl QuorumClient {
         }
         match self.call(Message::Ping).await? {
             Answer::Ping => Ok(()),
-            other => Err(CallError::Broken(unexpected_answer(&other))),
+            other => Err(CallError(unexpected_answer(&other))),
         }
     }
 
@@ -252,7 +258,7 @@ fn unexpected_answer(answer: &Answer) -> io::Error {
 }
 
 fn unexpected<E: std::error::Error>(answer: &Answer) -> RPCError<u64, (), E> {
-    NetworkError::new(&unexpected_answer(answer)).into()
+    CallError(unexpected_answer(answer)).into()
 }
 
 impl RaftNetwork<QuorumTypes> for QuorumClient {
@@ -312,5 +318,18 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         let first = self.retry_backoff;
         let doubled = move |pause: &Duration| Some((*pause * 2).min(MAX_BACKOFF));
         Backoff::new(std::iter::successors(Some(first), doubled))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_closed_connection_and_a_wrong_answer_are_followed_by_a_backoff() {
+        let closed = CallError(io::ErrorKind::UnexpectedEof.into());
+        for error in [closed.into(), unexpected::<RaftError<u64>>(&Answer::Ping)] {
+            assert!(matches!(error, RPCError::Unreachable(_)), "{error}");
+        }
     }
 }

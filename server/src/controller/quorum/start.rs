@@ -16,6 +16,7 @@ use super::lease::Lease;
 use super::log_store::{Durability, LogStore};
 use super::network::{QuorumNetwork, Reachable};
 use super::room::Room;
+use super::snapshot_meta::SnapshotMetaFile;
 use super::state_machine::{OnImage, StateMachine};
 use super::types::{Entry, LogId, Membership, Raft, StoredMembership, Vote, raft_id};
 use super::watch::Watcher;
@@ -70,6 +71,8 @@ impl Quorum {
         if store.is_empty() {
             begin(&store, &replica, settings)?;
         }
+        let snapshot = SnapshotMetaFile::read(&dir)?.and_then(|meta| meta.last_log_id);
+        store.recover(snapshot, first_entry(settings))?;
         store.resign(id);
         let room = Room::new(store.clone(), replica.log().clone(), reserve.clone());
         let room = Arc::new(room);
@@ -173,6 +176,7 @@ async fn run(
     } = parts;
     let others = network.voters.keys().copied().filter(|other| *other != id);
     let others: Vec<u64> = others.collect();
+    network.prefetch_addresses();
     let made = Raft::new(
         id,
         Arc::clone(&config),
@@ -253,18 +257,23 @@ fn begin(
         .max(0)
         .unsigned_abs();
     replica.log().flush()?;
-    let voters: BTreeSet<u64> = settings
-        .voters
-        .iter()
-        .map(|voter| raft_id(voter.id))
-        .collect();
-    let first = Entry::new_membership(LogId::default(), Membership::new(vec![voters], ()));
+    let first = first_entry(settings);
     let mut vote = Vote::default();
     vote.leader_id.term = u64::from(epoch);
     // Others may know better: this may be a voter whose disk was replaced.
     let may_lack_entries = !settings.is_quorum_of_one();
     store.begin(first, vote, may_lack_entries)?;
     Ok(())
+}
+
+/// The entry that says who votes.
+fn first_entry(settings: &QuorumSettings) -> Entry {
+    let voters: BTreeSet<u64> = settings
+        .voters
+        .iter()
+        .map(|voter| raft_id(voter.id))
+        .collect();
+    Entry::new_membership(LogId::default(), Membership::new(vec![voters], ()))
 }
 
 /// Refuses to run with other voters than those that the log was begun with: a majority of the one set need not share a

@@ -332,7 +332,10 @@ impl RaftStateMachine<QuorumTypes> for StateMachine {
     ) -> Result<(), StorageError> {
         let content = Bytes::from(snapshot.into_inner());
         let installed = self
-            .when_there_is_space(|state| state.install_snapshot(meta, content.clone()))
+            .when_there_is_space(|state| {
+                state.install_snapshot(meta, content.clone())?;
+                self.store.on_snapshot_durable(meta.last_log_id)
+            })
             .await;
         let failed = |error| StorageIOError::write_snapshot(Some(meta.signature()), &error);
         installed.map_err(|error| failed(error).into())
@@ -348,7 +351,13 @@ impl RaftStateMachine<QuorumTypes> for StateMachine {
 
 impl RaftSnapshotBuilder<QuorumTypes> for StateMachine {
     async fn build_snapshot(&mut self) -> Result<Snapshot<QuorumTypes>, StorageError> {
-        let snapshot = self.when_there_is_space(State::build_snapshot).await;
+        let snapshot = self
+            .when_there_is_space(|state| {
+                let snapshot = state.build_snapshot()?;
+                self.store.on_snapshot_durable(snapshot.meta.last_log_id)?;
+                Ok(snapshot)
+            })
+            .await;
         snapshot.map_err(|error| StorageIOError::write_snapshot(None, &error).into())
     }
 }

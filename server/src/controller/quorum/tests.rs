@@ -1,5 +1,7 @@
 //! The stores against openraft's own tests of them, and what those do not know of: the metadata log.
 
+mod interrupted_install;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Request, StrBytes};
 use socket2::SockRef;
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::request::{api, decode_response};
 use super::versions::{api_versions_version, encodable, is_unsupported_version};
 use super::{ApiVersionRanges, ClientConfig, ClientError, Connection, random};
+use crate::network::resolver::{Fallback, resolve};
 
 /// A connection and the versions that its node serves.
 struct Negotiated {
@@ -179,9 +180,12 @@ impl Client {
         if let Some(not_before) = attempts.not_before {
             sleep_until(not_before).await;
         }
+        // Also for an attempt that is cancelled, or whose connection is closed at its first request.
+        attempts.not_before =
+            Some(Instant::now() + self.config.reconnect_backoff.after(1, random()));
         match self.connect_and_negotiate().await {
             Ok(negotiated) => {
-                *attempts = Attempts::default();
+                attempts.failures = 0;
                 let negotiated = Arc::new(negotiated);
                 self.current.store(Some(Arc::clone(&negotiated)));
                 Ok(negotiated)
@@ -217,7 +221,7 @@ impl Client {
 
     async fn open(&self) -> std::io::Result<TcpStream> {
         let mut last_error = std::io::Error::other("the host has no address");
-        for address in lookup_host((self.host.as_str(), self.port)).await? {
+        for address in resolve(&self.host, self.port, Fallback::Recent).await? {
             let socket = match address.is_ipv4() {
                 true => TcpSocket::new_v4()?,
                 false => TcpSocket::new_v6()?,

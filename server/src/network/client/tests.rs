@@ -316,6 +316,21 @@ async fn attempts_to_connect_rest_in_between() {
 }
 
 #[tokio::test]
+async fn a_connection_that_is_closed_at_its_first_request_is_followed_by_a_backoff() {
+    let node = node(|_| None).await;
+    let hour = Duration::from_secs(3600);
+    let client = client_with(node.port, |config| {
+        config.reconnect_backoff = Backoff::new(hour, hour)
+    });
+    client
+        .call(&BrokerHeartbeatRequest::default())
+        .await
+        .unwrap_err();
+    let again = tokio::time::timeout(Duration::from_millis(100), client.connect());
+    assert!(again.await.is_err());
+}
+
+#[tokio::test]
 async fn disconnecting_ends_what_waits() {
     let node = holding_node(Arc::new(Semaphore::new(0))).await;
     let client = Arc::new(client(&node));

@@ -316,6 +316,14 @@ impl Cluster {
         node.lost_from = None;
     }
 
+    /// The file of a node's quorum log.
+    pub(super) fn quorum_log(&self, id: i32) -> PathBuf {
+        self.nodes[&id]
+            .dir
+            .path()
+            .join("__cluster_metadata-0/quorum-log")
+    }
+
     /// Cuts a node off, both ways.
     pub(super) fn isolate(&self, id: i32) {
         for other in NODES.into_iter().filter(|other| *other != id) {

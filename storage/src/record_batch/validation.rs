@@ -3,7 +3,9 @@
 use bytes::Bytes;
 
 use super::builder::RecordBatchBuilder;
-use super::codec::{Compression, CompressionCodec, DecompressLimits, Inflater, decompress};
+use super::codec::{
+    Compression, CompressionCodec, DecompressLimits, Inflater, check_framing, decompress,
+};
 use super::error::BatchError;
 use super::header::{
     BATCH_HEADER_BYTES, BatchHeader, LOG_OVERHEAD_BYTES, MAGIC_V2, NO_TIMESTAMP, TimestampType,
@@ -136,6 +138,7 @@ pub fn validate_produced(
     let compression = header.compression().map_err(refusal)?;
     let target = rules.codec.filter(|codec| codec.compression != compression);
     let payload = &batch[BATCH_HEADER_BYTES..];
+    check_framing(compression, payload).map_err(refusal)?;
 
     let mut check = RecordCheck::new(rules, &header, now_ms);
     let visit = |record| check.record(record);

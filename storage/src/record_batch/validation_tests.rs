@@ -1,5 +1,6 @@
 //! Each rule of validation; what Apache Kafka 4.4.0 answers to the same batch was looked up on it.
 
+mod framing;
 mod topic_rules;
 
 use bytes::Bytes;

@@ -1,16 +1,95 @@
 //! LZ4 frames as Kafka writes and reads them: version 1, independent blocks.
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 
 use lz4_flex::frame::{BlockMode, BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
 
 use super::CompressionCodec;
 
-/// Inflates one payload.
-pub(super) type FrameReader<'a> = FrameDecoder<&'a [u8]>;
-
 const FRAME_MAGIC: [u8; 4] = 0x184D_2204u32.to_le_bytes();
 const BLOCK_INDEPENDENCE_FLAG: u8 = 1 << 5;
+const BLOCK_CHECKSUM_FLAG: u8 = 1 << 4;
+const CONTENT_SIZE_FLAG: u8 = 1 << 3;
+const CONTENT_CHECKSUM_FLAG: u8 = 1 << 2;
+const DICTIONARY_FLAG: u8 = 1;
+/// Magic, flags, block size and header checksum.
+const MIN_HEADER_BYTES: usize = 7;
+/// Set in the size of a block that is not compressed.
+const UNCOMPRESSED_BIT: u32 = 1 << 31;
+
+/// Inflates one payload. It also reads what [`check_frame`] refuses and earlier releases stored: a
+/// frame without end mark, several frames, data after an empty block.
+pub(super) struct FrameReader<'a> {
+    decoder: FrameDecoder<&'a [u8]>,
+    /// What follows the decoder's frame.
+    rest: &'a [u8],
+}
+
+impl Read for FrameReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let unread = self.decoder.get_ref().len();
+            let read = self.decoder.read(buffer)?;
+            if read > 0 || buffer.is_empty() {
+                return Ok(read);
+            }
+            // The decoder also returns 0 for an empty block.
+            if self.decoder.get_ref().len() < unread {
+                continue;
+            }
+            if !self.rest.starts_with(&FRAME_MAGIC) {
+                return Ok(0);
+            }
+            *self = frame_reader(self.rest)?;
+        }
+    }
+}
+
+/// What the sizes of a frame's blocks show.
+struct Layout {
+    size_bytes: usize,
+    has_data_after_empty_block: bool,
+}
+
+/// The layout of the first frame; `None` if it is truncated.
+fn layout(payload: &[u8]) -> Option<Layout> {
+    let flags = *payload.get(FRAME_MAGIC.len())?;
+    let optional = |flag: u8, bytes: usize| if flags & flag == 0 { 0 } else { bytes };
+    let header_bytes =
+        MIN_HEADER_BYTES + optional(CONTENT_SIZE_FLAG, 8) + optional(DICTIONARY_FLAG, 4);
+    let mut rest = payload.get(header_bytes..)?;
+    let (mut was_empty, mut has_data_after_empty_block) = (false, false);
+    loop {
+        let (size, block) = rest.split_first_chunk()?;
+        let size = u32::from_le_bytes(*size);
+        if size == 0 {
+            let after = block.get(optional(CONTENT_CHECKSUM_FLAG, 4)..)?;
+            return Some(Layout {
+                size_bytes: payload.len() - after.len(),
+                has_data_after_empty_block,
+            });
+        }
+        // A compressed block of one byte is a token without literals.
+        let is_empty = size == UNCOMPRESSED_BIT || size == 1;
+        has_data_after_empty_block |= was_empty && !is_empty;
+        was_empty = is_empty;
+        rest =
+            block.get((size & !UNCOMPRESSED_BIT) as usize + optional(BLOCK_CHECKSUM_FLAG, 4)..)?;
+    }
+}
+
+/// Checks that a payload is exactly one complete frame. The Java client fails without an end mark,
+/// and stops reading at the first one or at an empty block.
+pub(super) fn check_frame(payload: &[u8]) -> io::Result<()> {
+    let reason = match layout(payload) {
+        _ if !payload.starts_with(&FRAME_MAGIC) => "not an lz4 frame",
+        None => "the frame is truncated",
+        Some(frame) if frame.size_bytes < payload.len() => "bytes follow the frame",
+        Some(frame) if frame.has_data_after_empty_block => "data follows an empty block",
+        Some(_) => return Ok(()),
+    };
+    Err(io::Error::new(io::ErrorKind::InvalidData, reason))
+}
 
 /// A reader over a payload that must be a frame which every Kafka client can read: the Java client
 /// knows neither legacy frames nor blocks that depend on each other.
@@ -22,7 +101,14 @@ pub(super) fn frame_reader(payload: &[u8]) -> io::Result<FrameReader<'_>> {
         [_, _, _, _, flags, ..] if flags & BLOCK_INDEPENDENCE_FLAG == 0 => {
             refuse("blocks that depend on each other are not supported")
         }
-        _ => Ok(FrameDecoder::new(payload)),
+        _ => {
+            let size = layout(payload).map_or(payload.len(), |frame| frame.size_bytes);
+            let (frame, rest) = payload.split_at(size);
+            Ok(FrameReader {
+                decoder: FrameDecoder::new(frame),
+                rest,
+            })
+        }
     }
 }
 
@@ -64,7 +150,6 @@ fn compress_high(records: &[u8], level: i32) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::Read;
 
     fn frame(mode: BlockMode) -> Vec<u8> {
         let mut encoder =
@@ -95,6 +180,9 @@ mod tests {
         let mut encoder = FrameEncoder::with_frame_info(info, Vec::new());
         encoder.write_all(b"some records").unwrap();
         let payload = encoder.finish().unwrap();
+        for end in 0..=payload.len() {
+            assert_eq!(check_frame(&payload[..end]).is_ok(), end == payload.len());
+        }
         let mut out = Vec::new();
         frame_reader(&payload)
             .unwrap()

@@ -202,6 +202,14 @@ fn failure(codec: Compression, error: &io::Error) -> BatchError {
     }
 }
 
+/// Checks the framing of a produced payload, where inflating accepts more than consumers do.
+pub(super) fn check_framing(codec: Compression, payload: &[u8]) -> Result<(), BatchError> {
+    match codec {
+        Compression::Lz4 => lz4::check_frame(payload).map_err(|error| failure(codec, &error)),
+        Compression::None | Compression::Gzip | Compression::Snappy | Compression::Zstd => Ok(()),
+    }
+}
+
 /// Inflates a whole payload, in memory that grows with what comes out, up to the cap.
 pub(crate) fn decompress(
     codec: Compression,

@@ -3,12 +3,12 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes, BytesMut};
-use kafka_protocol::messages::{ApiKey, RequestHeader};
-use kafka_protocol::protocol::Decodable;
+use bytes::{Buf, Bytes};
+use kafka_protocol::messages::ApiKey;
 
 use super::context::RequestContext;
 use super::reply::{CloseReason, Reply, ResponseWriter};
+use super::request_shape::take_client_id;
 use super::table::Dispatched;
 use super::{api, api_versions};
 use crate::broker::Broker;
@@ -106,22 +106,10 @@ fn quorum_message(broker: &Broker, ctx: &RequestContext, mut frame: Bytes) -> Di
 
 fn decode_header(ctx: &mut RequestContext, frame: &mut Bytes) -> Result<(), String> {
     let api_key = ApiKey::try_from(ctx.api_key).map_err(|()| "unknown api key".to_string())?;
-    let version = api_key.request_header_version(ctx.api_version);
-    normalize_client_id(frame);
-    let header = RequestHeader::decode(frame, version).map_err(|error| error.to_string())?;
-    ctx.client_id = header.client_id;
+    let is_flexible = api_key.request_header_version(ctx.api_version) >= 2;
+    frame.advance(FIXED_HEADER_BYTES);
+    ctx.client_id = take_client_id(frame, is_flexible).map_err(|error| error.to_string())?;
     Ok(())
-}
-
-/// Kafka reads every negative length of the client id as null, kafka-protocol only -1.
-fn normalize_client_id(frame: &mut Bytes) {
-    let range = FIXED_HEADER_BYTES..FIXED_HEADER_BYTES + 2;
-    let length = frame.get(range.clone());
-    if length.is_some_and(|length| length[0] >= 0x80 && length != [0xff; 2]) {
-        let mut copy = BytesMut::from(std::mem::take(frame));
-        copy[range].fill(0xff);
-        *frame = copy.freeze();
-    }
 }
 
 fn close(ctx: &RequestContext, reason: CloseReason, detail: &str) -> Dispatched {

@@ -4,12 +4,15 @@
 //! goes over a request first and fails where a count or a length exceeds what is there, so that the decoder sees only
 //! counts whose elements have arrived.
 //!
-//! Kafka reads every negative length of a nullable value as null, the decoders only -1. What Kafka reads more widely
-//! is put into the decoders' form, in a copy: no client that is known sends it.
+//! Kafka reads every negative length of a nullable value as null, the decoders only -1; it replaces invalid UTF-8, the
+//! decoders refuse it. What Kafka reads more widely is put into the decoders' form, in a copy.
 
+mod rewrite;
 mod shapes;
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf as _, Bytes};
+use kafka_protocol::protocol::StrBytes;
+use rewrite::{Rewrite, decode_lossy, encode_varint};
 use shapes::SHAPES;
 
 /// Elements of arrays that one request may have, all together. Decoded they take a few hundred bytes each; Kafka's own
@@ -105,20 +108,40 @@ pub enum ShapeError {
     /// A varint of more than five bytes.
     #[error("varint is too long")]
     VarintTooLong,
+    /// The tagged field with this number has bytes left after its value.
+    #[error("tagged field {0} is longer than its value")]
+    TaggedFieldTooLong(u32),
 }
 
 /// Goes over the body of a request and gives it in the form that kafka-protocol's decoders read; an api key without a
 /// shape is an error of the program and passes.
 pub(crate) fn checked(api_key: i16, api_version: i16, body: Bytes) -> Result<Bytes, ShapeError> {
     let rewrites = walk(api_key, api_version, &body)?;
-    if rewrites.is_empty() {
-        return Ok(body);
-    }
-    let mut rewritten = BytesMut::from(body);
-    for Rewrite { position, bytes } in rewrites {
-        rewritten[position..position + bytes.len()].copy_from_slice(bytes);
-    }
-    Ok(rewritten.freeze())
+    Ok(rewrite::apply(body, rewrites))
+}
+
+/// Takes what follows the correlation id of a request header off `frame`, and returns the client id. Tagged fields,
+/// of which a header defines none, are skipped.
+pub(super) fn take_client_id(
+    frame: &mut Bytes,
+    is_flexible: bool,
+) -> Result<Option<StrBytes>, ShapeError> {
+    let mut walk = Walk::new(frame, 0, is_flexible);
+    // The length is not compact in any version.
+    let client_id = match usize::try_from(walk.int16()?) {
+        Ok(length) => {
+            let bytes = walk.take(length)?;
+            Some(match StrBytes::from_utf8(frame.slice_ref(bytes)) {
+                Ok(text) => text,
+                Err(_) => StrBytes::from_string(decode_lossy(bytes)?),
+            })
+        }
+        Err(_) => None,
+    };
+    walk.fields(&[])?;
+    let end = walk.position();
+    frame.advance(end);
+    Ok(client_id)
 }
 
 fn walk(api_key: i16, api_version: i16, body: &[u8]) -> Result<Vec<Rewrite>, ShapeError> {
@@ -127,30 +150,14 @@ fn walk(api_key: i16, api_version: i16, body: &[u8]) -> Result<Vec<Rewrite>, Sha
         return Ok(Vec::new());
     };
     let shape = &SHAPES[index];
-    let mut walk = Walk {
-        rest: body,
-        end: body.len(),
-        api_version,
-        is_flexible: api_version >= shape.flexible_from,
-        elements: 0,
-        rewrites: Vec::new(),
-    };
+    let mut walk = Walk::new(body, api_version, api_version >= shape.flexible_from);
     walk.fields(shape.fields)?;
     Ok(walk.rewrites)
 }
 
-/// The one form of something that the decoders read, to be put in the place of another of the same size.
-#[derive(Debug, PartialEq, Eq)]
-struct Rewrite {
-    /// Where in the body.
-    position: usize,
-    bytes: &'static [u8],
-}
-
 const NULL_INT16: &[u8] = &[0xff; 2];
 const NULL_INT32: &[u8] = &[0xff; 4];
-/// Zero in as many bytes as a negative varint takes.
-const NULL_VARINT: &[u8] = &[0x80, 0x80, 0x80, 0x80, 0];
+const NULL_VARINT: &[u8] = &[0];
 const PRESENT: &[u8] = &[1];
 
 struct Walk<'a> {
@@ -164,6 +171,25 @@ struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
+    fn new(body: &'a [u8], api_version: i16, is_flexible: bool) -> Self {
+        Walk {
+            rest: body,
+            end: body.len(),
+            api_version,
+            is_flexible,
+            elements: 0,
+            rewrites: Vec::new(),
+        }
+    }
+
+    /// Replaces what was read since `start`.
+    fn replace(&mut self, start: usize, bytes: impl Into<Bytes>) {
+        self.rewrites.push(Rewrite {
+            range: start..self.position(),
+            bytes: bytes.into(),
+        });
+    }
+
     /// Where `rest` begins in the body.
     fn position(&self) -> usize {
         self.end - self.rest.len()
@@ -210,10 +236,7 @@ impl<'a> Walk<'a> {
             (read_classic(self)?, classic_null)
         };
         if length < -1 {
-            self.rewrites.push(Rewrite {
-                position,
-                bytes: null,
-            });
+            self.replace(position, null);
         }
         Ok(usize::try_from(length).unwrap_or(0))
     }
@@ -229,13 +252,7 @@ impl<'a> Walk<'a> {
     fn shape(&mut self, shape: &Shape) -> Result<(), ShapeError> {
         match shape {
             Shape::Fixed(bytes) => self.take(*bytes).map(|_| ()),
-            Shape::Text => {
-                let bytes = self.length(Self::int16, NULL_INT16)?;
-                if bytes > MAX_TEXT_BYTES {
-                    return Err(ShapeError::TextTooLong(bytes));
-                }
-                self.take(bytes).map(|_| ())
-            }
+            Shape::Text => self.text(),
             Shape::Binary => {
                 let bytes = self.length(Self::int32, NULL_INT32)?;
                 self.take(bytes).map(|_| ())
@@ -250,14 +267,30 @@ impl<'a> Walk<'a> {
                     return Ok(());
                 }
                 if marker != 1 {
-                    self.rewrites.push(Rewrite {
-                        position,
-                        bytes: PRESENT,
-                    });
+                    self.replace(position, PRESENT);
                 }
                 self.fields(fields)
             }
         }
+    }
+
+    fn text(&mut self) -> Result<(), ShapeError> {
+        let position = self.position();
+        let length = self.length(Self::int16, NULL_INT16)?;
+        if length > MAX_TEXT_BYTES {
+            return Err(ShapeError::TextTooLong(length));
+        }
+        let bytes = self.take(length)?;
+        if bytes.is_ascii() || str::from_utf8(bytes).is_ok() {
+            return Ok(());
+        }
+        let text = decode_lossy(bytes)?;
+        let length = match self.is_flexible {
+            true => encode_varint(text.len() + 1),
+            false => (text.len() as u16).to_be_bytes().to_vec(),
+        };
+        self.replace(position, [&length, text.as_bytes()].concat());
+        Ok(())
     }
 
     fn elements(&mut self, element: &Shape) -> Result<(), ShapeError> {
@@ -296,7 +329,9 @@ impl<'a> Walk<'a> {
     fn tagged_fields(&mut self, fields: &'static [Field]) -> Result<(), ShapeError> {
         for _ in 0..self.varint()? {
             let tag = self.varint()?;
+            let size_start = self.position();
             let bytes = self.varint()? as usize;
+            let size_range = size_start..self.position();
             let value = self.take(bytes)?;
             self.elements += 1;
             if self.elements > MAX_ELEMENTS {
@@ -306,7 +341,21 @@ impl<'a> Walk<'a> {
                 let outer = (self.rest, self.end);
                 self.end = self.position();
                 self.rest = value;
+                let before = self.rewrites.len();
                 self.shape(&field.shape)?;
+                // The decoders ignore the size of a tag that they know: they would read the rest, unchecked, as the
+                // next field.
+                if !self.rest.is_empty() {
+                    return Err(ShapeError::TaggedFieldTooLong(tag));
+                }
+                let size = rewrite::size_after(bytes, &self.rewrites[before..]);
+                if size != bytes {
+                    let resize = Rewrite {
+                        range: size_range,
+                        bytes: encode_varint(size).into(),
+                    };
+                    self.rewrites.insert(before, resize);
+                }
                 (self.rest, self.end) = outer;
             }
         }

@@ -1,5 +1,7 @@
 //! Smallest requests built from the shapes, and what becomes of them when a count lies.
 
+mod fuzz;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -322,6 +324,73 @@ fn a_string_longer_than_two_bytes_can_tell_is_refused_in_flexible_versions_too()
     }
 }
 
+#[test]
+fn a_known_tagged_field_must_have_the_size_of_its_value() {
+    // Fetch v12: the cluster id is the tagged field 0, at the end.
+    let mut body = Sample::of(&SHAPES[1], 12).bytes;
+    body.pop();
+    let with = |size: u8| walk(1, 12, &[&body[..], &[1, 0, size, 2, b'a', 0]].concat());
+    assert_eq!(with(1), Err(ShapeError::TooShort));
+    assert_eq!(with(2), Ok(Vec::new()));
+    assert_eq!(with(3), Err(ShapeError::TaggedFieldTooLong(0)));
+}
+
+#[test]
+fn invalid_utf8_is_replaced_in_every_string_of_every_request() {
+    for (shape, key, version) in requests() {
+        let sample = Sample::of(shape, version);
+        for (range, _) in sample.values.iter().filter(|(_, classic)| *classic == 2) {
+            let mut bytes = sample.bytes.clone();
+            bytes[range.end - 1] = 0xe9;
+            let text = read(key, version, bytes).unwrap();
+            assert!(text.contains('\u{fffd}'), "{text}");
+            assert_eq!(
+                Ok(text.replace('\u{fffd}', "a")),
+                read(key, version, sample.bytes.clone())
+            );
+        }
+    }
+}
+
+#[test]
+fn invalid_utf8_gets_as_many_replacements_as_in_java() {
+    for (bytes, expected) in [
+        (&b"caf\xe9"[..], "caf?"),
+        (b"\xe2\x82a", "?a"),
+        (b"\xc0\x80", "??"),
+        (b"\xed\xa0\x80a", "?a"),
+        (b"\xed\xa0a", "?a"),
+        (b"\xf0\x9f\x98", "?"),
+        (b"\xf4\x90\x80\x80", "????"),
+    ] {
+        assert_eq!(decode_lossy(bytes), Ok(expected.replace('?', "\u{fffd}")));
+    }
+    assert_eq!(
+        decode_lossy(&[0xff; 11_000]),
+        Err(ShapeError::TextTooLong(33_000))
+    );
+}
+
+#[test]
+fn a_header_is_read_up_to_the_body() {
+    for (header, is_flexible, expected) in [
+        (&b"\0\x04caf\xe9"[..], false, Some("caf\u{fffd}")),
+        (b"\0\0", false, Some("")),
+        (b"\xff\xfe\0", true, None),
+        (b"\0\x01a\x01\x07\x02xy", true, Some("a")),
+    ] {
+        let mut frame = Bytes::from([header, b"body"].concat());
+        assert_eq!(
+            take_client_id(&mut frame, is_flexible).unwrap().as_deref(),
+            expected
+        );
+        assert_eq!(frame, "body");
+        for end in 0..header.len() {
+            assert!(take_client_id(&mut Bytes::from(&header[..end]), is_flexible).is_err());
+        }
+    }
+}
+
 proptest! {
     #[test]
     fn what_passes_is_decoded_without_a_reservation_beyond_its_size(
@@ -337,8 +406,8 @@ proptest! {
                 bytes[place] = value;
             }
         }
-        // The walk must be at least as strict as the decoder about lengths: what passes may still fail to decode (text
-        // that is not UTF-8), but it cannot fail for want of bytes.
+        // The walk must be at least as strict as the decoder about lengths: what passes may still fail to decode (a
+        // null where none may be), but it cannot fail for want of bytes.
         if let Ok(mut body) = checked(shape.api_key, *version, Bytes::from(bytes)) {
             let decoded = RequestKind::decode(*key, &mut body, *version);
             if let Err(error) = decoded {

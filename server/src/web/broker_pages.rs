@@ -104,6 +104,11 @@ impl BrokerSite {
 }
 
 impl Handler for BrokerSite {
+    /// Probes and scrapers come through proxies and sidecars, under any name.
+    fn serves_any_host(&self, path: &str) -> bool {
+        matches!(path, "/metrics" | "/health" | "/ready")
+    }
+
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let is_read = request.method() == Method::GET || request.method() == Method::HEAD;
         if !is_read {

@@ -5,6 +5,7 @@
 
 mod broker_pages;
 pub mod events;
+pub(crate) mod host;
 pub mod page;
 pub mod rows;
 mod write_deadline;
@@ -32,6 +33,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use self::host::AllowedHosts;
 use self::write_deadline::WriteDeadline;
 use crate::config::HttpAddress;
 
@@ -52,6 +54,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Wait after an accept that failed, for lack of descriptors say.
 const ACCEPT_RETRY: Duration = Duration::from_millis(200);
 
+const WRONG_HOST: &str = "this host is not served here: use localhost or the IP address\n";
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// The body of a response.
@@ -61,6 +64,12 @@ pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub trait Handler: Send + Sync + 'static {
     /// The answer to one request. A response of type `text/event-stream` may last.
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>>;
+
+    /// Whether `path` is served whatever the `Host` header says. For other paths a listener on a loopback address
+    /// refuses domain names other than its own.
+    fn serves_any_host(&self, _path: &str) -> bool {
+        false
+    }
 }
 
 /// Addresses that are taken. Who connects is refused until [`WebServer::start`].
@@ -102,7 +111,12 @@ impl WebServer {
         };
         for (listener, socket) in sockets.0 {
             let socket = listen(socket).map_err(|error| not_bound(&listener, &error))?;
-            server.add(socket, Arc::clone(&handler), Arc::clone(&permits))?;
+            server.add(
+                socket,
+                &listener.host,
+                Arc::clone(&handler),
+                Arc::clone(&permits),
+            )?;
         }
         Ok(server)
     }
@@ -116,19 +130,27 @@ impl WebServer {
             addresses: Vec::new(),
             acceptors: Vec::new(),
         };
-        server.add(socket, handler, Arc::new(Semaphore::new(MAX_CONNECTIONS)))?;
+        server.add(
+            socket,
+            "localhost",
+            handler,
+            Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+        )?;
         Ok(server)
     }
 
     fn add(
         &mut self,
         socket: TcpListener,
+        host: &str,
         handler: Arc<dyn Handler>,
         permits: Arc<Semaphore>,
     ) -> io::Result<()> {
-        self.addresses.push(socket.local_addr()?);
+        let address = socket.local_addr()?;
+        let hosts = AllowedHosts::of_listener(host, address.ip());
+        self.addresses.push(address);
         self.acceptors
-            .push(tokio::spawn(accept(socket, handler, permits)));
+            .push(tokio::spawn(accept(socket, hosts, handler, permits)));
         Ok(())
     }
 
@@ -190,16 +212,21 @@ fn listen(socket: Socket) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-async fn accept(socket: TcpListener, handler: Arc<dyn Handler>, permits: Arc<Semaphore>) {
+async fn accept(
+    socket: TcpListener,
+    hosts: AllowedHosts,
+    handler: Arc<dyn Handler>,
+    permits: Arc<Semaphore>,
+) {
     loop {
         let Ok(permit) = Arc::clone(&permits).acquire_owned().await else {
             return;
         };
         match socket.accept().await {
             Ok((stream, peer)) => {
-                let handler = Arc::clone(&handler);
+                let (hosts, handler) = (hosts.clone(), Arc::clone(&handler));
                 tokio::spawn(async move {
-                    if serve(stream, handler).await.is_none() {
+                    if serve(stream, hosts, handler).await.is_none() {
                         tracing::debug!(%peer, "http connection took too long");
                     }
                     drop(permit);
@@ -214,11 +241,16 @@ async fn accept(socket: TcpListener, handler: Arc<dyn Handler>, permits: Arc<Sem
 }
 
 /// Serves one connection; `None` when it took too long.
-async fn serve(stream: TcpStream, handler: Arc<dyn Handler>) -> Option<()> {
+async fn serve(stream: TcpStream, hosts: AllowedHosts, handler: Arc<dyn Handler>) -> Option<()> {
     let may_last = Arc::new(AtomicBool::new(false));
     let lasts = Arc::clone(&may_last);
     let service = service_fn(move |request: Request<Incoming>| {
-        let response = handler.handle(request);
+        let response =
+            if hosts.allows(request.headers()) || handler.serves_any_host(request.uri().path()) {
+                handler.handle(request)
+            } else {
+                Box::pin(std::future::ready(text(StatusCode::FORBIDDEN, WRONG_HOST)))
+            };
         let lasts = Arc::clone(&lasts);
         async move {
             let response = response.await;

@@ -272,3 +272,22 @@ async fn a_watcher_that_takes_nothing_is_dropped() {
     let _ = stuck.read_to_end(&mut received).await;
     assert!(received.len() < 32 << 20, "{} bytes", received.len());
 }
+
+#[tokio::test]
+async fn a_foreign_host_gets_the_probes_but_not_the_console() {
+    let server = start(Arc::default());
+    for (path, status) in [
+        ("/", 403),
+        ("/events", 403),
+        ("/metrics", 200),
+        ("/health", 200),
+        ("/ready", 503),
+    ] {
+        let request = format!("GET {path} HTTP/1.1\r\nHost: site.example:9644\r\n\r\n");
+        let response = ask(&server, &request).await;
+        assert!(
+            response.starts_with(&format!("HTTP/1.1 {status} ")),
+            "{path}: {response}"
+        );
+    }
+}

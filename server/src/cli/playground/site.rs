@@ -9,12 +9,13 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use hyper::header::{HOST, HeaderMap, ORIGIN};
+use hyper::header::{HeaderMap, ORIGIN};
 use hyper::{Method, Request, Response, StatusCode};
 
 use super::action::Action;
 use super::page;
 use super::world::World;
+use crate::web::host::requested_host;
 use crate::web::page::{html, query_pairs};
 use crate::web::{Body, Handler, events, text};
 
@@ -105,8 +106,7 @@ impl Gate {
     /// Refuses what is not from the page that was opened with the token.
     fn check(&self, headers: &HeaderMap, query: &str) -> Result<(), &'static str> {
         let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{}", self.port));
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-        if !host.is_some_and(|host| hosts.iter().any(|own| own.eq_ignore_ascii_case(host))) {
+        if !requested_host(headers).is_some_and(|host| hosts.iter().any(|own| host == *own)) {
             return Err("this host is not served here\n");
         }
         if let Some(origin) = headers.get(ORIGIN) {
@@ -138,7 +138,7 @@ fn is_same(one: &[u8], other: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hyper::header::{HeaderName, HeaderValue};
+    use hyper::header::{HOST, HeaderName, HeaderValue};
 
     use super::*;
 

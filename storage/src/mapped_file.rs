@@ -84,6 +84,8 @@ pub(crate) struct MappedFile {
     map: ArcSwapOption<FileMap>,
     /// The path will belong to another file, so it must not be opened any more.
     is_retired: AtomicBool,
+    /// Set after a descriptor or map was stored, cleared before they are closed.
+    is_open: AtomicBool,
 }
 
 impl MappedFile {
@@ -95,6 +97,7 @@ impl MappedFile {
             file: ArcSwapOption::empty(),
             map: ArcSwapOption::empty(),
             is_retired: AtomicBool::new(false),
+            is_open: AtomicBool::new(false),
         }
     }
 
@@ -125,6 +128,7 @@ impl MappedFile {
             return Err(io::ErrorKind::NotFound.into());
         }
         self.file.store(Some(Arc::clone(&file)));
+        self.is_open.store(true, Ordering::SeqCst);
         Ok(file)
     }
 
@@ -138,6 +142,7 @@ impl MappedFile {
                 .truncate(false)
                 .open(self.path())?;
             self.file.store(Some(Arc::new(file)));
+            self.is_open.store(true, Ordering::SeqCst);
         }
         Ok(())
     }
@@ -180,9 +185,12 @@ impl MappedFile {
         rustix::fs::fallocate(&*self.file()?, mode, 0, len).map_err(io::Error::from)
     }
 
-    /// Forces the data to disk.
+    /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
-        self.file()?.sync_data().map_err(SyncError::Failed)
+        match self.file() {
+            Err(_) if self.is_retired.load(Ordering::SeqCst) => Ok(()),
+            file => file?.sync_data().map_err(SyncError::Failed),
+        }
     }
 
     /// A map that covers the first `end` bytes. It is made over `capacity` bytes, or `end` if that is more, and
@@ -195,19 +203,36 @@ impl MappedFile {
         }
         let map = Arc::new(FileMap::new(&*self.file()?, end.max(capacity))?);
         self.map.store(Some(Arc::clone(&map)));
+        self.is_open.store(true, Ordering::SeqCst);
         Ok(map)
     }
 
     /// To be called before the path is given to another file: maps the first `end` bytes for readers that still
     /// hold this one, and opens the path never again.
     pub(crate) fn retire(&self, end: u64) -> io::Result<()> {
+        let was_open = self.file.load().is_some();
         let mapped = self.map(end, end);
-        self.is_retired.store(true, Ordering::SeqCst);
+        if !was_open {
+            // Thousands of segments may go at once.
+            self.file.store(None);
+        }
+        self.forget_path();
         mapped.map(drop)
+    }
+
+    /// Makes sure that the path is never opened again.
+    pub(crate) fn forget_path(&self) {
+        self.is_retired.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether there may be a descriptor or a map to close.
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::SeqCst)
     }
 
     /// Closes descriptor and map; slices in flight keep the map alive. Whether anything was open.
     pub(crate) fn close(&self) -> bool {
+        self.is_open.store(false, Ordering::SeqCst);
         let map = self.map.swap(None).is_some();
         let file = self.file.swap(None).is_some();
         map || file

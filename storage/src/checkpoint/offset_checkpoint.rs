@@ -49,14 +49,6 @@ impl OffsetCheckpoint {
         self.offsets.lock().get(topic_partition).copied()
     }
 
-    /// Makes the file hold these offsets and no others.
-    pub(crate) fn replace(
-        &self,
-        offsets: BTreeMap<TopicPartition, i64>,
-    ) -> Result<(), StorageError> {
-        self.change(|known| *known = offsets)
-    }
-
     /// Puts one offset into the file.
     pub(crate) fn set(
         &self,
@@ -74,6 +66,12 @@ impl OffsetCheckpoint {
         topic_partition: &TopicPartition,
         offset: i64,
     ) -> Result<(), StorageError> {
+        if self
+            .get(topic_partition)
+            .is_none_or(|known| known <= offset)
+        {
+            return Ok(());
+        }
         self.change(|known| {
             if let Some(known) = known.get_mut(topic_partition) {
                 *known = offset.min(*known);
@@ -83,13 +81,17 @@ impl OffsetCheckpoint {
 
     /// Takes a partition out of the file.
     pub(crate) fn remove(&self, topic_partition: &TopicPartition) -> Result<(), StorageError> {
+        if self.get(topic_partition).is_none() {
+            return Ok(());
+        }
         self.change(|known| {
             known.remove(topic_partition);
         })
     }
 
     /// Changes what the file holds, durably, if that is a change. After an error it holds what it did.
-    fn change(
+    /// Values that `change` reads are not older than those that another thread has written.
+    pub(crate) fn change(
         &self,
         change: impl FnOnce(&mut BTreeMap<TopicPartition, i64>),
     ) -> Result<(), StorageError> {

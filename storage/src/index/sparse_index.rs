@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent};
 
@@ -44,6 +44,9 @@ pub(crate) struct SparseIndex<E> {
     entries_in_file: AtomicUsize,
     /// Entries that are not in the file yet. Held for moments only, never while the file is written.
     pending: Mutex<Vec<E>>,
+    /// Shared while the file is read, exclusive while it is replaced: the old file's count of entries must not be
+    /// used with the new file, which may be shorter.
+    replacing: RwLock<()>,
     entry: PhantomData<E>,
 }
 
@@ -55,8 +58,13 @@ impl<E: Entry> SparseIndex<E> {
             file: MappedFile::new(dir, name),
             entries_in_file: AtomicUsize::new(NOT_LOADED),
             pending: Mutex::new(Vec::new()),
+            replacing: RwLock::new(()),
             entry: PhantomData,
         }
+    }
+
+    pub(crate) fn file(&self) -> &MappedFile {
+        &self.file
     }
 
     pub(crate) fn path(&self) -> PathBuf {
@@ -151,6 +159,7 @@ impl<E: Entry> SparseIndex<E> {
         if let Some(entry) = self.pending.lock().last() {
             return Ok(Some(*entry));
         }
+        let _reading = self.replacing.read();
         match self.load()? {
             0 => Ok(None),
             entries => Ok(Some(self.entry_in(&*self.map(entries)?, entries - 1))),
@@ -168,6 +177,7 @@ impl<E: Entry> SparseIndex<E> {
                 count => return Ok(Some(pending[count - 1])),
             }
         }
+        let _reading = self.replacing.read();
         let entries = self.load()?;
         if entries == 0 {
             return Ok(None);
@@ -190,6 +200,7 @@ impl<E: Entry> SparseIndex<E> {
 
     /// Whether a look-up would not wait for the disk.
     pub(crate) fn is_resident(&self) -> bool {
+        let _reading = self.replacing.read();
         match self.entries_in_file.load(Ordering::Acquire) {
             NOT_LOADED => self.file.file_len().is_ok_and(|len| len == 0),
             0 => true,
@@ -201,9 +212,13 @@ impl<E: Entry> SparseIndex<E> {
 
     /// Adds an entry behind the last. One that does not fit or cannot be written is left out.
     pub(crate) fn append(&self, entry: E) {
-        if self.is_full() {
-            return;
+        if !self.is_full() {
+            self.append_even_if_full(entry);
         }
+    }
+
+    /// Adds an entry behind the last, whatever the size of the index. One that cannot be written is left out.
+    pub(super) fn append_even_if_full(&self, entry: E) {
         let due = {
             let mut pending = self.pending.lock();
             if pending.len() >= MAX_PENDING_ENTRIES {
@@ -236,6 +251,7 @@ impl<E: Entry> SparseIndex<E> {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 // Too damaged to continue; what is in memory is the beginning of a new one.
+                let _replacing = self.replacing.write();
                 self.file.set_len(0)?;
                 self.entries_in_file.store(0, Ordering::Release);
                 0
@@ -254,9 +270,8 @@ impl<E: Entry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Writes what is only in memory and forces the file to disk.
+    /// Forces the file to disk. Runs beside appends, so it leaves pending entries to [`Self::write_pending`].
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
-        self.write_pending()?;
         unless_absent(self.file.sync())
     }
 
@@ -278,7 +293,9 @@ impl<E: Entry> SparseIndex<E> {
         let path = self.path();
         let mut new_path = path.clone().into_os_string();
         new_path.push(".tmp");
-        let written = std::fs::write(&new_path, &bytes)
+        let written = std::fs::write(&new_path, &bytes);
+        let _replacing = self.replacing.write();
+        let written = written
             .and_then(|()| std::fs::rename(&new_path, &path))
             .map(|()| entries.len());
         let entries_in_file = match written {
@@ -303,6 +320,7 @@ impl<E: Entry> SparseIndex<E> {
 
     /// All entries, in order.
     pub(crate) fn entries(&self) -> io::Result<Vec<E>> {
+        let _reading = self.replacing.read();
         let in_file = self.load()?;
         let mut entries = Vec::with_capacity(in_file);
         if in_file > 0 {

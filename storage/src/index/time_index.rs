@@ -54,11 +54,12 @@ impl TimeIndex {
         self.last_where(|entry| entry.timestamp <= timestamp)
     }
 
-    /// Adds an entry if it says more than the last one.
+    /// Adds an entry if it says more than the last one. A full index takes it too, because the last entry stands for
+    /// the segment's largest timestamp: `segment.index.bytes` only decides when to roll and what to merge.
     pub(crate) fn maybe_append(&self, entry: TimeEntry) {
         match self.last() {
             Ok(Some(last)) if !entry.follows(&last) => {}
-            Ok(_) => self.append(entry),
+            Ok(_) => self.append_even_if_full(entry),
             Err(error) => {
                 tracing::warn!(index = %self.path().display(), %error, "cannot read the time index");
             }

@@ -101,6 +101,10 @@ impl TransactionIndex {
         }
     }
 
+    pub(crate) fn file(&self) -> &MappedFile {
+        &self.file
+    }
+
     pub(crate) fn path(&self) -> PathBuf {
         self.file.path()
     }

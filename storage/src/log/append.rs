@@ -207,7 +207,6 @@ impl Log {
         active: &Segment,
         parts: &mut [IoSlice<'_>],
     ) -> Result<(), StorageError> {
-        self.note_open_files();
         if writer.tail_is_dirty {
             active.cut_unpublished()?;
             writer.tail_is_dirty = false;

@@ -6,22 +6,19 @@
 //! The active segment and everything from the last stable offset on is never touched.
 
 use std::io::IoSlice;
-use std::path::Path;
 use std::sync::Arc;
 
 use crate::errors::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::log_config::LogConfig;
-use crate::record_batch::BatchHeader;
-use crate::record_batch::DecompressLimits;
 use crate::record_batch::compaction::{
-    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, index_batch,
+    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, index_records,
 };
-use crate::segment::{
-    CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment, SegmentList, file_name,
-};
+use crate::record_batch::{BatchHeader, DecompressLimits, verify_crc};
+use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, SegmentList, file_name};
 
 use super::Log;
+use super::swap::groups;
 use super::throttle::{Stopped, Throttle};
 
 /// What is written together.
@@ -34,6 +31,8 @@ pub(crate) struct Filth {
     first_dirty_offset: i64,
     /// The first offset that must not be compacted yet.
     first_uncleanable_offset: i64,
+    /// How often the log had been truncated when these offsets were read.
+    truncations: u64,
     /// The share of dirty bytes among those that may be compacted.
     pub(crate) dirty_ratio: f64,
 }
@@ -68,6 +67,7 @@ impl Log {
         if !config.cleanup_policy.compact || self.check_open().is_err() {
             return Ok(None);
         }
+        let truncations = self.rewriting.lock().truncations;
         let segments = self.segments.load_full();
         let first_uncleanable_offset = self.first_uncleanable_offset(&segments, &config, now_ms)?;
         let log_start_offset = self.log_start_offset();
@@ -98,6 +98,7 @@ impl Log {
         Ok(is_due.then_some(Filth {
             first_dirty_offset,
             first_uncleanable_offset,
+            truncations,
             dirty_ratio,
         }))
     }
@@ -146,10 +147,13 @@ impl Log {
             limits,
             aborted: &aborted,
             throttle,
+            now_ms,
         };
-        notes.take(&segments, &mut map)?;
+        let noted = notes.take(&segments, &mut map);
+        drop(self.lock_unless_truncated(filth.truncations)?);
+        noted?;
         let end_offset = map.latest_offset() + 1;
-        if end_offset <= filth.first_dirty_offset {
+        if end_offset <= filth.first_dirty_offset && map.is_empty() {
             return Err(CompactionError::Damaged(
                 "not even one batch fits the map of keys".to_owned(),
             ));
@@ -162,6 +166,7 @@ impl Log {
         );
         let mut pass = Pass {
             log: self,
+            truncations: filth.truncations,
             config: &config,
             rules,
             transactions: TransactionFilter::new(aborted),
@@ -172,6 +177,9 @@ impl Log {
         for group in groups(&segments, end_offset, &config) {
             pass.rewrite(group)?;
         }
+        // Tombstones may have filled the map before the dirty part; they are gone now.
+        let end_offset = end_offset.max(filth.first_dirty_offset);
+        let _rewriting = self.lock_unless_truncated(filth.truncations)?;
         self.log_dir
             .cleaner_offsets
             .set(&self.topic_partition, end_offset)?;
@@ -184,10 +192,14 @@ impl Log {
 }
 
 /// The first half of a pass: the latest offset of each key of the dirty part.
+///
+/// Of the clean part, the tombstones that this pass drops are noted. So older values of their keys go with them even
+/// if the checkpoint is wrong about what was compacted, which cannot be seen once a truncated log has grown past it.
 struct KeyNotes<'a> {
     filth: &'a Filth,
     limits: DecompressLimits,
     aborted: &'a [AbortedTxn],
+    now_ms: i64,
     throttle: &'a Throttle,
 }
 
@@ -196,13 +208,8 @@ impl KeyNotes<'_> {
     fn take(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
         let start = self.filth.first_dirty_offset;
         let first_uncleanable_offset = self.filth.first_uncleanable_offset;
-        let mut transactions = TransactionFilter::new(
-            self.aborted
-                .iter()
-                .copied()
-                .filter(|txn| txn.last_offset >= start),
-        );
-        for segment in &segments.as_slice()[segments.floor(start)..] {
+        let mut transactions = TransactionFilter::new(self.aborted.iter().copied());
+        for segment in segments.as_slice() {
             if segment.base_offset() >= first_uncleanable_offset {
                 break;
             }
@@ -210,15 +217,29 @@ impl KeyNotes<'_> {
             let mut paid = Ok(());
             let end = segment.scan(0, segment.size(), |_, header, bytes| {
                 is_over = header.base_offset >= first_uncleanable_offset;
-                if is_over || header.last_offset() < start {
-                    return if is_over { Err(String::new()) } else { Ok(()) };
+                if is_over {
+                    return Err(String::new());
                 }
                 paid = self.throttle.pay(bytes.len());
                 if paid.is_err() {
                     return Err(String::new());
                 }
-                let fits = index_batch(header, bytes, start, self.limits, &mut transactions, map)
-                    .map_err(|error| error.to_string())?;
+                let is_expired = header
+                    .delete_horizon_ms()
+                    .is_some_and(|horizon| horizon <= self.now_ms);
+                if is_expired || header.last_offset() >= start {
+                    verify_crc(bytes).map_err(|error| error.to_string())?;
+                }
+                let fits = index_records(
+                    header,
+                    bytes,
+                    start,
+                    is_expired,
+                    self.limits,
+                    &mut transactions,
+                    map,
+                )
+                .map_err(|error| error.to_string())?;
                 is_over = !fits;
                 if fits { Ok(()) } else { Err(String::new()) }
             })?;
@@ -237,6 +258,7 @@ impl KeyNotes<'_> {
 /// What is the same for all groups of a pass.
 struct Pass<'a> {
     log: &'a Log,
+    truncations: u64,
     config: &'a LogConfig,
     rules: CompactionRules,
     transactions: TransactionFilter,
@@ -260,10 +282,13 @@ impl Pass<'_> {
             CLEANED_SUFFIX,
             &config,
         )?;
-        let result = self.fill(&new, group).and_then(|()| self.swap(&new, group));
-        if result.is_ok() {
-            self.remove_snapshots_of(&group[1..]);
-        } else {
+        let result = self.fill(&new, group).and_then(|()| {
+            // A record may only go once the one that replaces it is on disk.
+            self.log.flush_below(self.map.latest_offset() + 1)?;
+            self.log.swap(&new, group, self.truncations)
+        });
+        // A swap that failed halfway is finished or undone by the next start, which needs these files for it.
+        if result.is_err() && self.log.failure().is_none() {
             for kind in LOG_FIRST {
                 let name = file_name(first.base_offset(), kind);
                 let _ = std::fs::remove_file(self.log.dir.join(format!("{name}{CLEANED_SUFFIX}")));
@@ -278,6 +303,8 @@ impl Pass<'_> {
             let end = segment.scan(0, segment.size(), |_, header, bytes| {
                 let (rules, map) = (&self.rules, &self.map);
                 output.pay_for(bytes)?;
+                // A rewritten batch gets a new checksum, which would hide the damage.
+                verify_crc(bytes).map_err(|error| error.to_string())?;
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
                     .map_err(|error| error.to_string())?;
                 match compacted {
@@ -310,45 +337,6 @@ impl Pass<'_> {
             .map_err(|error| StorageError::io("flush", new.path(), error.into_source()))?;
         new.close();
         Ok(())
-    }
-
-    fn swap(&self, new: &Segment, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
-        let (log, dir): (&Log, &Path) = (self.log, &self.log.dir);
-        let base_offset = new.base_offset();
-        let _writer = log.writer.lock();
-        log.check_open()?;
-        let current = log.segments.load_full();
-        let at = current.floor(base_offset);
-        let is_same = current.as_slice()[at..]
-            .iter()
-            .zip(group)
-            .filter(|(current, old)| Arc::ptr_eq(current, old))
-            .count()
-            == group.len();
-        if !is_same || at + group.len() >= current.as_slice().len() {
-            return Err(CompactionError::Outdated);
-        }
-        for old in group {
-            old.retire()?;
-        }
-        Segment::rename_files(dir, base_offset, LOG_LAST, CLEANED_SUFFIX, SWAP_SUFFIX)?;
-        // From here on a crash finishes the swap.
-        log.discard(group, self.config.file_delete_delay_ms);
-        Segment::rename_files(dir, base_offset, LOG_FIRST, SWAP_SUFFIX, "")?;
-        let new = Segment::open(&log.dir, base_offset, self.config)?;
-        let mut list = current.as_slice()[..at].to_vec();
-        list.push(Arc::new(new));
-        list.extend_from_slice(&current.as_slice()[at + group.len()..]);
-        log.segments.store(Arc::new(SegmentList::new(list)));
-        Ok(())
-    }
-
-    /// Unlinks the producer snapshots where these segments began, which are no segment's beginning any more.
-    fn remove_snapshots_of(&self, gone: &[Arc<Segment>]) {
-        let is_of = |offset| gone.iter().any(|segment| segment.base_offset() == offset);
-        if !gone.is_empty() {
-            self.log.remove_snapshots(is_of);
-        }
     }
 }
 
@@ -450,35 +438,4 @@ fn aborted_transactions(segments: &SegmentList) -> Result<Vec<AbortedTxn>, Stora
 fn first_timestamp(segment: &Segment) -> Option<i64> {
     let found: Result<_, ReadError> = segment.find(segment.base_offset(), segment.size());
     Some(found.ok()??.header.max_timestamp)
-}
-
-/// The segments that begin before `end_offset`, but the active one, in groups that fit one segment each.
-fn groups<'a>(
-    segments: &'a SegmentList,
-    end_offset: i64,
-    config: &LogConfig,
-) -> Vec<&'a [Arc<Segment>]> {
-    let all = segments.as_slice();
-    let count = all[..all.len().saturating_sub(1)]
-        .partition_point(|segment| segment.base_offset() < end_offset);
-    let mut groups = Vec::new();
-    let mut start = 0;
-    while start < count {
-        let base_offset = all[start].base_offset();
-        let mut size = u64::from(all[start].size());
-        let mut end = start + 1;
-        while end < count {
-            size += u64::from(all[end].size());
-            let last_offset = all[end + 1].base_offset() - 1;
-            if size > u64::from(config.segment_bytes)
-                || last_offset - base_offset > i64::from(i32::MAX)
-            {
-                break;
-            }
-            end += 1;
-        }
-        groups.push(&all[start..end]);
-        start = end;
-    }
-    groups
 }

@@ -1,6 +1,6 @@
 //! Forcing a log to disk, closing what is idle, and the end of a log.
 
-use std::sync::Arc;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use crate::errors::StorageError;
@@ -58,6 +58,11 @@ impl Log {
         for segment in &flushed {
             self.sync(segment)?;
         }
+        // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
+        let newest = segments.as_slice().get(segments.floor(to));
+        if newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
+            self.sync_dir()?;
+        }
         if self.epochs.read().is_flush_due() {
             self.epochs.write().flush()?;
         }
@@ -65,25 +70,29 @@ impl Log {
         // it has touched is no longer in the list.
         let _writer = self.writer.lock();
         let current = self.segments.load();
-        let is_current = |segment: &Arc<Segment>| {
-            let at = current.floor(segment.base_offset());
-            current
-                .as_slice()
-                .get(at)
-                .is_some_and(|known| Arc::ptr_eq(known, segment))
-        };
-        if flushed.into_iter().all(is_current) {
+        if flushed.into_iter().all(|segment| current.contains(segment)) {
             let to = to.min(self.log_end_offset());
             self.recovery_point.fetch_max(to, Ordering::AcqRel);
         }
         Ok(())
     }
 
-    /// Forces a segment to disk. If the system tries and fails, nobody knows what is on disk and no later success would
-    /// tell: nothing more is taken or given, and the next start looks at everything from the recovery point on.
-    fn sync(&self, segment: &Segment) -> Result<(), StorageError> {
-        let failed = |error| StorageError::io("flush", segment.path(), error);
-        let error = match self.log_dir.disk().sync(segment) {
+    /// Forces a segment to disk.
+    pub(super) fn sync(&self, segment: &Segment) -> Result<(), StorageError> {
+        self.on_synced(&segment.path(), self.log_dir.disk().sync(segment))
+    }
+
+    /// Forces the names in the partition's directory to disk, and its own name if that is new.
+    pub(super) fn sync_dir(&self) -> Result<(), StorageError> {
+        self.on_synced(&self.dir, self.log_dir.disk().sync_dir(&self.dir))?;
+        self.on_synced(self.log_dir.path(), self.log_dir.sync_if_changed())
+    }
+
+    /// If the system tried to sync and failed, nobody knows what is on disk and no later success would tell: the log
+    /// goes offline, and the next start looks at everything from the recovery point on.
+    fn on_synced(&self, path: &Path, result: Result<(), SyncError>) -> Result<(), StorageError> {
+        let failed = |error| StorageError::io("flush", path, error);
+        let error = match result {
             Ok(()) => return Ok(()),
             Err(SyncError::NotTried(error)) => {
                 let error = failed(error);
@@ -105,6 +114,7 @@ impl Log {
     /// closes files that were not used since the last sweep.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
         if self.check_open().is_err() {
+            self.close_idle_files();
             return Ok(());
         }
         let config = self.config.load_full();
@@ -120,19 +130,23 @@ impl Log {
         } else {
             self.flush_below(rolled)
         };
-        self.repair_indexes(&config)?;
+        let repaired = self.repair_indexes(&config);
         self.close_idle_files();
-        result
+        result.and(repaired)
     }
 
     fn repair_indexes(&self, config: &LogConfig) -> Result<(), StorageError> {
-        let segments = self.segments.load_full();
-        for (index, segment) in segments.as_slice().iter().enumerate() {
+        for segment in self.segments.load_full().as_slice() {
             if !segment.take_needs_repair() {
                 continue;
             }
+            let _rewriting = self.rewriting.lock();
             let mut writer = self.writer.lock();
-            let is_active = index + 1 == self.segments.load().as_slice().len();
+            // The names of its indexes may be another segment's by now.
+            if self.check_open().is_err() || !self.segments.load().contains(segment) {
+                continue;
+            }
+            let is_active = self.active_segment()?.base_offset() == segment.base_offset();
             let builder = segment.rebuild_indexes(config.index_interval_bytes, is_active)?;
             if is_active {
                 writer.index_builder = builder;
@@ -142,27 +156,25 @@ impl Log {
         Ok(())
     }
 
-    /// Tells the sweep that there may be something to close.
-    pub(super) fn note_open_files(&self) {
-        // Read first: all readers of the log share this.
-        if !self.has_open_files.load(Ordering::Relaxed) {
-            self.has_open_files.store(true, Ordering::Relaxed);
-        }
+    /// Whether a segment may have an open descriptor or map.
+    pub(super) fn has_open_files(&self) -> bool {
+        let segments = self.segments.load();
+        segments
+            .as_slice()
+            .iter()
+            .any(|segment| segment.has_open_files())
     }
 
     fn close_idle_files(&self) {
-        if !self.has_open_files.load(Ordering::Relaxed) {
-            return;
-        }
         // A busy log is not idle.
-        let Some(_writer) = self.writer.try_lock() else {
-            return;
-        };
-        let mut is_any_open = false;
-        for segment in self.segments.load().as_slice() {
-            is_any_open |= segment.close_if_idle();
+        if self.has_open_files()
+            && let Some(_rewriting) = self.rewriting.try_lock()
+            && let Some(_writer) = self.writer.try_lock()
+        {
+            for segment in self.segments.load().as_slice() {
+                segment.close_if_idle();
+            }
         }
-        self.has_open_files.store(is_any_open, Ordering::Relaxed);
     }
 
     /// A clean stop of this log: nothing can be appended or read afterwards, and everything is on disk, with a
@@ -171,6 +183,7 @@ impl Log {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
+        let _rewriting = self.rewriting.lock();
         self.check_sound().inspect_err(|_| self.close_files())?;
         {
             let mut writer = self.writer.lock();
@@ -186,6 +199,15 @@ impl Log {
             self.take_snapshot(&mut writer, true)?;
         }
         self.flush()?;
+        // This file is created later than its segment, and a clean start does not rebuild it.
+        if self
+            .active_segment()?
+            .txn_index
+            .entries()
+            .is_ok_and(|entries| !entries.is_empty())
+        {
+            self.sync_dir()?;
+        }
         self.close_files();
         Ok(())
     }
@@ -193,9 +215,12 @@ impl Log {
     /// Ends the log without a word to the disk: its directory is about to go.
     pub(crate) fn abandon(&self) {
         self.is_closed.store(true, Ordering::Release);
-        // Whoever appends right now ends first.
-        drop(self.writer.lock());
-        self.close_files();
+        // Whoever appends or replaces segments right now ends first.
+        let _rewriting = self.rewriting.lock();
+        let _writer = self.writer.lock();
+        for segment in self.segments.load().as_slice() {
+            segment.abandon();
+        }
     }
 
     /// Puts index entries into their files, as the page cache has them when a process is killed.

@@ -7,6 +7,7 @@
 //! the log end it reads afterwards covers it.
 
 mod append;
+mod checkpoints;
 mod compaction;
 mod flush;
 mod holes;
@@ -17,6 +18,7 @@ mod read;
 mod recovery;
 mod retention;
 mod roll;
+mod swap;
 mod throttle;
 mod truncate;
 mod types;
@@ -64,8 +66,8 @@ pub struct Log {
     recovery_point: AtomicI64,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
-    /// Whether a segment may have an open descriptor or map.
-    has_open_files: AtomicBool,
+    /// Held, before the writer lock, by whoever replaces or removes files of segments. Appends do not need it.
+    rewriting: Mutex<Rewrites>,
     is_closed: AtomicBool,
     /// Why the log is offline: it could not be forced to disk.
     failure: OnceLock<StorageError>,
@@ -74,6 +76,13 @@ pub struct Log {
     flushing: Mutex<()>,
     writer: Mutex<Writer>,
     producer_id_expiration_ms: i64,
+}
+
+/// What only the holder of the rewriting lock may use.
+#[derive(Debug, Default)]
+struct Rewrites {
+    /// How often records were truncated. What compaction has read before a truncation is not valid after it.
+    truncations: u64,
 }
 
 /// What only the holder of the writer lock may use.

@@ -354,7 +354,7 @@ impl OpenLog {
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
             has_unreplicated_txns: AtomicBool::new(false),
-            has_open_files: AtomicBool::new(true),
+            rewriting: Mutex::default(),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),
             epochs: RwLock::new(epochs),
@@ -370,6 +370,7 @@ impl OpenLog {
             producer_id_expiration_ms: self.producer_id_expiration_ms,
         };
         log.on_producers_rebuilt(&mut log.writer.lock().producers);
+        log.check_cleaner_checkpoint();
         Ok(log)
     }
 

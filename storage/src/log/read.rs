@@ -151,7 +151,6 @@ impl Log {
                 }
                 until = found.end_position();
             }
-            self.note_open_files();
             at.records = segment.slice(found.position, until)?;
             return Ok(at);
         }

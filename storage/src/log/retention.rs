@@ -19,12 +19,7 @@ impl Log {
     pub fn increment_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
         self.follow_log_start_offset(offset)?;
         let start = self.log_start_offset();
-        let save = || {
-            self.log_dir
-                .log_start_offsets
-                .set(&self.topic_partition, start)
-        };
-        let saved = save();
+        let saved = self.checkpoint_log_start_offset();
         if let Err(error) = &saved {
             self.log_dir.note_error(error);
         }
@@ -33,7 +28,7 @@ impl Log {
             let config = self.config.load_full();
             self.delete_segments(&config, 0, 0, |_, end_offset| end_offset <= start)?;
             self.log_dir.unlink_deleted(i64::MAX);
-            save()?;
+            self.checkpoint_log_start_offset()?;
         } else {
             saved?;
         }
@@ -82,6 +77,12 @@ impl Log {
         })?;
         if config.cleanup_policy.delete {
             if config.retention_ms >= 0 {
+                // The first look at a segment's age may wait for the disk, so it is taken without the writer lock.
+                for segment in self.segments.load_full().as_slice() {
+                    if !is_expired(segment, now_ms, config.retention_ms) {
+                        break;
+                    }
+                }
                 deleted += self.delete_segments(&config, now_ms, delay_ms, |segment, _| {
                     is_expired(segment, now_ms, config.retention_ms)
                 })?;
@@ -110,6 +111,7 @@ impl Log {
         delay_ms: i64,
         mut goes: impl FnMut(&Segment, i64) -> bool,
     ) -> Result<usize, StorageError> {
+        let _rewriting = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         let segments = self.segments.load_full();
@@ -128,6 +130,8 @@ impl Log {
         }
         if count == all.len() {
             self.roll(&mut writer, config, now_ms)?;
+            // The new segment's name is all that will tell where the log ends.
+            self.sync_dir()?;
         }
         let segments = self.segments.load_full();
         let (gone, kept) = segments.as_slice().split_at(count);
@@ -152,23 +156,29 @@ impl Log {
             topic_partition = %self.topic_partition, segments = count, log_start_offset = new_start,
             "deleted segments"
         );
-        self.discard(gone, delay_ms);
+        drop(writer);
+        if let Err(error) = self.discard(gone, delay_ms) {
+            // The rest stays too, so that the next start finds a log without a hole, and deletes them again.
+            tracing::error!(topic_partition = %self.topic_partition, %error, "cannot remove a segment");
+        }
         // The snapshot at the new start stays: a replay begins there.
         self.remove_snapshots(|offset| offset < new_start);
+        // The checkpoint does not keep a log start that is the first segment's base offset.
+        self.sync_dir()?;
         Ok(count)
     }
 
-    /// Renames the files of segments that are no longer in the list, to be unlinked after `delay_ms`.
-    pub(super) fn discard(&self, segments: &[Arc<Segment>], delay_ms: i64) {
+    /// Renames the files of segments, in this order and up to the first error, to be unlinked after `delay_ms`.
+    pub(super) fn discard<'a>(
+        &self,
+        segments: impl IntoIterator<Item = &'a Arc<Segment>>,
+        delay_ms: i64,
+    ) -> Result<(), StorageError> {
         for segment in segments {
-            match segment.rename_to_deleted() {
-                Ok(paths) => self.log_dir.unlink_later(paths, delay_ms),
-                // They lie below the log's start, or past its end, and the next start drops them.
-                Err(error) => {
-                    tracing::error!(topic_partition = %self.topic_partition, %error, "cannot remove a segment");
-                }
-            }
+            self.log_dir
+                .unlink_later(segment.rename_to_deleted()?, delay_ms);
         }
+        Ok(())
     }
 }
 

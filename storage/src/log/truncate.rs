@@ -1,29 +1,38 @@
 //! Cutting off the end of a log, or all of it.
+//!
+//! What needs space is written first, under temporary names, and the checkpoints are lowered. Then segments go from
+//! the newest to the oldest, so that a crash at any point leaves a prefix of the log. An error in this second part
+//! takes the log offline, because its files are no longer what it has in memory.
 
 use std::fs::File;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::errors::{ReadError, StorageError};
-use crate::segment::{IndexBuilder, LOG_SUFFIX, Segment, SegmentList, file_name};
+use crate::segment::{IndexBuilder, LOG_FIRST, LOG_SUFFIX, Segment, SegmentList, file_name};
 
 use super::producers::Replay;
 use super::roll::RollClock;
 use super::{Log, Writer};
+
+/// Added to a file that is not in place yet; the next start removes it.
+const TEMPORARY_SUFFIX: &str = ".tmp";
 
 impl Log {
     /// Drops every batch that reaches `offset` or beyond. Slices that were read before stay good: the kept part
     /// of a segment goes to a new file. Epochs that begin at `offset` or later are dropped even when no batch is.
     ///
     /// # Errors
-    /// When a file cannot be written; the log is unchanged, or cut at a place before its old end.
+    /// When a file cannot be written; the log has all its records, or is truncated, or is offline.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
+        let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         let log_end_offset = self.log_end_offset();
         if offset < self.log_start_offset() {
-            drop(writer);
+            drop((writer, rewrites));
             return self.truncate_fully_and_start_at(offset);
         }
         if offset < log_end_offset {
@@ -35,6 +44,7 @@ impl Log {
             } else {
                 tracing::info!(topic_partition = %self.topic_partition, offset, log_end_offset, "truncating");
             }
+            rewrites.truncations += 1;
             self.cut_segments(&mut writer, offset)?;
         }
         let mut epochs = self.epochs.write();
@@ -44,10 +54,8 @@ impl Log {
     }
 
     fn cut_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
-        let config = self.config.load_full();
         let segments = self.segments.load_full();
-        let (kept, dropped) = segments.as_slice().split_at(segments.floor(offset) + 1);
-        let Some((last, kept)) = kept.split_last() else {
+        let Some(last) = segments.as_slice().get(segments.floor(offset)) else {
             return Err(StorageError::corrupt(&*self.dir, "no segment"));
         };
         let size = last.size();
@@ -56,52 +64,32 @@ impl Log {
             Err(ReadError::Storage(error)) => return Err(error),
             Err(error) => return Err(StorageError::corrupt(last.path(), error.to_string())),
         };
+        let new_end = next_offset_at(last, end)?;
         last.write_pending()?;
-        let new_last = if end < size {
-            Arc::new(self.copy_prefix(last, end, offset)?)
-        } else {
-            Arc::clone(last)
-        };
-        let new_end = self.end_of(&new_last)?;
+        self.lower_checkpoints(new_end)?;
+        // This segment becomes the active one, and all of that counts as dirty.
         self.log_dir
-            .recovery_points
-            .lower(&self.topic_partition, new_end)?;
-        let mut list = kept.to_vec();
-        list.push(Arc::clone(&new_last));
-        // The list first, then the ends: a reader that sees an end also sees that its list is old.
-        self.segments.store(Arc::new(SegmentList::new(list)));
-        self.log_end_offset.store(new_end, Ordering::Release);
-        self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
-        self.recovery_point.fetch_min(new_end, Ordering::AcqRel);
-        if new_end < self.log_start_offset() {
-            // The batch that held the start is gone; it comes back whole, if at all.
-            self.log_start_offset.store(new_end, Ordering::Release);
-            self.log_dir
-                .log_start_offsets
-                .set(&self.topic_partition, new_end)?;
+            .cleaner_offsets
+            .lower(&self.topic_partition, last.base_offset())?;
+        let copy = (end < size)
+            .then(|| self.copy_prefix(last, end))
+            .transpose()?;
+        let old_start = self.log_start_offset();
+        self.replace_tail(writer, last, copy, new_end)
+            .inspect_err(|error| self.set_failed(error.clone()))?;
+        if new_end < old_start {
+            self.checkpoint_log_start_offset()?;
         }
-        self.discard(dropped, config.file_delete_delay_ms);
-        writer.index_builder = new_last.rebuild_indexes(config.index_interval_bytes, true)?;
-        writer.roll_clock = RollClock::of_old_segment(0);
-        writer.tail_is_dirty = false;
-        self.reload_producers(writer, new_end)
+        Ok(())
     }
 
-    /// A copy of the segment's first `end` bytes that takes its name.
-    fn copy_prefix(
-        &self,
-        segment: &Segment,
-        end: u32,
-        offset: i64,
-    ) -> Result<Segment, StorageError> {
-        let path = segment.path();
-        let temporary = self.dir.join(format!(
-            "{}.tmp",
-            file_name(segment.base_offset(), LOG_SUFFIX)
-        ));
+    /// Copies the segment's first `end` bytes to a temporary file.
+    fn copy_prefix(&self, segment: &Segment, end: u32) -> Result<PathBuf, StorageError> {
+        let name = file_name(segment.base_offset(), LOG_SUFFIX);
+        let temporary = self.dir.join(format!("{name}{TEMPORARY_SUFFIX}"));
         let copy = || -> io::Result<()> {
             let mut to = File::create(&temporary)?;
-            let mut from = io::Read::take(File::open(&path)?, u64::from(end));
+            let mut from = io::Read::take(File::open(segment.path())?, u64::from(end));
             let copied = io::copy(&mut from, &mut to)?;
             if copied != u64::from(end) {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -109,38 +97,75 @@ impl Log {
             // Some of it may be below the recovery point.
             to.sync_data()
         };
-        segment.retire()?;
-        let copy = || {
-            copy()?;
-            std::fs::rename(&temporary, &path)
-        };
         copy().map_err(|error| {
             let _ = std::fs::remove_file(&temporary);
-            StorageError::io("truncate", &path, error)
+            StorageError::io("truncate", segment.path(), error)
         })?;
-        let kept_txns: Vec<_> = segment
-            .txn_index
-            .entries()
-            .map_err(|error| StorageError::io("read", segment.txn_index.path(), error))?
-            .iter()
-            .filter(|txn| txn.last_offset < offset)
-            .copied()
-            .collect();
-        let new = Segment::open(&self.dir, segment.base_offset(), &self.config.load())?;
-        new.txn_index
-            .replace(&kept_txns)
-            .map_err(|error| StorageError::io("write", new.txn_index.path(), error))?;
-        Ok(new)
+        Ok(temporary)
     }
 
-    /// The offset after a segment's last batch.
-    fn end_of(&self, segment: &Segment) -> Result<i64, StorageError> {
-        let mut end = segment.base_offset();
-        segment.scan(0, segment.size(), |_, header, _| {
-            end = header.next_offset();
-            Ok(())
-        })?;
-        Ok(end)
+    /// Makes `last`, or the shorter `copy` of it, the active segment, which ends at `new_end`.
+    fn replace_tail(
+        &self,
+        writer: &mut Writer,
+        last: &Arc<Segment>,
+        copy: Option<PathBuf>,
+        new_end: i64,
+    ) -> Result<(), StorageError> {
+        let config = self.config.load_full();
+        let mut list = self.segments.load().as_slice().to_vec();
+        let dropped =
+            list.split_off(list.partition_point(|kept| kept.base_offset() <= last.base_offset()));
+        self.discard(dropped.iter().rev(), config.file_delete_delay_ms)?;
+        let active = match copy {
+            Some(copy) => {
+                if !dropped.is_empty() {
+                    self.sync_dir()?;
+                }
+                Arc::new(self.replace_segment(last, &copy, new_end)?)
+            }
+            None => Arc::clone(last),
+        };
+        writer.index_builder = active.rebuild_indexes(config.index_interval_bytes, true)?;
+        writer.roll_clock = RollClock::of_old_segment(0);
+        writer.tail_is_dirty = false;
+        list.pop();
+        list.push(Arc::clone(&active));
+        // The list first, then the ends: a reader that sees an end also sees that its list is old.
+        self.segments.store(Arc::new(SegmentList::new(list)));
+        self.log_end_offset.store(new_end, Ordering::Release);
+        self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
+        // The batch that held the start may be gone; it comes back whole, if at all.
+        self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
+        self.reload_producers(writer, new_end)?;
+        // The indexes are new files, and recovery trusts them below the recovery point.
+        if active.base_offset() < self.recovery_point() {
+            self.sync(&active)?;
+        }
+        self.sync_dir()
+    }
+
+    /// Gives `copy`, which ends at `end_offset`, the name of `old`.
+    fn replace_segment(
+        &self,
+        old: &Segment,
+        copy: &Path,
+        end_offset: i64,
+    ) -> Result<Segment, StorageError> {
+        let mut txns = old
+            .txn_index
+            .entries()
+            .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?
+            .to_vec();
+        txns.retain(|txn| txn.last_offset < end_offset);
+        old.retire()?;
+        std::fs::rename(copy, old.path())
+            .map_err(|error| StorageError::io("truncate", old.path(), error))?;
+        let new = Segment::open(&self.dir, old.base_offset(), &self.config.load())?;
+        new.txn_index
+            .replace(&txns)
+            .map_err(|error| StorageError::io("write", new.txn_index.path(), error))?;
+        Ok(new)
     }
 
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
@@ -163,19 +188,28 @@ impl Log {
     /// Drops everything and begins anew at `offset`, as a follower does whose leader no longer has what follows.
     ///
     /// # Errors
-    /// When the new segment cannot be made; the log is unchanged then.
+    /// As [`Log::truncate_to`].
     pub fn truncate_fully_and_start_at(&self, offset: i64) -> Result<(), StorageError> {
+        let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
+        rewrites.truncations += 1;
         let config = self.config.load_full();
-        let old = self.segments.load_full();
-        self.log_dir
-            .recovery_points
-            .lower(&self.topic_partition, offset)?;
-        // First out of the way: the new segment may have the name of an old one.
-        self.discard(old.as_slice(), config.file_delete_delay_ms);
-        let new = Arc::new(Segment::create(&self.dir, offset, &config)?);
+        Segment::create_with_suffix(&self.dir, offset, TEMPORARY_SUFFIX, &config)?;
+        self.log_dir.cleaner_offsets.remove(&self.topic_partition)?;
+        // Whichever old segments a crash leaves, they do not end before the recovery point.
+        self.lower_checkpoints(offset.min(self.log_start_offset()))?;
+        let replace = || {
+            let old = self.segments.load_full();
+            self.discard(old.as_slice().iter().rev(), config.file_delete_delay_ms)?;
+            self.remove_snapshots(|_| true);
+            self.sync_dir()?;
+            Segment::rename_files(&self.dir, offset, LOG_FIRST, TEMPORARY_SUFFIX, "")?;
+            self.sync_dir()?;
+            Segment::open(&self.dir, offset, &config)
+        };
+        let new = Arc::new(replace().inspect_err(|error| self.set_failed(error.clone()))?);
         self.segments.store(Arc::new(SegmentList::new(vec![new])));
         self.log_end_offset.store(offset, Ordering::Release);
         self.log_start_offset.store(offset, Ordering::Release);
@@ -186,14 +220,27 @@ impl Log {
         writer.tail_is_dirty = false;
         writer.producers.clear(offset);
         self.on_producers_rebuilt(&mut writer.producers);
-        self.remove_snapshots(|_| true);
         {
             let mut epochs = self.epochs.write();
             epochs.clear();
             epochs.flush()?;
         }
-        self.log_dir
-            .log_start_offsets
-            .set(&self.topic_partition, offset)
+        self.checkpoint_log_start_offset()
+    }
+}
+
+/// The offset after the last batch in the first `end` bytes of a segment.
+fn next_offset_at(segment: &Segment, end: u32) -> Result<i64, StorageError> {
+    let mut next_offset = segment.base_offset();
+    let scanned = segment.scan(0, end, |_, header, _| {
+        next_offset = header.next_offset();
+        Ok(())
+    })?;
+    match scanned.damage {
+        None => Ok(next_offset),
+        Some(damage) => Err(StorageError::corrupt(
+            segment.path(),
+            format!("at position {}: {damage}", scanned.position),
+        )),
     }
 }

@@ -34,6 +34,7 @@ impl LogManager {
         let place = aside.log_dir();
         let log_dir = self.dirs.iter().find(|dir| *dir.path() == *place);
         log_dir.map_or(Ok(()), |log_dir| {
+            log_dir.note_change();
             forget_checkpoints(log_dir, topic_partition)
         })
     }

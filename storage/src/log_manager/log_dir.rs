@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -24,6 +24,11 @@ const LOCK_FILE: &str = ".lock";
 pub(crate) trait Disk: fmt::Debug + Send + Sync {
     /// Forces a segment's log and indexes to disk.
     fn sync(&self, segment: &Segment) -> Result<(), SyncError>;
+
+    /// Forces the names in a directory to disk.
+    fn sync_dir(&self, dir: &Path) -> Result<(), SyncError> {
+        File::open(dir)?.sync_all().map_err(SyncError::Failed)
+    }
 }
 
 /// Who is told that a log has failed. It is called while locks of the log may be held, so it must not wait.
@@ -65,6 +70,10 @@ pub(crate) struct LogDir {
     pub(crate) high_watermarks: OffsetCheckpoint,
     /// The first offset of each compacted partition that was not compacted yet.
     pub(crate) cleaner_offsets: OffsetCheckpoint,
+    /// How often a partition's directory was created or renamed.
+    changes: AtomicU64,
+    /// How many of the changes are on disk.
+    synced_changes: AtomicU64,
     waiting: Mutex<Vec<Waiting>>,
     /// The disk was full at the last try: files that wait to be unlinked go at once.
     is_full: AtomicBool,
@@ -102,6 +111,9 @@ impl LogDir {
             recovery_points: OffsetCheckpoint::open(path, RECOVERY_POINT_CHECKPOINT),
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT),
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT),
+            // A process that crashed may have left some.
+            changes: AtomicU64::new(u64::from(clean_mark.is_none())),
+            synced_changes: AtomicU64::new(0),
             waiting: Mutex::new(Vec::new()),
             is_full: AtomicBool::new(false),
             failure_listener: OnceLock::new(),
@@ -110,6 +122,22 @@ impl LogDir {
 
     pub(crate) fn disk(&self) -> &dyn Disk {
         &*self.disk
+    }
+
+    /// A partition's directory was created or renamed. The next sweep syncs that, or the first flush of a new
+    /// partition if it comes sooner, so that thousands of new partitions share one sync.
+    pub(super) fn note_change(&self) {
+        self.changes.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Forces the names of the partitions' directories to disk, unless they are there.
+    pub(crate) fn sync_if_changed(&self) -> Result<(), SyncError> {
+        let changes = self.changes.load(Ordering::Acquire);
+        if self.synced_changes.load(Ordering::Acquire) < changes {
+            self.disk.sync_dir(&self.path)?;
+            self.synced_changes.fetch_max(changes, Ordering::AcqRel);
+        }
+        Ok(())
     }
 
     /// From now on `listener` is told of logs that fail; only the first one is.

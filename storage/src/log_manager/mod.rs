@@ -239,6 +239,8 @@ impl LogManager {
                 }
             }
         }
+        drop(logs);
+        self.lower_high_watermark_checkpoints();
         second
     }
 
@@ -392,7 +394,9 @@ impl LogManager {
         let dir = log_dir.path().join(topic_partition.to_string());
         // A new partition must not begin where an old one of the same name did.
         forget_checkpoints(log_dir, topic_partition)?;
+        log_dir.high_watermarks.lower(topic_partition, 0)?;
         std::fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;
+        log_dir.note_change();
         let log = OpenLog {
             topic_partition: topic_partition.clone(),
             log_dir: Arc::clone(log_dir),
@@ -482,6 +486,7 @@ impl LogManager {
             let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
             std::fs::rename(&from, &to)
                 .map_err(|error| StorageError::io("rename", &from, error))?;
+            log_dir.note_change();
             if fate == Fate::Deleted {
                 log_dir.unlink_later(vec![to], delay_ms);
             }

@@ -1,14 +1,13 @@
 //! What the server has done from time to time, and at the end.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::checkpoint::CleanShutdownMark;
+use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
 use crate::log::Log;
 use crate::types::TopicPartition;
 
-use super::LogManager;
+use super::{LogDir, LogManager};
 
 impl LogManager {
     /// Deletes what retention says, and forgets idle producers. Gives the logs whose start moved.
@@ -27,8 +26,13 @@ impl LogManager {
     }
 
     /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
-    /// closes idle files.
+    /// closes idle files. Syncs the log directories in which partitions were created or deleted.
     pub fn run_flush(&self, now_ms: i64) {
+        for log_dir in &self.dirs {
+            if let Err(error) = log_dir.sync_if_changed() {
+                tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
+            }
+        }
         for log in self.logs() {
             if let Err(error) = log.sweep(now_ms) {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
@@ -41,32 +45,19 @@ impl LogManager {
     /// # Errors
     /// When one cannot be written; the others have been tried.
     pub fn write_checkpoints(&self) -> Result<(), StorageError> {
-        let logs = self.logs();
         let mut result = Ok(());
         for log_dir in &self.dirs {
-            let path = log_dir.path();
-            let mine: BTreeMap<&TopicPartition, &Arc<Log>> = logs
-                .iter()
-                .filter(|log| log.log_dir() == path)
-                .map(|log| (log.topic_partition(), log))
-                .collect();
-            let recovery_points = mine
-                .iter()
-                .map(|(tp, log)| ((*tp).clone(), log.recovery_point()))
-                .collect();
-            let high_watermarks = mine
-                .iter()
-                .map(|(tp, log)| ((*tp).clone(), log.high_watermark()))
-                .collect();
-            let starts = mine
-                .iter()
-                .filter(|(_, log)| log.has_start_inside_segment())
-                .map(|(tp, log)| ((*tp).clone(), log.log_start_offset()))
-                .collect();
             for written in [
-                log_dir.recovery_points.replace(recovery_points),
-                log_dir.high_watermarks.replace(high_watermarks),
-                log_dir.log_start_offsets.replace(starts),
+                self.write_checkpoint(log_dir, &log_dir.recovery_points, |log| {
+                    Some(log.recovery_point())
+                }),
+                self.write_checkpoint(log_dir, &log_dir.high_watermarks, |log| {
+                    Some(log.high_watermark())
+                }),
+                self.write_checkpoint(log_dir, &log_dir.log_start_offsets, |log| {
+                    log.has_start_inside_segment()
+                        .then(|| log.log_start_offset())
+                }),
             ] {
                 if let Err(error) = written {
                     log_dir.note_error(&error);
@@ -75,6 +66,51 @@ impl LogManager {
             }
         }
         result
+    }
+
+    /// Logs and offsets are read under the checkpoint's lock, so that what a truncation or a deletion has just
+    /// written is not overwritten by an older value.
+    fn write_checkpoint(
+        &self,
+        log_dir: &LogDir,
+        checkpoint: &OffsetCheckpoint,
+        offset_of: fn(&Log) -> Option<i64>,
+    ) -> Result<(), StorageError> {
+        checkpoint.change(|offsets| {
+            let mut current = BTreeMap::new();
+            for log in self.logs() {
+                if log.log_dir() == log_dir.path() {
+                    offsets.remove(log.topic_partition());
+                    current.extend(
+                        offset_of(&log).map(|offset| (log.topic_partition().clone(), offset)),
+                    );
+                }
+            }
+            // A log that could not be opened needs its entry when it comes back.
+            offsets.retain(|topic_partition, _| {
+                let dir = log_dir.path().join(topic_partition.to_string());
+                !matches!(dir.try_exists(), Ok(false))
+            });
+            offsets.append(&mut current);
+        })
+    }
+
+    /// After logs were opened: a high watermark beyond the end of a log that lost its tail would, after another
+    /// crash, commit whatever gets those offsets next.
+    pub(super) fn lower_high_watermark_checkpoints(&self) {
+        let logs = self.logs();
+        for log_dir in &self.dirs {
+            let checkpoint = &log_dir.high_watermarks;
+            if logs
+                .iter()
+                .any(|log| checkpoint.get(log.topic_partition()) > Some(log.log_end_offset()))
+                && let Err(error) =
+                    self.write_checkpoint(log_dir, checkpoint, |log| Some(log.high_watermark()))
+            {
+                tracing::error!(%error, "cannot write the high watermark checkpoint, trying again later");
+                log_dir.note_error(&error);
+            }
+        }
     }
 
     /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full.

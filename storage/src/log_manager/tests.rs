@@ -1,3 +1,5 @@
+mod checkpoints;
+
 use super::*;
 use crate::log::AppendOrigin;
 use crate::record_batch::RecordBatchBuilder;

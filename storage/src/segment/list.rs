@@ -30,6 +30,12 @@ impl SegmentList {
             .saturating_sub(1)
     }
 
+    /// Whether this very segment is in the list, not merely one with its base offset.
+    pub(crate) fn contains(&self, segment: &Arc<Segment>) -> bool {
+        let found = self.0.get(self.floor(segment.base_offset()));
+        found.is_some_and(|found| Arc::ptr_eq(found, segment))
+    }
+
     /// Where the segment at `index` ends: at the next one's beginning, or at the log's end.
     pub(crate) fn end_offset_of(&self, index: usize, log_end_offset: i64) -> i64 {
         self.0

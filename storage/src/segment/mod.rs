@@ -3,6 +3,7 @@
 mod file_names;
 mod index_builder;
 mod list;
+mod max_timestamp;
 mod scan;
 
 use std::io::{self, IoSlice};
@@ -250,38 +251,6 @@ impl Segment {
         }
     }
 
-    /// Notes the largest timestamp after an append.
-    pub(crate) fn set_max_timestamp(&self, max: Option<TimeEntry>) {
-        *self.max_timestamp.lock() = max;
-    }
-
-    /// The largest timestamp, and the last offset of the batch that has it; None for an empty segment. Asks the
-    /// time index of a segment that was not appended to since the start.
-    pub(crate) fn max_timestamp(&self) -> Result<Option<TimeEntry>, StorageError> {
-        if let Some(max) = *self.max_timestamp.lock() {
-            return Ok(Some(max));
-        }
-        let size = self.size();
-        if size == 0 {
-            return Ok(None);
-        }
-        let max = match self.time_index.last() {
-            Ok(Some(entry)) if self.is_entry_of_batch(&entry, size) => Some(entry),
-            Ok(Some(_)) => {
-                self.note_damage("the last time index entry is not of a batch");
-                self.scan_max_timestamp(size)?
-            }
-            // Never written, or damaged: the batches know.
-            Ok(None) => self.scan_max_timestamp(size)?,
-            Err(error) => {
-                self.note_damage(&error.to_string());
-                self.scan_max_timestamp(size)?
-            }
-        };
-        *self.max_timestamp.lock() = max;
-        Ok(max)
-    }
-
     /// When the log file was last changed, in ms.
     pub(crate) fn modified_ms(&self) -> Option<i64> {
         let modified = std::fs::metadata(self.path()).ok()?.modified().ok()?;
@@ -317,13 +286,33 @@ impl Segment {
             .map_err(|error| StorageError::io("write the indexes of", self.path(), error))
     }
 
-    /// Closes descriptors and maps unless they were used since the last call. Whether any is still open.
-    pub(crate) fn close_if_idle(&self) -> bool {
-        if self.was_used.swap(false, Ordering::Relaxed) {
-            return true;
+    fn mapped_files(&self) -> [&MappedFile; 4] {
+        [
+            &self.log,
+            self.offset_index.file(),
+            self.time_index.file(),
+            self.txn_index.file(),
+        ]
+    }
+
+    /// Whether there may be a descriptor or a map to close.
+    pub(crate) fn has_open_files(&self) -> bool {
+        self.mapped_files().into_iter().any(MappedFile::is_open)
+    }
+
+    /// Closes descriptors and maps unless they were used since the last call.
+    pub(crate) fn close_if_idle(&self) {
+        if self.has_open_files() && !self.was_used.swap(false, Ordering::Relaxed) {
+            self.close();
         }
+    }
+
+    /// Closes the files for good: their paths may soon belong to a new partition of the same name.
+    pub(crate) fn abandon(&self) {
         self.close();
-        false
+        self.mapped_files()
+            .into_iter()
+            .for_each(MappedFile::forget_path);
     }
 
     /// Closes descriptors and maps. Slices in flight stay good.
@@ -379,15 +368,11 @@ impl Segment {
 
     /// The paths of the segment's files that exist.
     fn files(&self) -> Vec<PathBuf> {
-        [
-            self.log.path(),
-            self.offset_index.path(),
-            self.time_index.path(),
-            self.txn_index.path(),
-        ]
-        .into_iter()
-        .filter(|path| path.exists())
-        .collect()
+        self.mapped_files()
+            .into_iter()
+            .map(MappedFile::path)
+            .filter(|path| path.exists())
+            .collect()
     }
 
     /// Renames the files to `….deleted` and gives their new paths; the log goes first, so that a crash in

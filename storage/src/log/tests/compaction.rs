@@ -9,7 +9,7 @@ use crate::log::CompactionError;
 use crate::log_config::CleanupPolicy;
 use crate::producer_state::snapshot_file;
 
-fn compacted() -> LogConfig {
+pub(super) fn compacted() -> LogConfig {
     LogConfig {
         cleanup_policy: CleanupPolicy {
             delete: false,
@@ -21,7 +21,7 @@ fn compacted() -> LogConfig {
 }
 
 /// A batch of (key, value) records; no value is a tombstone.
-fn keyed(records: &[(u8, Option<u8>)]) -> Bytes {
+pub(super) fn keyed(records: &[(u8, Option<u8>)]) -> Bytes {
     let mut builder = RecordBatchBuilder::new();
     for (key, value) in records {
         let value = value.map(|value| [value]);
@@ -37,7 +37,7 @@ fn keyed(records: &[(u8, Option<u8>)]) -> Bytes {
 type Table = BTreeMap<Vec<u8>, (i64, Option<Vec<u8>>)>;
 
 /// The latest record of each key, and how many records there are.
-fn table(log: &Log) -> (Table, usize) {
+pub(super) fn table(log: &Log) -> (Table, usize) {
     let (mut table, mut count, mut offset) = (Table::new(), 0, log.log_start_offset());
     let end = log.log_end_offset();
     while offset < end {
@@ -78,7 +78,7 @@ fn stray_snapshots(log: &Log) -> Vec<i64> {
         .collect()
 }
 
-fn pass(log: &Log, now_ms: i64) -> bool {
+pub(super) fn pass(log: &Log, now_ms: i64) -> bool {
     match log.filth(now_ms).expect("readable") {
         None => false,
         Some(filth) => {

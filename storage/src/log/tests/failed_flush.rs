@@ -8,11 +8,16 @@ use crate::log_manager::Disk;
 use crate::mapped_file::SyncError;
 use crate::segment::Segment;
 
+/// A directory, and what was in it when it was synced.
+type SyncedDir = (PathBuf, Vec<PathBuf>);
+
 /// A disk that fails when it is told to, once.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FaultyDisk {
     fails: Arc<AtomicBool>,
     has_no_descriptor: Arc<AtomicBool>,
+    fails_directory: Arc<AtomicBool>,
+    synced_dirs: Arc<parking_lot::Mutex<Vec<SyncedDir>>>,
 }
 
 impl FaultyDisk {
@@ -20,9 +25,33 @@ impl FaultyDisk {
     pub(crate) fn fail_next(&self) {
         self.fails.store(true, Ordering::Relaxed);
     }
+
+    /// The next sync of a directory fails.
+    pub(crate) fn fail_next_directory(&self) {
+        self.fails_directory.store(true, Ordering::Relaxed);
+    }
+
+    /// What was in `dir` at each of its syncs since the last call.
+    pub(crate) fn take_syncs_of(&self, dir: &Path) -> Vec<Vec<PathBuf>> {
+        let mut synced = self.synced_dirs.lock();
+        synced
+            .extract_if(.., |(path, _)| path == dir)
+            .map(|(_, files)| files)
+            .collect()
+    }
 }
 
 impl Disk for FaultyDisk {
+    fn sync_dir(&self, dir: &Path) -> Result<(), SyncError> {
+        if self.fails_directory.swap(false, Ordering::Relaxed) {
+            return Err(SyncError::Failed(rustix::io::Errno::IO.into()));
+        }
+        self.synced_dirs
+            .lock()
+            .push((dir.to_owned(), files(dir, "")));
+        Ok(())
+    }
+
     fn sync(&self, segment: &Segment) -> Result<(), SyncError> {
         if self.has_no_descriptor.swap(false, Ordering::Relaxed) {
             let error = rustix::io::Errno::MFILE.into();

@@ -1,12 +1,15 @@
 //! A log against a plain model of it, and against crashes.
 
+mod cleaner_checkpoint;
 mod compaction;
 mod concurrency;
 mod damage;
 mod disk_full;
 mod failed_flush;
+mod full_index;
 mod model;
 mod mutation;
+mod synced_names;
 mod verbs;
 
 use std::path::{Path, PathBuf};

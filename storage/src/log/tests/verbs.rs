@@ -492,10 +492,7 @@ fn rolled_segments_are_flushed_by_the_sweep_and_idle_files_closed() {
     assert!(flushed > 0 && flushed <= 60);
     log.sweep(NOW_MS).expect("swept");
     log.sweep(NOW_MS).expect("swept");
-    assert!(
-        !log.has_open_files
-            .load(std::sync::atomic::Ordering::Relaxed)
-    );
+    assert!(!log.has_open_files());
     assert_eq!(read_all(&log, 0).len(), 60);
     append(&log, &batch(60, 3)).expect("appended");
     assert_eq!(read_all(&log, 0).len(), 63);

@@ -117,9 +117,32 @@ pub fn index_batch(
     transactions: &mut TransactionFilter,
     map: &mut OffsetMap,
 ) -> Result<bool, BatchError> {
+    index_records(
+        header,
+        batch,
+        start_offset,
+        false,
+        limits,
+        transactions,
+        map,
+    )
+}
+
+/// As [`index_batch`]; with `all_tombstones` the tombstones before `start_offset` are noted too.
+pub(crate) fn index_records(
+    header: &BatchHeader,
+    batch: &[u8],
+    start_offset: i64,
+    all_tombstones: bool,
+    limits: DecompressLimits,
+    transactions: &mut TransactionFilter,
+    map: &mut OffsetMap,
+) -> Result<bool, BatchError> {
     if header.is_control() {
         transactions.on_control_batch(header, batch)?;
-    } else if !transactions.on_data_batch(header) {
+    } else if !transactions.on_data_batch(header)
+        && (all_tombstones || header.last_offset() >= start_offset)
+    {
         let inflated = inflate(header, batch, limits)?;
         let records = inflated.as_deref().unwrap_or_else(|| payload_of(batch));
         let mut position = 0;
@@ -128,7 +151,7 @@ pub fn index_batch(
             let offset = header
                 .base_offset
                 .saturating_add(i64::from(record.offset_delta));
-            if offset < start_offset {
+            if offset < start_offset && !(all_tombstones && record.value.is_none()) {
                 continue;
             }
             if let Some(key) = record.key

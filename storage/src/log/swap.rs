@@ -1,0 +1,136 @@
+//! Which segments compaction merges, and how the merged segment takes their place.
+
+use std::sync::Arc;
+
+use parking_lot::MutexGuard;
+
+use crate::errors::StorageError;
+use crate::index::{OffsetEntry, TimeEntry};
+use crate::log_config::LogConfig;
+use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment, SegmentList};
+
+use super::{CompactionError, Log, Rewrites};
+
+impl Log {
+    /// Takes the rewriting lock, if the log is open and was truncated exactly `truncations` times.
+    pub(super) fn lock_unless_truncated(
+        &self,
+        truncations: u64,
+    ) -> Result<MutexGuard<'_, Rewrites>, CompactionError> {
+        let rewrites = self.rewriting.lock();
+        self.check_open()?;
+        if rewrites.truncations != truncations {
+            return Err(CompactionError::Outdated);
+        }
+        Ok(rewrites)
+    }
+
+    /// Puts `cleaned`, which is on disk, in the place of `group`. Appends and reads go on meanwhile.
+    pub(super) fn swap(
+        &self,
+        cleaned: &Segment,
+        group: &[Arc<Segment>],
+        truncations: u64,
+    ) -> Result<(), CompactionError> {
+        let _rewriting = self.lock_unless_truncated(truncations)?;
+        let segments = self.segments.load_full();
+        if !group.iter().all(|old| segments.contains(old)) {
+            return Err(CompactionError::Outdated);
+        }
+        // Readers of the old segments must not load this from the new one's file.
+        for old in group {
+            old.txn_index
+                .entries()
+                .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?;
+        }
+        let base_offset = cleaned.base_offset();
+        let new = self
+            .swap_files(base_offset, group)
+            .inspect_err(|error| self.set_failed(error.clone()))?;
+        {
+            let _writer = self.writer.lock();
+            let at = segments.floor(base_offset);
+            // Loaded again: an append may have rolled.
+            let mut list = self.segments.load().as_slice().to_vec();
+            list.splice(at..at + group.len(), [Arc::new(new)]);
+            self.segments.store(Arc::new(SegmentList::new(list)));
+        }
+        if let [_, merged @ ..] = group
+            && !merged.is_empty()
+        {
+            self.remove_snapshots(|offset| merged.iter().any(|old| old.base_offset() == offset));
+        }
+        Ok(())
+    }
+
+    /// Each step is on disk before the next one begins. After the first, a crash finishes the swap.
+    fn swap_files(
+        &self,
+        base_offset: i64,
+        group: &[Arc<Segment>],
+    ) -> Result<Segment, StorageError> {
+        let config = self.config.load_full();
+        Segment::rename_files(
+            &self.dir,
+            base_offset,
+            LOG_LAST,
+            CLEANED_SUFFIX,
+            SWAP_SUFFIX,
+        )?;
+        self.sync_dir()?;
+        self.discard(group, config.file_delete_delay_ms)?;
+        self.sync_dir()?;
+        Segment::rename_files(&self.dir, base_offset, LOG_FIRST, SWAP_SUFFIX, "")?;
+        self.sync_dir()?;
+        Segment::open(&self.dir, base_offset, &config)
+    }
+}
+
+/// The segments that begin before `end_offset`, but the active one, in groups that fit one segment each, indexes
+/// included.
+pub(super) fn groups<'a>(
+    segments: &'a SegmentList,
+    end_offset: i64,
+    config: &LogConfig,
+) -> Vec<&'a [Arc<Segment>]> {
+    let all = segments.as_slice();
+    let count = all[..all.len().saturating_sub(1)]
+        .partition_point(|segment| segment.base_offset() < end_offset);
+    let mut groups = Vec::new();
+    let mut start = 0;
+    while start < count {
+        let base_offset = all[start].base_offset();
+        let mut size = u64::from(all[start].size());
+        let (mut offset_index_bytes, mut time_index_bytes) = index_bytes(&all[start]);
+        let mut end = start + 1;
+        while end < count {
+            size += u64::from(all[end].size());
+            let (offsets, times) = index_bytes(&all[end]);
+            offset_index_bytes += offsets;
+            time_index_bytes += times;
+            let last_offset = all[end + 1].base_offset() - 1;
+            if size > u64::from(config.segment_bytes)
+                || offset_index_bytes.max(time_index_bytes) > u64::from(config.segment_index_bytes)
+                || last_offset - base_offset > i64::from(i32::MAX)
+            {
+                break;
+            }
+            end += 1;
+        }
+        groups.push(&all[start..end]);
+        start = end;
+    }
+    groups
+}
+
+/// An estimate of what a segment adds to the offset index and the time index of a merged one: its own entries, if it
+/// has the files, and one for its first batch.
+fn index_bytes(segment: &Segment) -> (u64, u64) {
+    if segment.size() == 0 {
+        return (0, 0);
+    }
+    (
+        segment.offset_index.file().file_len().unwrap_or(0) + OffsetEntry::BYTES as u64,
+        segment.time_index.file().file_len().unwrap_or(0) + TimeEntry::BYTES as u64,
+    )
+}

@@ -1,0 +1,120 @@
+//! When a partition's directory is synced, and what an error in the middle of renames leaves.
+
+use super::compaction::{compacted, keyed, pass, table};
+use super::*;
+
+fn filled() -> (FaultyDisk, Fixture, Log) {
+    let disk = FaultyDisk::default();
+    let fixture = Fixture::on(disk.clone(), compacted());
+    let log = fixture.open();
+    fill(&log, 35);
+    (disk, fixture, log)
+}
+
+fn fill(log: &Log, count: u8) {
+    for round in 0..count {
+        append(log, &keyed(&[(round % 5, Some(round))])).expect("appended");
+    }
+}
+
+fn with_suffix(paths: &[PathBuf], suffix: &str) -> Vec<PathBuf> {
+    paths
+        .iter()
+        .filter(|path| path.to_string_lossy().ends_with(suffix))
+        .cloned()
+        .collect()
+}
+
+#[test]
+fn only_the_first_flush_after_a_roll_syncs_the_directory() {
+    let (disk, fixture, log) = filled();
+    let syncs = || disk.take_syncs_of(&fixture.dir()).len();
+    assert_eq!(syncs(), 0);
+    log.flush().expect("flushed");
+    assert_eq!(syncs(), 1);
+    for _ in 0..20 {
+        let segments = log.segment_count();
+        fill(&log, 1);
+        assert_eq!(syncs(), 0);
+        log.flush().expect("flushed");
+        assert_eq!(syncs(), log.segment_count() - segments);
+    }
+}
+
+#[test]
+fn renames_are_on_disk_when_the_operation_returns() {
+    let operations: [fn(&Log); 5] = [
+        |log| log.truncate_to(33).expect("truncated"),
+        |log| log.truncate_to(3).expect("truncated"),
+        |log| log.truncate_fully_and_start_at(90).expect("truncated"),
+        |log| assert!(pass(log, NOW_MS)),
+        |log| {
+            log.increment_log_start_offset(35).expect("moved");
+            assert!(log.enforce_retention(NOW_MS).expect("enforced"));
+        },
+    ];
+    for operation in operations {
+        let (disk, fixture, log) = filled();
+        operation(&log);
+        let synced = disk.take_syncs_of(&fixture.dir()).pop().expect("synced");
+        for suffix in [".log", "index", ".deleted", ".tmp", ".swap"] {
+            assert_eq!(with_suffix(&synced, suffix), files(&fixture.dir(), suffix));
+        }
+    }
+}
+
+#[test]
+fn a_failed_sync_of_the_directory_does_not_move_the_recovery_point() {
+    let (disk, _fixture, log) = filled();
+    disk.fail_next_directory();
+    assert!(log.flush().is_err() && log.failure().is_some());
+    assert_eq!(log.recovery_point(), 0);
+}
+
+#[test]
+fn a_truncation_that_stops_halfway_leaves_a_prefix() {
+    let (disk, fixture, log) = filled();
+    let before = read_all(&log, 0);
+    disk.fail_next_directory();
+    assert!(log.truncate_to(3).is_err() && log.failure().is_some());
+    let after = read_all(&fixture.open_after_crash(0), 0);
+    assert!(after.len() >= 3 && before.starts_with(&after));
+}
+
+#[test]
+fn a_truncation_that_cannot_create_its_file_leaves_a_working_log() {
+    let (_disk, fixture, log) = filled();
+    std::fs::create_dir(fixture.dir().join("00000000000000000000.log.tmp")).expect("created");
+    assert!(log.truncate_to(3).is_err());
+    assert!(log.truncate_fully_and_start_at(0).is_err());
+    log.close_files_for_test();
+    fill(&log, 1);
+    assert_eq!(read_all(&log, 0).len(), 36);
+}
+
+#[test]
+fn no_old_segment_goes_before_the_swap_file_is_on_disk() {
+    let (disk, fixture, log) = filled();
+    let before = table(&log).0;
+    log.flush().expect("flushed");
+    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    disk.fail_next_directory();
+    assert!(
+        log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+            .is_err()
+    );
+    assert!(log.failure().is_some());
+    assert_eq!(files(&fixture.dir(), ".log.swap").len(), 1);
+    assert!(files(&fixture.dir(), ".deleted").is_empty());
+    assert_eq!(table(&fixture.open_after_crash(35)).0, before);
+}
+
+#[test]
+fn compaction_flushes_the_records_that_replace_others() {
+    let (_disk, _fixture, log) = filled();
+    assert!(pass(&log, NOW_MS));
+    assert_eq!(
+        log.recovery_point(),
+        log.active_segment().expect("one").base_offset()
+    );
+}

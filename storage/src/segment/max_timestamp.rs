@@ -1,0 +1,73 @@
+//! A segment's largest timestamp, which retention and lookups by time depend on.
+
+use crate::errors::StorageError;
+use crate::index::TimeEntry;
+
+use super::Segment;
+
+/// Up to this many bytes after the last time index entry are always checked for a larger timestamp.
+const ALWAYS_CHECKED_BYTES: u32 = 8 << 20;
+
+impl Segment {
+    /// Notes the largest timestamp after an append.
+    pub(crate) fn set_max_timestamp(&self, max: Option<TimeEntry>) {
+        *self.max_timestamp.lock() = max;
+    }
+
+    /// The largest timestamp, and the last offset of the batch that has it; None for an empty segment. Asks the
+    /// time index of a segment that was not appended to since the start.
+    pub(crate) fn max_timestamp(&self) -> Result<Option<TimeEntry>, StorageError> {
+        if let Some(max) = *self.max_timestamp.lock() {
+            return Ok(Some(max));
+        }
+        let size = self.size();
+        if size == 0 {
+            return Ok(None);
+        }
+        let max = match self.time_index.last() {
+            Ok(Some(entry)) if !self.is_entry_of_batch(&entry, size) => {
+                self.note_damage("the last time index entry is not of a batch");
+                self.scan_max_timestamp(size)?
+            }
+            Ok(Some(entry)) if self.has_larger_timestamp(&entry, size)? => {
+                self.note_damage("the time index ends before the largest timestamp");
+                self.scan_max_timestamp(size)?
+            }
+            Ok(Some(entry)) => Some(entry),
+            // Never written, or damaged: the batches know.
+            Ok(None) => self.scan_max_timestamp(size)?,
+            Err(error) => {
+                self.note_damage(&error.to_string());
+                self.scan_max_timestamp(size)?
+            }
+        };
+        let mut known = self.max_timestamp.lock();
+        // What an append has set meanwhile is newer.
+        *known = known.or(max);
+        Ok(*known)
+    }
+
+    /// Whether a batch after the time index's `last` entry has a larger timestamp. Entries are lost on a full disk,
+    /// and earlier versions dropped those that did not fit `segment.index.bytes`.
+    ///
+    /// The entry is normally of the last batch. If it lies far back in an index that is not full, only the end of
+    /// the segment is checked, so that unordered timestamps do not cost a read of the whole log after each start.
+    fn has_larger_timestamp(&self, last: &TimeEntry, size: u32) -> Result<bool, StorageError> {
+        let mut start = self.indexed_position(last.offset, size);
+        if size - start > ALWAYS_CHECKED_BYTES && !self.time_index.is_full() {
+            start = self.indexed_position(i64::MAX, size);
+        }
+        let mut is_found = false;
+        let mut search = |start| {
+            self.scan(start, size, |_, header, _| {
+                is_found |= header.max_timestamp > last.timestamp;
+                Ok(())
+            })
+        };
+        // The offset index may be wrong too.
+        if search(start)?.damage.is_some() && start > 0 {
+            search(0)?;
+        }
+        Ok(is_found)
+    }
+}

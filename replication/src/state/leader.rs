@@ -131,6 +131,9 @@ impl LeaderState {
     /// The metadata of the partition changed and this broker still leads, in the same epoch or in
     /// a later one. An older state, or the one that is known, changes nothing: then a pending
     /// proposal stays pending, since nobody has said yet what became of it.
+    ///
+    /// After a skipped epoch it starts as a new leader does: another broker may have led, and the
+    /// followers may have truncated what they acknowledged to this one.
     pub fn on_leadership(
         &mut self,
         leadership: &Leadership,
@@ -149,9 +152,13 @@ impl LeaderState {
         self.assign(leadership);
         let mut epoch_start = None;
         if is_new_epoch {
+            let was_leader = leadership.continues(self.local_broker, self.leader_epoch);
+            if !was_leader {
+                self.led_since = leadership.leader_epoch;
+            }
             self.leader_epoch = leadership.leader_epoch;
             self.epoch_start_offset = log.log_end_offset;
-            self.begin_epoch(true, log, moment);
+            self.begin_epoch(was_leader, log, moment);
             epoch_start = Some((self.leader_epoch, self.epoch_start_offset));
         }
         LeaderEffects {

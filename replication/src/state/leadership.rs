@@ -17,6 +17,13 @@ pub struct Leadership {
     pub isr: Vec<BrokerId>,
 }
 
+impl Leadership {
+    /// Whether `broker`, the leader of `epoch`, still leads and nobody else can have led in between.
+    pub(crate) fn continues(&self, broker: BrokerId, epoch: LeaderEpoch) -> bool {
+        self.leader == Some(broker) && self.leader_epoch.0 <= epoch.0.saturating_add(1)
+    }
+}
+
 /// Where a replica's own log stands. The end offsets are exclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogOffsets {

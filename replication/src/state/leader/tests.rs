@@ -332,3 +332,18 @@ fn raising_the_minimum_freezes_the_high_watermark_and_lowering_it_lets_it_go() {
     });
     assert_eq!(effects.high_watermark, Some(4));
 }
+
+#[test]
+fn progress_from_before_a_skipped_epoch_commits_nothing() {
+    let all = [B1, B2, B3];
+    let mut leading = Leading::new(&all, 2, offsets(1, 1));
+    leading.append(5);
+    leading.fetch(B3, 6);
+    // Broker 2 led epoch 2, in which broker 3 truncated to offset 1.
+    let _ = leading.told(3, 5, &all);
+    leading.fetch(B2, 6);
+    assert_eq!(leading.log.high_watermark, 1);
+    assert_eq!(leading.state.led_since(), LeaderEpoch(3));
+    leading.fetch(B3, 6);
+    assert_eq!(leading.log.high_watermark, 6);
+}

@@ -43,11 +43,11 @@ pub(super) fn partition_changes(
             let builder = PartitionChangeBuilder::new(image, rules, partition_id as i32, partition)
                 .election_of_topic();
             let change = match transition {
-                Transition::Departs(broker) => builder.departing(broker),
-                Transition::Arrives(broker) => builder.arriving(broker),
-                Transition::UncleanShutdown(broker) => builder.unclean_shutdown(broker),
+                Transition::Departs(broker) => builder.departing(broker).build(),
+                Transition::Arrives(broker) => builder.arriving(broker).build_or_begin_anew(),
+                Transition::UncleanShutdown(broker) => builder.unclean_shutdown(broker).build(),
             };
-            records.extend(change.build().map(MetadataRecord::from));
+            records.extend(change.map(MetadataRecord::from));
         }
     }
 }

@@ -117,7 +117,10 @@ fn elect(
             ClusterError::PreferredLeaderNotAvailable,
         ),
         ElectionType::Unclean => (
-            partition.leader.is_none(),
+            // The only broker of a cluster stays the leader of a replica whose directory is gone.
+            partition
+                .leader
+                .is_none_or(|leader| !image.has_online_directory(leader, partition)),
             Election::Unclean,
             ClusterError::EligibleLeadersNotAvailable,
         ),
@@ -127,7 +130,7 @@ fn elect(
     }
     PartitionChangeBuilder::new(image, rules, partition_id, partition)
         .election(election)
-        .build()
+        .build_or_begin_anew()
         .map(MetadataRecord::from)
         .ok_or(unavailable)
 }

@@ -37,6 +37,7 @@ pub(super) struct PartitionChangeBuilder<'a> {
     departing: Option<BrokerId>,
     arriving: Option<BrokerId>,
     unclean_shutdown: Option<BrokerId>,
+    begins_anew: Option<BrokerId>,
     target_isr: Vec<BrokerId>,
     target_replicas: Vec<BrokerId>,
     target_removing: Vec<BrokerId>,
@@ -70,6 +71,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             departing: None,
             arriving: None,
             unclean_shutdown: None,
+            begins_anew: None,
             target_isr: partition.isr.clone(),
             target_replicas: partition.replicas.clone(),
             target_removing: partition.removing_replicas.clone(),
@@ -151,6 +153,23 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
+    /// As [`build`](Self::build), but where every replica has lost its log directory, an unclean election gives one
+    /// of them a usable directory and elects it. It leads with whatever its broker finds there, usually nothing.
+    pub(super) fn build_or_begin_anew(mut self) -> Option<PartitionChangeRecord> {
+        let partition = self.partition;
+        let is_voter = |id: &&BrokerId| !self.rules.is_observer(**id);
+        let voters = || partition.replicas.iter().filter(is_voter);
+        if self.election == Election::Unclean && voters().all(|id| !self.has_online_directory(*id))
+        {
+            let mut candidates = partition.last_known_elr.iter().chain(voters()).copied();
+            self.begins_anew = candidates.find(|id| self.may_serve(*id));
+        }
+        if let Some(broker) = self.begins_anew {
+            self.target_directory = Some((broker, default_directory(self.image, broker)));
+        }
+        self.build()
+    }
+
     /// The record; `None` when it would change nothing.
     pub(super) fn build(mut self) -> Option<PartitionChangeRecord> {
         let unchanged = PartitionChangeRecord {
@@ -217,7 +236,7 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     fn elect(&mut self, record: &mut PartitionChangeRecord) {
         let elected = self.elected();
-        if elected.leader == self.partition.leader {
+        if elected.leader == self.partition.leader && self.begins_anew.is_none() {
             return;
         }
         record.leader = elected.leader.map_or(NO_LEADER, |leader| leader.0);
@@ -246,6 +265,9 @@ impl<'a> PartitionChangeBuilder<'a> {
             leader: Some(leader),
             unclean: true,
         };
+        if let Some(leader) = self.begins_anew {
+            return unclean(leader);
+        }
         let preferred = match self.election {
             Election::Preferred => self.rules.preferred_leader(&self.target_replicas),
             Election::Online | Election::Unclean => None,
@@ -298,6 +320,10 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Whether a broker may lead: active, its log directory online, and no observer.
     fn is_acceptable(&self, broker: BrokerId) -> bool {
+        self.may_serve(broker) && self.has_online_directory(broker)
+    }
+
+    fn may_serve(&self, broker: BrokerId) -> bool {
         if Some(broker) == self.departing
             || Some(broker) == self.unclean_shutdown
             || self.rules.is_observer(broker)
@@ -308,10 +334,9 @@ impl<'a> PartitionChangeBuilder<'a> {
             registration.fenced && Some(broker) != self.arriving
         };
         let registration = self.image.broker(broker);
-        let may_serve = registration.is_some_and(|registration| {
+        registration.is_some_and(|registration| {
             !registration.in_controlled_shutdown && !is_fenced(registration)
-        });
-        may_serve && self.has_online_directory(broker)
+        })
     }
 
     /// A replica that was lost counts as being where it is told to be now: it is the same log. One that comes up in

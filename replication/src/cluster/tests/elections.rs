@@ -164,3 +164,42 @@ fn an_observer_is_never_elected() {
     assert_eq!(partition(&back).leader, Some(BrokerId(1)));
     assert_invariants(&back);
 }
+
+/// The cluster after broker 1 has come back with a new disk.
+fn with_new_disk(image: &ClusterImage) -> ClusterImage {
+    let mut request = super::registration::request(1);
+    request.log_dirs = vec![directory(99)];
+    let image = fence(image, 1);
+    let liveness = super::liveness::idle(&image);
+    let registered =
+        super::super::registration::register_broker(&image, &RULES, &liveness, request, 0);
+    unfence(&apply(&image, &registered.expect("registers").0), 1)
+}
+
+#[test]
+fn an_unclean_election_begins_a_partition_anew_whose_only_replica_is_gone() {
+    let image = with_new_disk(&with_replicas(&cluster_of(&[1, 2]), "t", &[&[1]], &[]));
+    assert_eq!(partition(&image).leader, None);
+    let (image, results) = elect(&image, ElectionType::Unclean, &[0]);
+    assert_eq!(results, [(0, Ok(()))]);
+    assert_eq!(state(&image), (vec![1], vec![], vec![], 1, 2, 3));
+    assert_eq!(partition(&image).directories, [directory(99)]);
+    assert_invariants(&image);
+
+    let allowed = [("unclean.leader.election.enable", "true")];
+    let image = with_new_disk(&with_replicas(&cluster_of(&[1, 2]), "t", &[&[1]], &allowed));
+    assert_eq!(partition(&image).leader, Some(BrokerId(1)));
+}
+
+#[test]
+fn an_empty_replica_is_not_elected_while_one_with_records_may_come_back() {
+    let image = with_replicas(&cluster_of(&[1, 2]), "t", &[&[1, 2]], &[]);
+    let image = with_new_disk(&fence(&image, 2));
+    let (_, results) = elect(&image, ElectionType::Unclean, &[0]);
+    assert_eq!(
+        results,
+        [(0, Err(ClusterError::EligibleLeadersNotAvailable))]
+    );
+    let (image, _) = elect(&unfence(&image, 2), ElectionType::Unclean, &[0]);
+    assert_eq!(partition(&image).leader, Some(BrokerId(2)));
+}

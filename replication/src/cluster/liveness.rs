@@ -40,6 +40,8 @@ impl LivenessConfig {
 struct Session {
     epoch: BrokerEpoch,
     last_contact_ms: i64,
+    /// It has not spoken to this controller, which has its session from the metadata.
+    is_inherited: bool,
     /// When the connection of its last heartbeat ended, if it was not heard of since.
     disconnected_at_ms: Option<i64>,
     /// Since then nobody listens where it is reached: its process has ended.
@@ -70,6 +72,9 @@ impl BrokerLiveness {
         for broker in image.brokers().values().filter(|broker| !broker.fenced) {
             liveness.begin_session(broker.id, broker.epoch, now_ms);
         }
+        for session in liveness.sessions.values_mut() {
+            session.is_inherited = true;
+        }
         liveness
     }
 
@@ -87,7 +92,10 @@ impl BrokerLiveness {
     pub fn on_registered(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         match self.sessions.get_mut(&id) {
             Some(session) if session.epoch > epoch => {}
-            Some(session) if session.epoch == epoch => session.last_contact_ms = now_ms,
+            Some(session) if session.epoch == epoch => {
+                session.last_contact_ms = now_ms;
+                session.is_inherited = false;
+            }
             _ => self.begin_session(id, epoch, now_ms),
         }
     }
@@ -146,6 +154,17 @@ impl BrokerLiveness {
     pub fn on_process_gone(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.is_process_gone = session.disconnected_at_ms.is_some();
+        }
+    }
+
+    /// Another process holds the log directories or the addresses of this run. That is a restart, and the session is
+    /// over, unless the run is still connected: then the other process is a copy.
+    pub fn on_successor(&mut self, id: BrokerId, epoch: BrokerEpoch) {
+        if let Some(session) = self.session_mut(id, epoch)
+            && (session.is_inherited || session.disconnected_at_ms.is_some())
+        {
+            // Silent for ever, so that it is fenced even if its successor is refused.
+            session.last_contact_ms = i64::MIN;
         }
     }
 
@@ -219,6 +238,7 @@ impl BrokerLiveness {
         let session = Session {
             epoch,
             last_contact_ms: now_ms,
+            is_inherited: false,
             disconnected_at_ms: None,
             is_process_gone: false,
             survives_disconnects: false,

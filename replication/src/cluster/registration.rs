@@ -38,6 +38,19 @@ pub struct BrokerRegistrationRequest {
     pub previous_broker_epoch: Option<BrokerEpoch>,
 }
 
+impl BrokerRegistrationRequest {
+    /// The epoch of the registered run whose place this one takes: it has locked one of the same log directories, or
+    /// listens on the same addresses.
+    pub fn predecessor(&self, image: &ClusterImage) -> Option<BrokerEpoch> {
+        check_cluster(image, self).ok()?;
+        let known = image.broker(self.id)?;
+        let has_directory = self.log_dirs.iter().any(|id| known.log_dirs.contains(id));
+        let has_addresses = !self.end_points.is_empty() && self.end_points == known.end_points;
+        let is_new_run = self.incarnation_id != known.incarnation_id;
+        (is_new_run && (has_directory || has_addresses)).then_some(known.epoch)
+    }
+}
+
 /// The records that register a broker run, and its epoch: the offset of its registration.
 ///
 /// A new run starts fenced. Before its registration, the run before it is taken out of the ISRs; when that may have

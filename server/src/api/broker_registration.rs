@@ -21,7 +21,13 @@ pub(crate) async fn handle(
 ) -> Reply {
     let id = BrokerId(request.broker_id.0);
     let response = match register(&broker, request).await {
-        Ok(epoch) => BrokerRegistrationResponse::default().with_broker_epoch(epoch.0),
+        Ok(epoch) => {
+            // A process that dies before its first heartbeat must not keep the next one out.
+            broker
+                .broker_sessions
+                .on_heartbeat_over(ctx.connection_id, id, epoch);
+            BrokerRegistrationResponse::default().with_broker_epoch(epoch.0)
+        }
         Err((error, text)) => {
             ctx.count_error(error);
             tracing::info!(broker_id = id.0, ?error, reason = text.as_deref(), peer = %ctx.peer, "refused to register a broker");
@@ -45,6 +51,9 @@ async fn register(
     let (judged, was_judged) = oneshot::channel();
     let submitted = submit(broker, move |image, _| {
         sessions.with(epoch, image, |liveness, now_ms| {
+            if let Some(predecessor) = registration.predecessor(image) {
+                liveness.on_successor(id, predecessor);
+            }
             let registered = register_broker(image, &defaults, liveness, registration, now_ms);
             if let Ok((_, broker_epoch)) = &registered {
                 // At once: the next process with this id is judged while this one waits for the others to agree.

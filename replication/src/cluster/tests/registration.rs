@@ -255,3 +255,26 @@ fn a_registration_record_is_whole() {
     };
     assert_eq!(records, [expected.into()]);
 }
+
+#[test]
+fn a_restarted_broker_waits_for_no_session_unless_the_run_before_is_connected() {
+    let image = cluster_of(&[1]);
+    let id = BrokerId(1);
+    let epoch = request(1).predecessor(&image).expect("the same directory");
+    let is_registered = |liveness: &BrokerLiveness| {
+        let mut liveness = liveness.clone();
+        liveness.on_successor(id, epoch);
+        register_broker(&image, &RULES, &liveness, request(1), 1).is_ok()
+    };
+    let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), &image, 0);
+    assert!(is_registered(&liveness), "under a new controller");
+    liveness.on_heartbeat(&image, id, epoch, image.offset(), 0);
+    assert!(!is_registered(&liveness), "a copy of a live broker");
+    liveness.on_disconnected(id, epoch, 1);
+    assert!(is_registered(&liveness), "after its connection ended");
+    let elsewhere = BrokerRegistrationRequest {
+        log_dirs: vec![directory(9)],
+        ..request(1)
+    };
+    assert_eq!(elsewhere.predecessor(&image), None);
+}

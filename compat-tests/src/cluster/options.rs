@@ -131,6 +131,13 @@ impl ClusterOptions {
         })
     }
 
+    /// Leaves a server property to its default.
+    #[must_use]
+    pub fn unset(mut self, key: &str) -> Self {
+        self.properties.remove(key);
+        self
+    }
+
     /// Sets a server property on every node.
     #[must_use]
     pub fn set(mut self, key: &str, value: impl Display) -> Self {

@@ -18,6 +18,7 @@ mod quorum;
 mod refusals;
 mod registration;
 mod replicas;
+mod restarts;
 mod support;
 mod tools;
 mod truncation;

@@ -54,14 +54,27 @@ impl Background {
             config.replica_high_watermark_checkpoint_interval_ms,
         ];
         let checkpoint_interval = millis(checkpoints.into_iter().min().unwrap_or(i64::MAX));
-        background.every("checkpoints", checkpoint_interval, checkpoint_interval, {
-            let logs = Arc::clone(logs);
+        let replica_created = {
+            let replicas = Arc::clone(replicas);
             move || {
-                if let Err(error) = logs.write_checkpoints() {
-                    tracing::error!(%error, "checkpoints cannot be written");
-                }
+                let replicas = Arc::clone(&replicas);
+                async move { replicas.replica_created().await }
             }
-        });
+        };
+        background.every_and_on(
+            "checkpoints",
+            checkpoint_interval,
+            checkpoint_interval,
+            replica_created,
+            {
+                let logs = Arc::clone(logs);
+                move || {
+                    if let Err(error) = logs.write_checkpoints() {
+                        tracing::error!(%error, "checkpoints cannot be written");
+                    }
+                }
+            },
+        );
         let flush_interval =
             millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         background.every("flush", flush_interval, flush_interval, {
@@ -110,6 +123,18 @@ impl Background {
         interval: Duration,
         work: impl Fn() + Send + Sync + 'static,
     ) {
+        self.every_and_on(name, first, interval, std::future::pending, work);
+    }
+
+    /// As [`every`](Self::every), and also each time that `event` comes.
+    fn every_and_on<E: Future<Output = ()> + Send>(
+        &mut self,
+        name: &'static str,
+        first: Duration,
+        interval: Duration,
+        event: impl Fn() -> E + Send + 'static,
+        work: impl Fn() + Send + Sync + 'static,
+    ) {
         let mut stop = self.stop.subscribe();
         let work = Arc::new(work);
         self.tasks.spawn(async move {
@@ -119,6 +144,7 @@ impl Background {
             loop {
                 tokio::select! {
                     _ = ticks.tick() => {}
+                    () = event() => {}
                     _ = stop.wait_for(|stop| *stop) => return,
                 }
                 let work = Arc::clone(&work);

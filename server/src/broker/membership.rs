@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
 
 use super::Broker;
 use super::start::StartError;
@@ -14,7 +16,7 @@ use super::wiring::BrokerRegistration;
 use crate::config::BrokerConfig;
 use crate::controller::Controller;
 use crate::peer::alter_partition::PeerAlterPartition;
-use crate::peer::directory_assignments::tell_directories;
+use crate::peer::directory_assignments::{send_assignments, tell_directories};
 use crate::peer::leader_endpoint::PeerEndpoints;
 use crate::peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
 
@@ -33,12 +35,13 @@ pub(super) struct MembershipParts<'a> {
 /// The broker's place in the cluster.
 pub(super) struct Membership {
     lifecycle: Arc<BrokerLifecycle>,
+    incarnation_id: Uuid,
     controlled_shutdown: bool,
     tasks: JoinSet<()>,
 }
 
 impl Membership {
-    /// Begins to replicate and to register. `controller` is that of this process, if there is one.
+    /// Begins to register, fenced. `controller` is that of this process, if there is one.
     pub(super) async fn enter(
         parts: MembershipParts<'_>,
         controller: Option<&Controller>,
@@ -48,8 +51,7 @@ impl Membership {
             config,
             registration,
         } = parts;
-        let session_timeout_ms = u64::from(config.broker_session_timeout_ms.unsigned_abs());
-        let session_timeout = Duration::from_millis(session_timeout_ms);
+        let incarnation_id = registration.request.incarnation_id;
         let handle = broker.controller.clone();
         let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
         if let Some(controller) = controller
@@ -65,30 +67,60 @@ impl Membership {
                 .register(request.clone(), *last_stop_was_clean)
                 .await?;
             lifecycle.set_registered(epoch);
+            // It is unfenced already; its first heartbeat must not ask for the opposite.
+            lifecycle.set_ready_to_unfence();
         }
         let mut tasks = JoinSet::new();
         tasks.spawn(tell_broker_epoch(Arc::clone(broker)));
         tasks.spawn(watch_session(Arc::clone(broker), Arc::clone(&lifecycle)));
-        broker
-            .replicas
-            .start(peers(broker, config), &Handle::current());
-        let channel = broker.controllers.channel("heartbeat", session_timeout / 2);
+        let channel = broker
+            .controllers
+            .channel("heartbeat", session_timeout(config) / 2);
         tasks.spawn(Arc::clone(&lifecycle).run(registration.request, channel, handle));
-        tasks.spawn(tell_directories(
-            Arc::clone(&broker.replicas),
-            broker.controller.clone(),
-            broker.controllers.channel("directories", session_timeout),
-        ));
-        lifecycle.set_ready_to_unfence();
         Ok(Self {
             lifecycle,
+            incarnation_id,
             controlled_shutdown: config.controlled_shutdown_enable,
             tasks,
         })
     }
 
-    /// Waits until the controllers have let the broker in.
-    pub(super) async fn until_running(&self) -> Result<(), LifecycleEnded> {
+    /// Waits for metadata that holds the registration of this run, and so everything that earlier runs acted on.
+    pub(super) async fn until_caught_up(
+        &self,
+        broker: &Broker,
+    ) -> Result<Arc<ClusterImage>, LifecycleEnded> {
+        let id = broker.controller.broker_id();
+        let caught_up = broker.controller.publisher().wait_for(|image| {
+            image
+                .broker(id)
+                .is_some_and(|own| own.incarnation_id == self.incarnation_id)
+        });
+        tokio::select! {
+            image = caught_up => Ok(image),
+            Err(ended) = self.lifecycle.until_running() => Err(ended),
+        }
+    }
+
+    /// Begins to replicate, and waits until the controllers have unfenced the broker.
+    pub(super) async fn serve(
+        &mut self,
+        broker: &Arc<Broker>,
+        config: &BrokerConfig,
+    ) -> Result<(), LifecycleEnded> {
+        let (replicas, controller) = (Arc::clone(&broker.replicas), broker.controller.clone());
+        let channel = broker
+            .controllers
+            .channel("directories", session_timeout(config));
+        let lifecycle = Arc::clone(&self.lifecycle);
+        replicas.start(peers(broker, config), &Handle::current());
+        self.tasks.spawn(async move {
+            // Before it is unfenced: a replica without a usable log must not be elected.
+            send_assignments(&replicas, &controller, &channel).await;
+            lifecycle.set_ready_to_unfence();
+            replicas.context().places_changed().await;
+            tell_directories(replicas, controller, channel).await;
+        });
         self.lifecycle.until_running().await
     }
 
@@ -117,6 +149,10 @@ impl Membership {
     pub(super) async fn end(mut self) {
         self.tasks.shutdown().await;
     }
+}
+
+fn session_timeout(config: &BrokerConfig) -> Duration {
+    Duration::from_millis(config.broker_session_timeout_ms.unsigned_abs().into())
 }
 
 /// Whether no other broker is registered.

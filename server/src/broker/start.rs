@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, LogManager, StorageError};
@@ -29,6 +30,7 @@ use crate::metadata::MetadataError;
 use crate::network::{BindError, Listener, ListenerKind, NetworkMetrics, SocketServer};
 use crate::peer::auto_topics::AutoTopicCreation;
 use crate::peer::controller_channel::{ControllerChannels, LocalController};
+use crate::peer::internal_topics::warn_of_too_few_replicas;
 use crate::peer::lifecycle::LifecycleEnded;
 use crate::peer::producer_ids::ProducerIdManager;
 use crate::refusals::Refusals;
@@ -91,6 +93,8 @@ pub struct RunningBroker {
     membership: Option<Membership>,
     /// `None` without the broker role.
     background: Option<Background>,
+    /// A broker whose metadata is not current yet, so that it has not opened the logs of its partitions.
+    is_catching_up: bool,
 }
 
 impl RunningBroker {
@@ -168,6 +172,7 @@ impl RunningBroker {
             metadata,
             membership: None,
             background: None,
+            is_catching_up: current.quorum.roles.broker,
         };
         if current.quorum.roles.broker {
             let registration = registration(
@@ -179,7 +184,7 @@ impl RunningBroker {
             );
             let failed = running.metadata.until_failed();
             let entered = tokio::select! {
-                entered = running.enter(&current, registration) => entered,
+                entered = running.enter(&current, &image, registration) => entered,
                 reason = failed => Err(ControllerError::Failed(reason).into()),
             };
             if let Err(error) = entered {
@@ -191,19 +196,16 @@ impl RunningBroker {
         Ok(running)
     }
 
-    /// Hosts what the metadata assign to this broker, enters the cluster, and serves clients.
+    /// Registers, catches up with the metadata, hosts what it assigns to this broker, and serves clients. `stored` is
+    /// the metadata that was on the disk: it may be older than the partitions there, so nothing is done on its word.
     async fn enter(
         &mut self,
         current: &BrokerConfig,
+        stored: &ClusterImage,
         registration: super::wiring::BrokerRegistration,
     ) -> Result<(), StartError> {
         let broker = &self.broker;
         let id = broker.controller.broker_id();
-        let image = broker.controller.image();
-        broker.replicas.load(&image, now_ms());
-        broker.groups.on_start(&image, id);
-        let subscribers = broker_subscribers(id, &broker.replicas, &broker.groups);
-        broker.controller.publisher().join(&image, subscribers);
         let parts = MembershipParts {
             broker,
             config: current,
@@ -212,7 +214,14 @@ impl RunningBroker {
         let membership = self
             .membership
             .insert(Membership::enter(parts, self.metadata.controller()).await?);
-        membership.until_running().await?;
+        let image = membership.until_caught_up(broker).await?;
+        broker.replicas.load_since(stored, &image, now_ms());
+        self.is_catching_up = false;
+        broker.groups.on_start(&image, id);
+        let mut subscribers = broker_subscribers(id, &broker.replicas, &broker.groups);
+        subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
+        broker.controller.publisher().join(&image, subscribers);
+        membership.serve(broker, current).await?;
         self.background = Some(Background::start(&broker.replicas, current));
         self.server
             .start_listeners(ListenerKind::Broker, &self.broker);
@@ -247,6 +256,7 @@ impl RunningBroker {
             metadata,
             membership,
             background,
+            is_catching_up,
         } = self;
         if let Some(membership) = &membership {
             membership.leave(&broker).await;
@@ -268,7 +278,10 @@ impl RunningBroker {
         let closed = tokio::task::spawn_blocking(move || {
             metadata.stop();
             publisher.close();
-            LogManager::close(&logs, broker_epoch.0)
+            match is_catching_up {
+                true => logs.close_unloaded(),
+                false => LogManager::close(&logs, broker_epoch.0),
+            }
         });
         match closed.await {
             Ok(closed) => closed,
@@ -308,7 +321,8 @@ fn broker(
             controllers.channel("producer-ids", PRODUCER_ID_PATIENCE),
             controller.clone(),
         ),
-        auto_topics: AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)),
+        auto_topics: AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config))
+            .in_cluster(Arc::clone(controller.publisher())),
         forwarding,
         config,
         controller,

@@ -87,9 +87,10 @@ pub(super) fn registration(
     logs: &LogManager,
 ) -> BrokerRegistration {
     let dirs = logs.log_dirs();
-    // Of a directory that cannot be used nobody knows.
-    let last_stop_was_clean =
-        dirs.iter().all(|dir| dir.was_clean) && logs.unusable_dirs().is_empty();
+    // A broker that lacks a directory or a log no longer has all that it acknowledged.
+    let last_stop_was_clean = dirs.iter().all(|dir| dir.was_clean)
+        && logs.unusable_dirs().is_empty()
+        && logs.missing_logs().is_empty();
     // Of a run that closed some directories and not others, records may be missing.
     let previous = dirs.iter().map(|dir| dir.previous_broker_epoch).min();
     let previous = previous.filter(|epoch| last_stop_was_clean && *epoch >= 0);

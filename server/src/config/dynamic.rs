@@ -100,6 +100,11 @@ impl DynamicConfig {
         self.current.load_full()
     }
 
+    /// Whether the file, the environment or the command line sets `key`.
+    pub(crate) fn is_set_at_start(&self, key: &str) -> bool {
+        self.base.entries().contains_key(key)
+    }
+
     /// Puts other overrides into effect: those of all brokers and those of this one, each as a whole.
     ///
     /// Entries that are unknown, that may not change at run time or whose value is not allowed have no effect, so that

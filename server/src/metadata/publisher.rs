@@ -39,6 +39,22 @@ impl MetadataPublisher {
         self.published_offset.subscribe()
     }
 
+    /// Waits for an image that meets `condition`.
+    pub(crate) async fn wait_for(
+        &self,
+        condition: impl Fn(&ClusterImage) -> bool,
+    ) -> Arc<ClusterImage> {
+        let mut published = self.published_offset();
+        loop {
+            let image = self.image();
+            if condition(&image) {
+                return image;
+            }
+            // The sender lives as long as `self`.
+            let _ = published.changed().await;
+        }
+    }
+
     /// Adds subscribers that were built from `image`: they are told what has changed since, and of all that follows.
     pub fn join(&self, image: &ClusterImage, subscribers: Vec<MetadataSubscriber>) {
         let mut joined = self.subscribers.lock();

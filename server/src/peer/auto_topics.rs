@@ -12,7 +12,9 @@ use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 
 use super::controller_channel::{ChannelError, ControllerChannel};
+use super::internal_topics::ClusterSize;
 use crate::config::{BrokerConfig, DynamicConfig};
+use crate::metadata::MetadataPublisher;
 
 /// How long the controller may take, as in Kafka.
 const TIMEOUT_MS: i32 = 30_000;
@@ -68,6 +70,7 @@ pub enum AutoTopicError {
 pub struct AutoTopicCreation {
     channel: ControllerChannel,
     config: Arc<DynamicConfig>,
+    cluster: Option<ClusterSize>,
     in_flight: Arc<Mutex<HashSet<String>>>,
 }
 
@@ -77,8 +80,15 @@ impl AutoTopicCreation {
         Self {
             channel,
             config,
+            cluster: None,
             in_flight: Arc::default(),
         }
+    }
+
+    /// Lets the brokers in `metadata` decide the replication factor of internal topics where none is configured.
+    pub(crate) fn in_cluster(mut self, metadata: Arc<MetadataPublisher>) -> Self {
+        self.cluster = Some(ClusterSize::new(metadata));
+        self
     }
 
     /// Begins to make topics and does not wait; those that are being made already are left out. Failures are logged.
@@ -126,9 +136,20 @@ impl AutoTopicCreation {
 
     async fn create(&self, names: &[String]) -> Result<Vec<CreatableTopicResult>, ChannelError> {
         let config = self.config.current();
-        let topics = names.iter().map(|name| described(name, &config));
+        let mut topics = Vec::with_capacity(names.len());
+        for name in names {
+            let mut topic = described(name, &config);
+            if let Some(cluster) = self
+                .cluster
+                .as_ref()
+                .filter(|_| name == GROUP_METADATA_TOPIC)
+            {
+                topic.replication_factor = cluster.replication_factor(&self.config).await;
+            }
+            topics.push(topic);
+        }
         let request = CreateTopicsRequest::default()
-            .with_topics(topics.collect())
+            .with_topics(topics)
             .with_timeout_ms(TIMEOUT_MS);
         Ok(self.channel.call(&request).await?.topics)
     }

@@ -29,22 +29,25 @@ pub async fn tell_directories(
     controller: ControllerHandle,
     channel: ControllerChannel,
 ) {
-    let mut epochs = controller.watch_broker_epoch();
-    if epochs.wait_for(|epoch| epoch.0 >= 0).await.is_err() {
-        return;
-    }
     loop {
-        let wanted = replicas.wanted_assignments();
-        let is_taken = tell(&wanted, &controller, &channel).await;
-        let changed = replicas.context().places_changed();
-        match is_taken {
-            // What the controller took comes back as metadata.
-            true => changed.await,
-            false => {
-                // A change or the time, whichever is first.
-                let _ = timeout(RETRY_BACKOFF, changed).await;
-            }
-        }
+        send_assignments(&replicas, &controller, &channel).await;
+        // What the controller took comes back as metadata.
+        replicas.context().places_changed().await;
+    }
+}
+
+/// Sends the assignments that are wanted now, until the controller has accepted them.
+pub(crate) async fn send_assignments(
+    replicas: &ReplicaManager,
+    controller: &ControllerHandle,
+    channel: &ControllerChannel,
+) {
+    let mut epochs = controller.watch_broker_epoch();
+    // The sender lives as long as the handle.
+    let _ = epochs.wait_for(|epoch| epoch.0 >= 0).await;
+    while !tell(&replicas.wanted_assignments(), controller, channel).await {
+        // A change or the time, whichever is first.
+        let _ = timeout(RETRY_BACKOFF, replicas.context().places_changed()).await;
     }
 }
 

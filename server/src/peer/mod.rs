@@ -6,6 +6,7 @@ pub mod auto_topics;
 pub mod controller_channel;
 pub mod controller_registration;
 pub mod directory_assignments;
+pub(crate) mod internal_topics;
 pub mod leader_endpoint;
 pub mod lifecycle;
 pub mod observer;

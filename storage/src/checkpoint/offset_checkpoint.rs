@@ -44,6 +44,11 @@ impl OffsetCheckpoint {
         }
     }
 
+    /// The partitions in the file.
+    pub(crate) fn partitions(&self) -> Vec<TopicPartition> {
+        self.offsets.lock().keys().cloned().collect()
+    }
+
     /// The partition's offset in the file.
     pub(crate) fn get(&self, topic_partition: &TopicPartition) -> Option<i64> {
         self.offsets.lock().get(topic_partition).copied()

@@ -7,6 +7,7 @@ mod duplicates;
 mod log_dir;
 mod names;
 mod sweeps;
+mod unloaded;
 mod unusable;
 
 use std::collections::hash_map::Entry;

@@ -17,6 +17,7 @@ use super::hosted::Replica;
 use crate::cluster::assign_dirs::DirectoryAssignment;
 use crate::cluster::directories::{LOST_DIRECTORY, ReplicaPlace, is_unassigned, wanted_directory};
 use crate::cluster::image::PartitionImage;
+use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
 use crate::runtime::partition::Partition;
 
 /// A disk that was full has space again when this share of it is free, or so many bytes.
@@ -98,37 +99,65 @@ impl ReplicaManager {
         })
     }
 
-    /// Why no log may be made for the replica of `partition`: the metadata name a directory that is none of those in use,
-    /// and either one could not be used at start, or nobody else has all that is committed. An empty log in another
-    /// directory would pass for all that was promised. What nobody else has is not given up for an empty directory,
-    /// which may be one whose disk is not mounted.
-    pub(super) fn must_not_be_made_anew(
+    /// Whether a replica that has no log here may begin with an empty one.
+    ///
+    /// # Errors
+    /// When its log may be in a directory that could not be used at start, or when the log is lost and the empty one
+    /// could be elected in its place. An empty directory may be a disk that is not mounted.
+    pub(super) fn check_may_create(
         &self,
+        topic_id: TopicId,
         topic_partition: &TopicPartition,
         partition: &PartitionImage,
-    ) -> Option<StorageError> {
-        let known = partition.directory_of(self.local_broker());
+    ) -> Result<(), StorageError> {
+        let own = self.local_broker();
+        let key = (topic_id, topic_partition.partition);
+        let known = partition.directory_of(own);
         let ids = self.directory_ids.get();
-        let is_in_use = ids.is_some_and(|ids| ids.values().any(|id| *id == known));
-        if is_in_use || is_unassigned(known) {
-            return None;
+        let is_directory_gone =
+            !is_unassigned(known) && ids.is_some_and(|ids| ids.values().all(|id| *id != known));
+        if is_directory_gone {
+            self.missing.lock().insert(key);
+            if let Some(error) = self.logs.may_be_unusable(topic_partition) {
+                return Err(error);
+            }
+        } else if !self.missing.lock().contains(&key) {
+            return Ok(());
         }
-        if let Some(reason) = self.logs.may_be_unusable(topic_partition) {
-            return Some(reason);
-        }
-        let is_needed = ids.is_some()
-            && has_alone_what_is_committed(partition, self.local_broker())
-            && !self.logs.lies_here(topic_partition);
-        let place = match known {
-            LOST_DIRECTORY => "a log directory that had failed".to_owned(),
-            id => format!("the log directory with the id {}", TopicId(id)),
+        let is_only_replica = partition.replicas.len() == 1;
+        let is_given_up = if is_directory_gone {
+            // The groups of a cluster go on without their offsets, as in Kafka, rather than stand still.
+            let is_cluster = self.context.image().brokers().len() > 1;
+            is_only_replica && is_cluster && *topic_partition.topic == *GROUP_METADATA_TOPIC
+        } else {
+            // Nothing can bring the records back, or an unclean election has done without them.
+            is_only_replica || partition.leader == Some(own)
         };
-        is_needed.then(|| StorageError::Offline {
-            topic_partition: topic_partition.clone(),
-            reason: format!(
-                "it lay in {place}, which is not there, and no other replica has all records"
-            ),
-        })
+        if !counts_as_complete(partition, own) {
+            tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
+        } else if is_given_up {
+            tracing::warn!(%topic_partition, "the partition begins anew, empty: the records that it had are lost");
+        } else {
+            let cause = match known {
+                _ if !is_directory_gone => "its directory was removed".to_owned(),
+                LOST_DIRECTORY => "it was lost or in a log directory that failed".to_owned(),
+                id => format!(
+                    "it was in the log directory with the id {}, which is not there",
+                    TopicId(id)
+                ),
+            };
+            let TopicPartition { topic, partition } = topic_partition;
+            return Err(StorageError::Offline {
+                topic_partition: topic_partition.clone(),
+                reason: format!(
+                    "{cause}, and no other replica has all records for certain. Put it back and restart, or go on \
+                     without it: highwater leader-election --bootstrap-server HOST:PORT --election-type unclean \
+                     --topic {topic} --partition {partition}"
+                ),
+            });
+        }
+        self.missing.lock().remove(&key);
+        Ok(())
     }
 
     /// Takes notice of disks that were full and have space again. To be called from time to time.
@@ -204,15 +233,15 @@ impl ReplicaManager {
     }
 }
 
-/// Whether no replica but that on `broker` is known to have every committed record.
-fn has_alone_what_is_committed(partition: &PartitionImage, broker: BrokerId) -> bool {
-    let mut holders: Vec<BrokerId> = [&partition.isr, &partition.eligible_leader_replicas]
-        .into_iter()
-        .flatten()
-        .copied()
-        .collect();
-    if holders.is_empty() {
-        holders.clone_from(&partition.last_known_elr);
+/// Whether the replica on `broker` leads, or can be elected as it is, without catching up with another one first.
+fn counts_as_complete(partition: &PartitionImage, broker: BrokerId) -> bool {
+    let electable = [
+        &partition.isr,
+        &partition.eligible_leader_replicas,
+        &partition.last_known_elr,
+    ];
+    match partition.leader {
+        Some(leader) => leader == broker,
+        None => electable.iter().any(|ids| ids.contains(&broker)),
     }
-    !holders.is_empty() && holders.iter().all(|id| *id == broker)
 }

@@ -3,74 +3,44 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use highwater_storage::log::Log;
 use highwater_storage::{StorageError, TopicId, TopicPartition};
 
 use super::ReplicaManager;
 use super::hosted::{HostedTopic, Replica};
 use crate::cluster::image::{ClusterImage, PartitionImage, TopicImage};
-use crate::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use crate::runtime::error::PartitionError;
 use crate::runtime::partition::{FetcherChange, Leadership, Partition};
 use crate::runtime::topic_settings::TopicSettings;
 
 impl ReplicaManager {
-    /// Whether the image assigns the partition of a log to this broker.
-    pub(super) fn belongs_here(&self, image: &ClusterImage, log: &Log) -> bool {
-        let TopicPartition { topic, partition } = log.topic_partition();
-        if **topic == *CLUSTER_METADATA_TOPIC {
-            // It is in no image: it is what images are made of, and its controller's own.
-            return true;
-        }
-        let assigned = image.topic(topic).filter(|topic| {
-            let ours =
-                |partition: &Arc<PartitionImage>| partition.replicas.contains(&self.local_broker());
-            topic.partition(*partition).is_some_and(ours)
-        });
-        // A log that was made but never given an id belongs to whoever has its name.
-        assigned.is_some_and(|topic| log.topic_id().is_none_or(|id| id == topic.id))
-    }
-
-    /// A partition has logs in two directories: a disk is back that was away when the replica, or the topic, was made
-    /// anew. The one that the metadata mean counts.
-    pub(super) fn settle(&self, image: &ClusterImage, second: &Arc<Log>) {
-        let topic_partition = second.topic_partition();
-        let topic = image.topic(&topic_partition.topic);
-        let partition = topic.and_then(|topic| topic.partition(topic_partition.partition));
-        let known = partition.map(|partition| partition.directory_of(self.local_broker()));
-        let ids = self.directory_ids.get();
-        let claim = |log: &Log| {
-            let is_topic = topic.is_some_and(|topic| log.topic_id() == Some(topic.id));
-            let directory = ids.and_then(|ids| ids.get(&log.log_dir()));
-            let is_place = directory.is_some() && directory == known.as_ref();
-            (is_topic, is_place, log.log_end_offset())
-        };
-        let in_use = self.logs.get(topic_partition);
-        let second_counts = in_use.as_ref().is_none_or(|log| claim(second) > claim(log));
-        let dirs = [in_use.map(|log| log.dir()), Some(second.dir())];
-        tracing::error!(%topic_partition, ?dirs, second_counts, "found two directories of a partition, setting one aside");
-        if let Err(error) = self.logs.settle(second, second_counts) {
-            tracing::error!(%topic_partition, %error, "cannot set a log aside");
-        }
-    }
-
     /// The topic is gone, and with it our replicas.
     pub(super) fn delete_topic(&self, topic: &TopicImage, now_ms: i64) {
         let gone = self.hosted.write().remove(&topic.name, topic.id);
-        for partition in gone.iter().flat_map(|gone| gone.online()) {
-            self.give_up(partition, now_ms);
+        for (index, replica) in (0..).zip(gone.iter().flat_map(|gone| &gone.replicas)) {
+            self.give_up(topic, index, replica, now_ms);
         }
     }
 
-    /// A replica is taken from this broker: its log goes.
-    fn give_up(&self, partition: &Partition, now_ms: i64) {
-        let topic_partition = partition.topic_partition();
-        self.unfollow(partition.topic_id(), topic_partition.partition);
-        partition.resign();
-        self.delete_log(topic_partition, now_ms);
+    /// A replica is taken from this broker: its log goes, also one that could not be opened.
+    fn give_up(&self, topic: &TopicImage, index: i32, replica: &Replica, now_ms: i64) {
+        self.missing.lock().remove(&(topic.id, index));
+        match replica {
+            Replica::Elsewhere => {}
+            Replica::Online(partition) => {
+                self.unfollow(topic.id, index);
+                partition.resign();
+                self.delete_log(partition.topic_partition(), now_ms);
+            }
+            Replica::Offline { .. } => {
+                let topic_partition = TopicPartition::new(Arc::clone(&topic.name), index);
+                if self.logs.lies_here(&topic_partition) {
+                    self.delete_log(&topic_partition, now_ms);
+                }
+            }
+        }
     }
 
-    fn delete_log(&self, topic_partition: &TopicPartition, now_ms: i64) {
+    pub(super) fn delete_log(&self, topic_partition: &TopicPartition, now_ms: i64) {
         if let Err(error) = self.logs.delete(topic_partition, now_ms) {
             tracing::error!(%topic_partition, %error, "cannot delete the log");
         }
@@ -109,8 +79,9 @@ impl ReplicaManager {
                 is_place_unknown |= !self.is_place_known(partition);
                 let leadership = Leadership::from(&**partition);
                 self.take_role(topic, *index, slot, leadership, &settings, now_ms);
-            } else if let Replica::Online(gone) = std::mem::replace(slot, Replica::Elsewhere) {
-                self.give_up(&gone, now_ms);
+            } else {
+                let gone = std::mem::replace(slot, Replica::Elsewhere);
+                self.give_up(topic, *index, &gone, now_ms);
             }
         }
         self.hosted.write().insert(hosted);
@@ -174,10 +145,11 @@ impl ReplicaManager {
             topic: Arc::clone(&topic.name),
             partition: index,
         };
-        if let Some(image) = topic.partition(index)
-            && let Some(error) = self.must_not_be_made_anew(&topic_partition, image)
-        {
-            return Err(error.into());
+        let new = topic
+            .partition(index)
+            .filter(|_| !self.logs.lies_here(&topic_partition));
+        if let Some(partition) = new {
+            self.check_may_create(topic.id, &topic_partition, partition)?;
         }
         let create = || {
             let config = settings.log.clone();
@@ -185,13 +157,19 @@ impl ReplicaManager {
                 .get_or_create(&topic_partition, Some(topic.id), config, now_ms)
         };
         let log = match create() {
-            // What lies there is left over from a topic of the same name that was deleted.
+            // It belongs to another topic of this name, whose deletion this broker has not seen.
             Err(StorageError::InconsistentTopicId { .. }) => {
-                self.logs.delete(&topic_partition, now_ms)?;
+                self.logs.set_aside(&topic_partition, now_ms)?;
                 create()?
             }
             other => other?,
         };
+        match new {
+            Some(partition) if partition.replicas.len() > 1 => self.created.notify_one(),
+            Some(_) => {}
+            // The broker's defaults may have changed while the log was recovered.
+            None => log.set_config(settings.log.clone()),
+        }
         let context = Arc::clone(&self.context);
         let partition = Partition::new(topic_partition, topic.id, context, log, settings);
         Ok(Arc::new(partition))

@@ -3,6 +3,7 @@
 mod directories;
 mod hosted;
 mod hosting;
+mod loading;
 mod replicating;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,13 +13,14 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use highwater_storage::{BrokerId, LogManager, TopicId};
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::Notify;
 use uuid::Uuid;
 
 use self::hosted::Hosted;
 use super::context::ReplicaContext;
 use super::error::PartitionError;
 use super::fetcher::ReplicaFetcherManager;
-use super::partition::Partition;
+use super::partition::{Leadership, Partition};
 use super::topic_settings::TopicSettings;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
@@ -39,6 +41,10 @@ pub struct ReplicaManager {
     fetchers: OnceLock<ReplicaFetcherManager>,
     tasks: Mutex<replicating::Tasks>,
     directory_ids: OnceLock<BTreeMap<PathBuf, Uuid>>,
+    /// Replicas whose logs this broker once had and has no more.
+    missing: Mutex<BTreeSet<(TopicId, i32)>>,
+    /// A log was created for a partition that has other replicas.
+    created: Notify,
 }
 
 impl ReplicaManager {
@@ -54,31 +60,8 @@ impl ReplicaManager {
             fetchers: OnceLock::new(),
             tasks: Mutex::default(),
             directory_ids: OnceLock::new(),
-        }
-    }
-
-    /// Opens the logs that lie in the log directories, hosts what the image assigns to this
-    /// broker, and sets logs aside that the image does not assign to it.
-    pub fn load(&self, image: &Arc<ClusterImage>, now_ms: i64) {
-        let _changes = self.changes.lock();
-        self.context.set_image(Arc::clone(image));
-        let config_of = |topic: &str| self.topic_settings(image, topic).log;
-        for second in self.logs.load_logs(&config_of, now_ms) {
-            self.settle(image, &second);
-        }
-        for log in self.logs.logs() {
-            let topic_partition = log.topic_partition();
-            if !self.belongs_here(image, &log) {
-                tracing::error!(%topic_partition, "the metadata assigns no such partition to this broker, setting its log aside");
-                if let Err(error) = self.logs.set_aside(topic_partition, now_ms) {
-                    tracing::error!(%topic_partition, %error, "cannot set the log aside");
-                }
-            }
-        }
-        for topic in image.topics() {
-            let all = 0..topic.partitions.len();
-            let all = all.filter_map(|index| i32::try_from(index).ok()).collect();
-            self.host(image, topic, &all, now_ms);
+            missing: Mutex::default(),
+            created: Notify::new(),
         }
     }
 
@@ -132,6 +115,7 @@ impl ReplicaManager {
 
     /// Replaces the broker's defaults of topic settings and gives every log its new configuration.
     pub fn set_log_defaults(&self, image: &ClusterImage, log_defaults: LogDefaults) {
+        let _changes = self.changes.lock();
         self.log_defaults.store(Arc::new(log_defaults));
         let names: Vec<Arc<str>> = self.hosted.read().by_name.keys().cloned().collect();
         for name in names {
@@ -145,8 +129,29 @@ impl ReplicaManager {
         };
         let settings = self.topic_settings(image, topic);
         for partition in hosted.online() {
+            // A lower min.insync.replicas must commit nothing for a leadership that the same image has ended.
+            if self.has_lost_leadership(image, partition) {
+                partition.resign();
+            }
             partition.set_topic_settings(settings.clone());
         }
+    }
+
+    /// Whether `partition` acts as leader although another broker has led since, or may have.
+    fn has_lost_leadership(&self, image: &ClusterImage, partition: &Partition) -> bool {
+        let view = partition.view();
+        let topic = image.topic_by_id(partition.topic_id());
+        let now = topic.and_then(|topic| topic.partition(partition.topic_partition().partition));
+        view.is_leader()
+            && now.is_none_or(|now| {
+                !Leadership::from(&**now).continues(self.local_broker(), view.leader_epoch)
+            })
+    }
+
+    /// Waits until a log is created for a replicated partition. Checkpoints are due then: they are how the next start
+    /// tells a lost log from one that was never created. For one waiter.
+    pub async fn replica_created(&self) {
+        self.created.notified().await;
     }
 
     fn topic_settings(&self, image: &ClusterImage, topic: &str) -> TopicSettings {

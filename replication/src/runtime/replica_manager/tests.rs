@@ -38,6 +38,7 @@ use crate::state::replica_progress::{FollowerFetch, UNSPECIFIED_BROKER_EPOCH};
 use crate::state::truncation::EpochEnd;
 
 mod directories;
+mod jumps;
 mod network;
 mod replicating;
 mod throttling;

@@ -49,7 +49,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("offsets.topic.replication.factor", Short, Some("3"))
         .default_here("1")
         .at_least(1)
-        .doc("Replicas of `__consumer_offsets`."),
+        .doc("Replicas of `__consumer_offsets`. When not set: one for each broker, at most 3."),
     ConfigKey::new("offsets.topic.segment.bytes", Int, Some("104857600"))
         .at_least(1)
         .doc("Segment size of `__consumer_offsets`."),

@@ -254,3 +254,41 @@ fn what_no_other_replica_has_is_not_made_anew_when_its_directory_is_not_there() 
     let partition = replicas.partition(TOPIC, 0).expect("hosted");
     assert_eq!(partition.log().log_end_offset(), 3);
 }
+
+#[test]
+fn the_last_leader_does_not_begin_empty_while_it_can_be_elected() {
+    let id = TopicId(Uuid::from_u128(77));
+    // Its disk was replaced, or its log was removed from the disk.
+    for directory in [102, 101] {
+        let disks = Disks(tempfile::tempdir().expect("a directory"));
+        let first = disks.start(&["a"], placed(id, Uuid::from_u128(101), &[B1]));
+        first.logs().write_checkpoints().expect("written");
+        drop(first);
+        std::fs::remove_dir_all(disks.path("a").join("t-0")).expect("removed");
+        // Broker 2 stops being eligible when it turns out to have crashed too.
+        let leaderless = PartitionRecord {
+            eligible_leader_replicas: Some(vec![2]),
+            last_known_elr: Some(vec![1]),
+            ..placed(id, Uuid::from_u128(directory), &[])
+        };
+        let replicas = disks.start(&["a"], leaderless);
+        assert!(!disks.has("a", |name| name == "t-0"));
+        assert_eq!(replicas.wanted_assignments()[0].directory, LOST_DIRECTORY);
+    }
+}
+
+#[test]
+fn deleting_a_topic_deletes_a_log_that_could_not_be_opened() {
+    let id = TopicId(Uuid::from_u128(77));
+    let disks = Disks(tempfile::tempdir().expect("a directory"));
+    let unreadable = disks.path("a").join("t-0/00000000000000000000.log");
+    std::fs::create_dir_all(unreadable).expect("created");
+    let replicas = disks.start(&["a"], placed(id, Uuid::nil(), &[B1]));
+    assert_eq!(replicas.offline_count(), 1);
+    let removal = RemoveTopicRecord { topic_id: id.0 };
+    let applied = replicas.context().image().apply(&[removal.into()], 5, 1);
+    let (image, delta) = applied.expect("it fits");
+    replicas.apply(&Arc::new(image), &delta, 0);
+    assert!(!disks.has("a", |name| name == "t-0"));
+    assert!(replicas.logs().offline_partitions().is_empty());
+}

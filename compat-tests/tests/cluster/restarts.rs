@@ -1,0 +1,193 @@
+//! Brokers that come back with less than they had: older metadata, a removed log, a new disk.
+
+use std::fs;
+use std::path::PathBuf;
+
+use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
+use compat_tests::process::eventually;
+use compat_tests::raw::{code, s};
+use kafka_protocol::messages::FindCoordinatorRequest;
+
+use crate::support::{elect, epochs_of_batches, produce_all};
+
+const ALL: [i32; 3] = [1, 2, 3];
+const RECORDS: i64 = 10;
+const OFFSETS: &str = "__consumer_offsets";
+const UNCLEAN: i8 = 1;
+
+fn options() -> ClusterOptions {
+    ClusterOptions::new().with_controller_apart()
+}
+
+fn create_with_records(cluster: &Cluster, topic: &str, replicas: &[i32]) {
+    cluster.create_topic(topic, &[replicas], &[]);
+    let mut connection = cluster.connect(replicas[0]).unwrap();
+    for offset in 0..RECORDS {
+        assert_eq!(produce_all(&mut connection, topic, "value"), offset);
+    }
+}
+
+#[track_caller]
+fn assert_all_have_the_records(cluster: &Cluster, topic: &str) {
+    cluster.wait_for_partition(topic, 0, "all are in sync", |view| view.isr == ALL);
+    for id in ALL {
+        assert_eq!(
+            epochs_of_batches(cluster, id, topic, RECORDS).len() as i64,
+            RECORDS
+        );
+    }
+}
+
+fn path(cluster: &Cluster, id: i32, name: &str) -> PathBuf {
+    cluster.data(id).unwrap().join(name)
+}
+
+fn has_strays(cluster: &Cluster, id: i32) -> bool {
+    let mut entries = fs::read_dir(cluster.data(id).unwrap()).unwrap();
+    entries.any(|entry| entry.unwrap().path().to_string_lossy().ends_with("-stray"))
+}
+
+#[track_caller]
+fn wait_for_log_line(cluster: &Cluster, id: i32, text: &str) {
+    eventually(Cluster::PATIENCE, text, || {
+        cluster.node(id).unwrap().log().contains(text).then_some(())
+    });
+}
+
+/// Has `__consumer_offsets` created, and returns the replicas of its first partition.
+fn offsets_replicas(cluster: &Cluster) -> Vec<i32> {
+    let request = FindCoordinatorRequest::default().with_key(s("group"));
+    eventually(Cluster::PATIENCE, "a coordinator", || {
+        let reply = cluster.connect(1).unwrap().call(3, &request).unwrap();
+        (reply.error_code == code::NONE).then_some(())
+    });
+    cluster.partition(1, OFFSETS, 0).unwrap().replicas
+}
+
+#[test]
+fn brokers_whose_metadata_is_older_than_their_logs_keep_the_logs() {
+    for_highwater_cluster(&options(), |cluster| {
+        let segment = "__cluster_metadata-0/00000000000000000000.log";
+        let older = ALL.map(|id| (id, fs::read(path(cluster, id, segment)).unwrap()));
+        create_with_records(cluster, "t", &ALL);
+        for (id, bytes) in older {
+            cluster.kill(id).unwrap();
+            fs::write(path(cluster, id, segment), bytes).unwrap();
+        }
+        fs::remove_dir_all(path(cluster, 3, "__cluster_metadata-0")).unwrap();
+        for id in ALL {
+            cluster.start_again(id).unwrap();
+            assert!(!has_strays(cluster, id));
+        }
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn a_topic_that_was_deleted_while_a_broker_was_down_is_deleted_there_too() {
+    for_highwater_cluster(&options(), |cluster| {
+        create_with_records(cluster, "t", &ALL);
+        cluster.kill(3).unwrap();
+        cluster.delete_topic("t").unwrap();
+        cluster.start_again(3).unwrap();
+        assert!(!path(cluster, 3, "t-0").exists() && !has_strays(cluster, 3));
+    });
+}
+
+#[test]
+fn the_last_leader_does_not_lead_without_its_log_although_it_stopped_cleanly() {
+    for_highwater_cluster(&options(), |cluster| {
+        create_with_records(cluster, "t", &ALL);
+        for id in [3, 2, 1] {
+            cluster.stop(id).unwrap();
+        }
+        fs::remove_dir_all(path(cluster, 1, "t-0")).unwrap();
+        for id in ALL {
+            cluster.start_again(id).unwrap();
+        }
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+/// The steps of docs/operations.md.
+#[test]
+fn a_stray_directory_is_brought_back_by_renaming_it() {
+    for_highwater_cluster(&options(), |cluster| {
+        let stray = "t-0.0123456789abcdef0123456789abcdef-stray";
+        create_with_records(cluster, "t", &ALL);
+        let restart_with = |cluster: &mut Cluster, renames: &[(&str, &str)]| {
+            for id in ALL {
+                cluster.stop(id).unwrap();
+                for (from, to) in renames {
+                    fs::rename(path(cluster, id, from), path(cluster, id, to)).unwrap();
+                }
+                for file in [".kafka_cleanshutdown", "recovery-point-offset-checkpoint"] {
+                    fs::remove_file(path(cluster, id, file)).unwrap();
+                }
+            }
+            for id in ALL {
+                cluster.start_again(id).unwrap();
+            }
+        };
+        restart_with(cluster, &[("t-0", stray)]);
+        cluster.wait_for_leader_and_isr("t", 0, 3, &ALL);
+        let mut connection = cluster.connect(3).unwrap();
+        for offset in 0..2 * RECORDS {
+            assert_eq!(produce_all(&mut connection, "t", "since"), offset);
+        }
+        restart_with(cluster, &[("t-0", "t-0.replaced"), (stray, "t-0")]);
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn after_a_lost_disk_groups_come_back_and_an_unclean_election_begins_a_topic_anew() {
+    let options = options().set("offsets.topic.replication.factor", 1);
+    for_highwater_cluster(&options, |cluster| {
+        let id = offsets_replicas(cluster)[0];
+        create_with_records(cluster, "t", &[id]);
+        cluster.kill(id).unwrap();
+        cluster.wipe(id).unwrap();
+        cluster
+            .set_property(id, "offsets.topic.replication.factor", 3)
+            .unwrap();
+        cluster.start_again(id).unwrap();
+        cluster.wait_for_leader_and_isr(OFFSETS, 0, id, &[id]);
+        wait_for_log_line(cluster, id, "__consumer_offsets has replication factor 1");
+
+        cluster.wait_for_partition("t", 0, "nobody leads", |view| view.leader == -1);
+        wait_for_log_line(
+            cluster,
+            id,
+            "--election-type unclean --topic t --partition 0",
+        );
+        assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
+        cluster.wait_for_leader_and_isr("t", 0, id, &[id]);
+        wait_for_log_line(cluster, id, "are lost topic_partition=t-0");
+        assert_eq!(
+            produce_all(&mut cluster.connect(id).unwrap(), "t", "new"),
+            0
+        );
+    });
+}
+
+#[test]
+fn without_the_setting_the_offsets_of_three_brokers_get_three_replicas() {
+    let options = options().unset("offsets.topic.replication.factor");
+    for_highwater_cluster(&options, |cluster| {
+        assert_eq!(offsets_replicas(cluster).len(), 3);
+    });
+}
+
+#[test]
+fn an_active_controller_that_restarts_at_once_does_not_wait_for_its_old_session() {
+    // Longer than any wait of a test.
+    let options = ClusterOptions::new().set("broker.session.timeout.ms", 3_600_000);
+    for_highwater_cluster(&options, |cluster| {
+        create_with_records(cluster, "t", &ALL);
+        let active = cluster.quorum(1).unwrap().leader;
+        cluster.kill(active).unwrap();
+        cluster.start_again(active).unwrap();
+        assert_all_have_the_records(cluster, "t");
+    });
+}

@@ -1,0 +1,92 @@
+//! The start of a broker: matches the logs on disk against the metadata.
+
+use std::sync::Arc;
+
+use highwater_storage::{Log, TopicPartition};
+
+use super::ReplicaManager;
+use crate::cluster::image::{ClusterImage, PartitionImage};
+use crate::cluster::topic_name::CLUSTER_METADATA_TOPIC;
+
+impl ReplicaManager {
+    /// Opens the logs in the log directories, hosts what `image` assigns to this broker, and sets the other logs aside.
+    ///
+    /// `image` must hold the registration of this run of the broker. An older one may lack topics that have records
+    /// here, and what it says of leaders and in-sync replicas is about a run that may have had more.
+    pub fn load(&self, image: &Arc<ClusterImage>, now_ms: i64) {
+        self.load_since(image, image, now_ms);
+    }
+
+    /// As [`load`](Self::load), for a broker that has caught up from `stored`, the metadata on its disk. Replicas that
+    /// were taken from it in between are deleted, as they would have been while it ran.
+    pub fn load_since(&self, stored: &ClusterImage, image: &Arc<ClusterImage>, now_ms: i64) {
+        let config_of = |topic: &str| self.topic_settings(image, topic).log;
+        let missing = self.logs.missing_logs();
+        let duplicates = self.logs.load_logs(&config_of, now_ms);
+
+        let _changes = self.changes.lock();
+        self.context.set_image(Arc::clone(image));
+        let by_id = |log: &TopicPartition| Some((image.topic(&log.topic)?.id, log.partition));
+        self.missing.lock().extend(missing.iter().filter_map(by_id));
+        for second in duplicates {
+            self.settle(image, &second);
+        }
+        for log in self.logs.logs() {
+            if self.belongs_here(image, &log) {
+                continue;
+            }
+            let topic_partition = log.topic_partition();
+            if self.belongs_here(stored, &log) {
+                self.delete_log(topic_partition, now_ms);
+                continue;
+            }
+            tracing::error!(%topic_partition, "the metadata assigns no such partition to this broker, setting its log aside");
+            if let Err(error) = self.logs.set_aside(topic_partition, now_ms) {
+                tracing::error!(%topic_partition, %error, "cannot set the log aside");
+            }
+        }
+        for topic in image.topics() {
+            let all = (0..).take(topic.partitions.len()).collect();
+            self.host(image, topic, &all, now_ms);
+        }
+    }
+
+    /// Whether the image assigns the partition of a log to this broker.
+    fn belongs_here(&self, image: &ClusterImage, log: &Log) -> bool {
+        let TopicPartition { topic, partition } = log.topic_partition();
+        if **topic == *CLUSTER_METADATA_TOPIC {
+            // It is in no image: it is what images are made of, and its controller's own.
+            return true;
+        }
+        let assigned = image.topic(topic).filter(|topic| {
+            let ours =
+                |partition: &Arc<PartitionImage>| partition.replicas.contains(&self.local_broker());
+            topic.partition(*partition).is_some_and(ours)
+        });
+        // A log that was made but never given an id belongs to whoever has its name.
+        assigned.is_some_and(|topic| log.topic_id().is_none_or(|id| id == topic.id))
+    }
+
+    /// A partition has logs in two directories: a disk is back that was away when the replica, or the topic, was made
+    /// anew. The one that the metadata mean counts.
+    fn settle(&self, image: &ClusterImage, second: &Arc<Log>) {
+        let topic_partition = second.topic_partition();
+        let topic = image.topic(&topic_partition.topic);
+        let partition = topic.and_then(|topic| topic.partition(topic_partition.partition));
+        let known = partition.map(|partition| partition.directory_of(self.local_broker()));
+        let ids = self.directory_ids.get();
+        let claim = |log: &Log| {
+            let is_topic = topic.is_some_and(|topic| log.topic_id() == Some(topic.id));
+            let directory = ids.and_then(|ids| ids.get(&log.log_dir()));
+            let is_place = directory.is_some() && directory == known.as_ref();
+            (is_topic, is_place, log.log_end_offset())
+        };
+        let in_use = self.logs.get(topic_partition);
+        let second_counts = in_use.as_ref().is_none_or(|log| claim(second) > claim(log));
+        let dirs = [in_use.map(|log| log.dir()), Some(second.dir())];
+        tracing::error!(%topic_partition, ?dirs, second_counts, "found two directories of a partition, setting one aside");
+        if let Err(error) = self.logs.settle(second, second_counts) {
+            tracing::error!(%topic_partition, %error, "cannot set a log aside");
+        }
+    }
+}

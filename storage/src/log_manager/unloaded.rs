@@ -1,0 +1,65 @@
+//! Between taking the directories and loading their logs, while a broker waits for current metadata.
+
+use super::{CLUSTER_METADATA_TOPIC, LogManager};
+use crate::errors::StorageError;
+use crate::types::TopicPartition;
+
+impl LogManager {
+    /// Partitions that the checkpoints name and that are in no log directory: their logs were removed from outside.
+    pub fn missing_logs(&self) -> Vec<TopicPartition> {
+        let dirs = self.dirs.iter();
+        dirs.flat_map(|log_dir| log_dir.recovery_points.partitions())
+            .filter(|named| &*named.topic != CLUSTER_METADATA_TOPIC && !self.lies_here(named))
+            .collect()
+    }
+
+    /// In place of [`LogManager::close`] when [`LogManager::load_logs`] was not called: closes the metadata log, and
+    /// leaves checkpoints and clean-shutdown marks as they were found, since they describe logs that nobody has read.
+    ///
+    /// # Errors
+    /// When the log cannot be closed or a mark cannot be written; the next start recovers the logs.
+    pub fn close_unloaded(&self) -> Result<(), StorageError> {
+        self.logs().iter().try_for_each(|log| log.close())?;
+        self.leave_unchanged()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log_config::LogConfig;
+    use crate::log_manager::LogManagerSettings;
+
+    #[test]
+    fn a_run_that_loads_nothing_leaves_what_the_run_before_it_noted() {
+        for is_clean in [false, true] {
+            let dir = tempfile::tempdir().expect("a directory");
+            let open = |topics: &[&str]| {
+                let settings = LogManagerSettings {
+                    log_dirs: vec![dir.path().to_owned()],
+                    ..LogManagerSettings::default()
+                };
+                let logs = LogManager::open(settings).expect("opened");
+                for topic in topics {
+                    let partition = TopicPartition::new(*topic, 0);
+                    logs.get_or_create(&partition, None, LogConfig::default(), 0)
+                        .expect("created");
+                }
+                logs
+            };
+            let first = open(&[CLUSTER_METADATA_TOPIC, "kept", "removed"]);
+            first.write_checkpoints().expect("written");
+            if is_clean {
+                first.close(7).expect("closed");
+            }
+            drop(first);
+            std::fs::remove_dir_all(dir.path().join("removed-0")).expect("removed");
+            open(&[CLUSTER_METADATA_TOPIC])
+                .close_unloaded()
+                .expect("closed");
+            let third = open(&[]);
+            assert_eq!(third.log_dirs()[0].was_clean, is_clean);
+            assert_eq!(third.missing_logs(), [TopicPartition::new("removed", 0)]);
+        }
+    }
+}

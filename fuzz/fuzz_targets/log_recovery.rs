@@ -32,7 +32,9 @@ fn open(dir: &std::path::Path) -> LogManager {
     .expect("an own directory");
     let second = logs.load_logs(&|_| LogConfig::default(), NOW_MS);
     assert!(second.is_empty(), "{second:?}");
-    assert!(logs.offline_partitions().is_empty(), "{:?}", logs.offline_partitions());
+    for (_, error) in logs.offline_partitions() {
+        assert!(error.to_string().contains("message format v"), "{error}");
+    }
     logs
 }
 
@@ -92,7 +94,8 @@ fuzz_target!(|input: &[u8]| {
     let get = |logs: &LogManager| logs.get(&topic_partition).expect("online");
 
     let logs = open(root.path());
-    let log = get(&logs);
+    // An old message format leaves it offline.
+    let Some(log) = logs.get(&topic_partition) else { return };
     let mut builder = RecordBatchBuilder::new();
     builder.append(NOW_MS, Some(b"k"), Some(b"v"));
     let batch = builder.build().expect("a batch");

@@ -41,7 +41,7 @@ impl LeaderEpochCache {
         };
         match read_leader_epochs(partition_dir) {
             Ok(entries) => {
-                for (epoch, start_offset) in entries {
+                for (epoch, start_offset) in entries.into_iter().filter(|(epoch, _)| *epoch >= 0) {
                     cache.insert(EpochEntry {
                         epoch,
                         start_offset,
@@ -104,12 +104,16 @@ impl LeaderEpochCache {
         Ok(())
     }
 
-    /// Notes that `epoch` begins at `start_offset`.
+    /// Notes that the log continues in `epoch` at `start_offset`. An epoch that began earlier keeps its start.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: i64) {
-        if self.is_news(epoch, start_offset) {
+        if epoch.0 >= 0 && self.is_news(epoch, start_offset) {
+            let known = self
+                .entries
+                .binary_search_by_key(&epoch.0, |entry| entry.epoch);
+            let known_start = known.map_or(start_offset, |at| self.entries[at].start_offset);
             self.insert(EpochEntry {
                 epoch: epoch.0,
-                start_offset,
+                start_offset: start_offset.min(known_start),
             });
             self.file_is_stale = true;
         }

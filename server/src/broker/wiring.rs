@@ -86,6 +86,7 @@ pub(super) fn registration(
     directory_ids: &[TopicId],
     logs: &LogManager,
 ) -> BrokerRegistration {
+    logs.verify_clean_shutdown();
     let dirs = logs.log_dirs();
     // A broker that lacks a directory or a log no longer has all that it acknowledged.
     let last_stop_was_clean = dirs.iter().all(|dir| dir.was_clean)

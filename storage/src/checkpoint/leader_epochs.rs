@@ -7,7 +7,7 @@ use std::path::Path;
 use super::{Durability, counted_lines, read_text, sync_dir, write_atomically};
 use crate::errors::StorageError;
 
-pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 
 /// Reads epochs and their start offsets, in the order they are written. No file means none.
 pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>, StorageError> {

@@ -54,6 +54,11 @@ impl OffsetCheckpoint {
         self.offsets.lock().get(topic_partition).copied()
     }
 
+    /// All offsets in the file.
+    pub(crate) fn all(&self) -> BTreeMap<TopicPartition, i64> {
+        self.offsets.lock().clone()
+    }
+
     /// Puts one offset into the file.
     pub(crate) fn set(
         &self,

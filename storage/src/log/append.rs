@@ -137,6 +137,26 @@ impl Log {
         let config = self.config.load_full();
         let mut writer = self.writer.lock();
         self.check_open()?;
+        let info = self
+            .append_batches(&mut writer, records, leader_epoch, &config, now_ms)
+            // Epochs are noted before their batches are written.
+            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))?;
+        let is_flush_due = writer.unflushed_records >= config.flush_messages;
+        drop(writer);
+        if is_flush_due {
+            self.flush_below(info.last_offset.saturating_add(1))?;
+        }
+        Ok(info)
+    }
+
+    fn append_batches(
+        &self,
+        writer: &mut Writer,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
         let mut info = self.empty_info();
         let mut run = Run::new(records);
         let mut next_offset = self.log_end_offset();
@@ -151,20 +171,15 @@ impl Log {
             let epoch = LeaderEpoch(header.partition_leader_epoch);
             self.write_epoch_before_append(epoch, header.base_offset)?;
             let size = active.size() + run.size_bytes;
-            if Self::is_roll_due(&mut writer, &active, size, &header, &config, now_ms) {
-                self.append_run(&mut writer, &active, &mut run, &config, now_ms)?;
-                active = self.roll(&mut writer, &config, now_ms)?;
+            if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
+                self.append_run(writer, &active, &mut run, config, now_ms)?;
+                active = self.roll(writer, config, now_ms)?;
             }
             next_offset = header.next_offset();
             run.push(active.size(), header, bytes);
             info.add(&header);
         }
-        self.append_run(&mut writer, &active, &mut run, &config, now_ms)?;
-        let is_flush_due = writer.unflushed_records >= config.flush_messages;
-        drop(writer);
-        if is_flush_due {
-            self.flush_below(next_offset)?;
-        }
+        self.append_run(writer, &active, &mut run, config, now_ms)?;
         Ok(info)
     }
 

@@ -21,6 +21,16 @@ impl Log {
             .lower(&self.topic_partition, end_offset)
     }
 
+    /// Flushes below `offset` and makes the checkpointed recovery point at least that. Needs the rewriting lock.
+    pub(super) fn checkpoint_flushed_below(&self, offset: i64) -> Result<(), StorageError> {
+        self.flush_below(offset)?;
+        let checkpoint = &self.log_dir.recovery_points;
+        if checkpoint.get(&self.topic_partition) >= Some(offset) {
+            return Ok(());
+        }
+        checkpoint.set(&self.topic_partition, self.recovery_point())
+    }
+
     /// Writes the current log start offset to its checkpoint.
     pub(super) fn checkpoint_log_start_offset(&self) -> Result<(), StorageError> {
         let mut result = Ok(());

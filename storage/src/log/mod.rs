@@ -9,9 +9,13 @@
 mod append;
 mod checkpoints;
 mod compaction;
+mod damage;
+mod epoch_check;
 mod flush;
 mod holes;
+mod listing;
 mod lookup;
+mod old_format;
 mod open;
 mod producers;
 mod read;
@@ -41,6 +45,7 @@ use crate::types::{LeaderEpoch, TopicId, TopicPartition};
 
 pub use crate::index::AbortedTxn;
 pub(crate) use compaction::{CompactionError, Filth};
+pub(crate) use holes::check_complete;
 pub(crate) use open::OpenLog;
 use roll::RollClock;
 pub(crate) use throttle::Throttle;

@@ -1,6 +1,7 @@
-//! Opening a log: what is in its directory, what a crash left unfinished, and what it knows.
+//! Opening a log: recovers its segments, then makes epochs and producers agree with them.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::sync::{Arc, OnceLock};
@@ -8,20 +9,20 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 
-use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_partition_metadata};
+use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::StorageError;
 use crate::index::AbortedTxn;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_manager::LogDir;
-use crate::producer_state::{ProducerStateManager, snapshot_file};
-use crate::segment::{
-    CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX, Segment,
-    SegmentList, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
-};
-use crate::types::{LeaderEpoch, TopicPartition};
+use crate::producer_state::ProducerStateManager;
+use crate::segment::{IndexBuilder, Segment, SegmentList};
+use crate::types::TopicPartition;
 
+use super::damage::{Damage, Remainder, keep_file, keep_segments};
+use super::epoch_check::EpochCheck;
 use super::holes::report_holes;
+use super::listing::{Listing, remove};
 use super::producers::{Replay, aborted};
 use super::recovery::{Tail, Trust, recover_segment};
 use super::roll::RollClock;
@@ -46,102 +47,28 @@ pub(crate) struct OpenLog {
     pub(crate) now_ms: i64,
 }
 
-/// The files of a partition's directory.
-#[derive(Debug, Default)]
-struct Listing {
-    logs: BTreeSet<i64>,
-    indexes: BTreeSet<i64>,
-    time_indexes: BTreeSet<i64>,
-    txn_indexes: BTreeSet<i64>,
-    snapshots: BTreeSet<i64>,
-    has_epochs: bool,
-    has_metadata: bool,
-    swapped_logs: BTreeSet<i64>,
-    swapped_txn_indexes: BTreeSet<i64>,
-    leftovers: Vec<String>,
-}
-
-impl Listing {
-    fn of(dir: &Path) -> Result<Self, StorageError> {
-        let failed = |error| StorageError::io("list", dir, error);
-        let mut listing = Self::default();
-        for file in std::fs::read_dir(dir).map_err(failed)? {
-            let name = file.map_err(failed)?.file_name();
-            let Some(name) = name.to_str() else { continue };
-            if let Some(base_offset) = base_offset_of(name, LOG_SUFFIX) {
-                listing.logs.insert(base_offset);
-            } else if let Some(base_offset) = base_offset_of(name, INDEX_SUFFIX) {
-                listing.indexes.insert(base_offset);
-            } else if let Some(base_offset) = base_offset_of(name, TIME_INDEX_SUFFIX) {
-                listing.time_indexes.insert(base_offset);
-            } else if let Some(base_offset) = base_offset_of(name, TXN_INDEX_SUFFIX) {
-                listing.txn_indexes.insert(base_offset);
-            } else if let Some(offset) = snapshot_file::snapshot_offset(name) {
-                listing.snapshots.insert(offset);
-            } else if name == LEADER_EPOCH_CHECKPOINT {
-                listing.has_epochs = true;
-            } else if name == PARTITION_METADATA {
-                listing.has_metadata = true;
-            } else if let Some(base_offset) = base_offset_of(name, ".log.swap") {
-                listing.swapped_logs.insert(base_offset);
-            } else if let Some(base_offset) = base_offset_of(name, ".txnindex.swap") {
-                listing.swapped_txn_indexes.insert(base_offset);
-            } else if [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"]
-                .iter()
-                .any(|suffix| name.ends_with(suffix))
-            {
-                listing.leftovers.push(name.to_owned());
-            }
-        }
-        Ok(listing)
-    }
-
-    /// The snapshots where no segment begins, as a compaction leaves them that was cut short. The newest one counts as
-    /// such only if it does not lie behind all segments: a clean stop writes one there.
-    fn stray_snapshots(&self) -> impl Iterator<Item = i64> {
-        let at_end = self
-            .snapshots
-            .last()
-            .filter(|newest| self.logs.last() < Some(newest));
-        let strays = self.snapshots.difference(&self.logs);
-        strays
-            .filter(move |offset| Some(*offset) != at_end)
-            .copied()
-    }
-}
-
-fn remove(path: &Path) -> Result<(), StorageError> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(StorageError::io("remove", path, error))
-        }
-        _ => Ok(()),
-    }
-}
-
 impl OpenLog {
     /// Opens the log, which makes its directory's files fit each other; makes a first segment where there is none.
     pub(crate) fn open(mut self) -> Result<Log, StorageError> {
         let dir: Arc<Path> = Arc::from(self.dir.as_path());
         let mut listing = Listing::of(&dir)?;
-        self.finish_swaps(&mut listing)?;
-        for name in &listing.leftovers {
-            remove(&dir.join(name))?;
-        }
-        for (bases, suffix) in [
-            (&listing.indexes, INDEX_SUFFIX),
-            (&listing.time_indexes, TIME_INDEX_SUFFIX),
-            (&listing.txn_indexes, TXN_INDEX_SUFFIX),
-        ] {
-            for base_offset in bases.difference(&listing.logs) {
-                remove(&dir.join(file_name(*base_offset, suffix)))?;
-            }
-        }
-        for offset in listing.stray_snapshots() {
-            remove(&dir.join(snapshot_file::snapshot_file_name(offset)))?;
-        }
+        listing.refuse_old_formats(&dir)?;
+        listing.finish_swaps(&dir)?;
+        listing.remove_leftovers(&dir)?;
         let mut epochs = LeaderEpochCache::open(&dir)?;
-        let (mut segments, mut tail) = self.load_segments(&dir, &listing, &mut epochs)?;
+        let trust = if self.was_clean {
+            Trust::Headers
+        } else {
+            Trust::NothingFrom(self.recovery_point)
+        };
+        let (mut segments, mut tail) = self.load_segments(&dir, &listing, trust)?;
+        let was_clean = self.was_clean;
+        let is_recovery_point_unknown = tail.next_offset < self.recovery_point
+            || self
+                .log_dir
+                .recovery_points
+                .get(&self.topic_partition)
+                .is_none();
         if tail.next_offset < self.recovery_point {
             tracing::warn!(
                 topic_partition = %self.topic_partition, log_end_offset = tail.next_offset,
@@ -149,33 +76,58 @@ impl OpenLog {
                 "the log ends before its recovery point: records that were on disk are gone, or the checkpoint is \
                  wrong; checking the whole log"
             );
+            self.log_dir.note_lost_records(&self.topic_partition);
+            drop(segments);
+            listing = Listing::of(&dir)?;
+            (segments, tail) = self.load_segments(&dir, &listing, Trust::NothingFrom(0))?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
             (self.was_clean, self.recovery_point) = (false, 0);
-            drop(segments);
-            listing = Listing::of(&dir)?;
-            (segments, tail) = self.load_segments(&dir, &listing, &mut epochs)?;
         }
-        self.report_holes(&segments);
+        if report_holes(&self.topic_partition, &segments, self.compacted_below()) {
+            self.log_dir.note_lost_records(&self.topic_partition);
+        }
         let topic_id = if listing.has_metadata {
             self.read_topic_id()?
         } else {
             None
         };
-        if !listing.has_epochs || epochs.entries().is_empty() {
-            // Without the file the batches are all there is to tell the epochs.
-            rebuild_epochs(&segments, &mut epochs)?;
+        if let Some(log_start_offset) = self.log_start_offset
+            && log_start_offset > tail.next_offset
+        {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, log_start_offset, log_end_offset = tail.next_offset,
+                "the log ends before its start offset, beginning anew there"
+            );
+            self.remove_below_start(segments, was_clean)?;
+            segments = vec![Segment::create(&dir, log_start_offset, &self.config)?];
+            epochs.clear();
+            self.recovery_point = log_start_offset;
+            tail = Tail {
+                next_offset: log_start_offset,
+                index_builder: IndexBuilder::new(),
+            };
         }
-        self.assemble(dir, topic_id, segments, tail, epochs)
+        let log = self.assemble(dir, topic_id, segments, tail, epochs)?;
+        // A checkpoint of 0 would make the next recovery take old gaps for new ones.
+        if is_recovery_point_unknown
+            && let Err(error) = log.flush_below(log.active_segment()?.base_offset())
+        {
+            tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
+        }
+        Ok(log)
     }
 
-    fn report_holes(&self, segments: &[Segment]) {
+    /// Below this offset a gap between two segments may be the work of compaction.
+    fn compacted_below(&self) -> i64 {
         if self.config.cleanup_policy.compact {
-            return;
+            return i64::MAX;
         }
-        let compacted = self.log_dir.cleaner_offsets.get(&self.topic_partition);
-        report_holes(&self.topic_partition, segments, compacted.unwrap_or(0));
+        self.log_dir
+            .cleaner_offsets
+            .get(&self.topic_partition)
+            .unwrap_or(0)
     }
 
     fn read_topic_id(&self) -> Result<Option<crate::types::TopicId>, StorageError> {
@@ -183,73 +135,18 @@ impl OpenLog {
             // Not forced to disk when it was written; the metadata log knows the id.
             Err(error @ StorageError::Corrupt { .. }) => {
                 tracing::warn!(%error, "going on without the topic id");
-                remove(&self.dir.join(PARTITION_METADATA))?;
+                keep_file(&self.dir.join(PARTITION_METADATA), "it holds no topic id")?;
                 Ok(None)
             }
             other => other,
         }
     }
 
-    /// Puts compacted segments in place that were written in full before a crash, over those they replace. The
-    /// log's own `.swap` is made last and put in place first, so it says how far things had come; the sparse
-    /// indexes are built again, and the transaction index is kept.
-    fn finish_swaps(&self, listing: &mut Listing) -> Result<(), StorageError> {
-        for base_offset in std::mem::take(&mut listing.swapped_logs) {
-            let name = |suffix| self.dir.join(file_name(base_offset, suffix));
-            tracing::info!(segment = %name(LOG_SUFFIX).display(), "finishing the swap of a compacted segment");
-            for suffix in LOG_LAST {
-                remove(&name(suffix))?;
-            }
-            let dir: Arc<Path> = Arc::from(self.dir.as_path());
-            Segment::rename_files(&dir, base_offset, LOG_LAST, SWAP_SUFFIX, "")?;
-            let compacted = Segment::open(&dir, base_offset, &self.config)?;
-            let mut end_offset = base_offset;
-            compacted.scan(0, compacted.size(), |_, header, _| {
-                end_offset = header.next_offset();
-                Ok(())
-            })?;
-            compacted.close();
-            let replaced: Vec<i64> = listing
-                .logs
-                .range(base_offset + 1..end_offset.max(base_offset + 1))
-                .copied()
-                .collect();
-            for old in replaced {
-                for suffix in LOG_LAST {
-                    remove(&self.dir.join(file_name(old, suffix)))?;
-                }
-                listing.logs.remove(&old);
-            }
-            listing.logs.insert(base_offset);
-            listing.indexes.remove(&base_offset);
-            listing.time_indexes.remove(&base_offset);
-            if name(TXN_INDEX_SUFFIX).exists() {
-                listing.txn_indexes.insert(base_offset);
-            } else {
-                listing.txn_indexes.remove(&base_offset);
-            }
-        }
-        for base_offset in std::mem::take(&mut listing.swapped_txn_indexes) {
-            let log = file_name(base_offset, LOG_SUFFIX);
-            let is_of_old_log = self.dir.join(format!("{log}{CLEANED_SUFFIX}")).exists();
-            let name = file_name(base_offset, TXN_INDEX_SUFFIX);
-            let swap = self.dir.join(format!("{name}{SWAP_SUFFIX}"));
-            if is_of_old_log || !listing.logs.contains(&base_offset) {
-                remove(&swap)?;
-            } else if swap.exists() {
-                std::fs::rename(&swap, self.dir.join(name))
-                    .map_err(|error| StorageError::io("rename", &swap, error))?;
-                listing.txn_indexes.insert(base_offset);
-            }
-        }
-        Ok(())
-    }
-
     fn load_segments(
         &self,
         dir: &Arc<Path>,
         listing: &Listing,
-        epochs: &mut LeaderEpochCache,
+        trust: Trust,
     ) -> Result<(Vec<Segment>, Tail), StorageError> {
         let interval = self.config.index_interval_bytes;
         let mut segments = Vec::with_capacity(listing.logs.len().max(1));
@@ -265,13 +162,11 @@ impl OpenLog {
                 segment.txn_index.assume_empty();
             }
         }
-        let count = segments.len();
-        let mut index = if self.was_clean {
-            count - 1
-        } else {
-            segments
-                .partition_point(|segment| segment.base_offset() <= self.recovery_point)
-                .saturating_sub(1)
+        let index = match trust {
+            Trust::Headers => segments.len() - 1,
+            Trust::NothingFrom(offset) => segments
+                .partition_point(|segment| segment.base_offset() <= offset)
+                .saturating_sub(1),
         };
         for segment in &segments[..index] {
             let base_offset = segment.base_offset();
@@ -285,31 +180,66 @@ impl OpenLog {
                 segment.close();
             }
         }
-        let trust = if self.was_clean {
-            Trust::Headers
-        } else {
-            Trust::NothingFrom(self.recovery_point)
-        };
-        loop {
-            let tail = recover_segment(
-                &mut segments[index],
-                trust,
-                epochs,
-                interval,
-                index + 1 == count,
-            )?;
-            if tail.was_cut && index + 1 < count {
-                for dropped in segments.drain(index + 1..) {
-                    tracing::warn!(segment = %dropped.path().display(), "dropping a segment behind a damaged one");
-                    dropped.rename_to_deleted()?;
-                }
+        let mut later = VecDeque::from(segments.split_off(index));
+        while let Some(mut segment) = later.pop_front() {
+            let is_active = later.is_empty();
+            let mut truncate = |segment: &mut Segment, damage: &Damage| {
+                self.truncate_at(segment, damage, &mut later)
+            };
+            let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
+            if later.front().is_some_and(|next| {
+                self.is_lost_in_crash(&segment, tail.next_offset..next.base_offset())
+            }) {
+                keep_segments(
+                    dir,
+                    later.drain(..),
+                    "a crash lost records before this segment",
+                )?;
             }
-            if index + 1 >= segments.len() {
+            if later.is_empty() {
+                segments.push(segment);
                 return Ok((segments, tail));
             }
-            segments[index].close();
-            index += 1;
+            segment.close();
+            segments.push(segment);
         }
+        Err(StorageError::corrupt(dir, "no segment"))
+    }
+
+    /// Whether the offsets in the `gap` after `segment` were written but never flushed. The log must end before them,
+    /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
+    fn is_lost_in_crash(&self, segment: &Segment, gap: Range<i64>) -> bool {
+        let recovery_point = self.log_dir.recovery_points.get(&self.topic_partition);
+        let compacted_below = self.log_dir.cleaner_offsets.get(&self.topic_partition);
+        !gap.is_empty()
+            && recovery_point.is_some_and(|offset| offset <= gap.start)
+            && compacted_below.is_none_or(|offset| offset <= segment.base_offset())
+    }
+
+    /// Ends `segment` at the damage. The `later` segments leave the log too, unless they continue it without a gap.
+    fn truncate_at(
+        &self,
+        segment: &mut Segment,
+        damage: &Damage,
+        later: &mut VecDeque<Segment>,
+    ) -> Result<(), StorageError> {
+        let remainder = damage.remainder(segment)?;
+        if later
+            .front()
+            .is_some_and(|next| next.base_offset() != damage.offset)
+        {
+            keep_segments(&self.dir, later.drain(..), "an earlier segment is damaged")?;
+        }
+        let is_torn = match remainder {
+            Remainder::Zeros => true,
+            Remainder::Torn => !self.was_clean,
+            Remainder::Unknown => false,
+        };
+        if is_torn && damage.offset >= self.recovery_point {
+            return damage.drop_remainder(segment);
+        }
+        self.log_dir.note_lost_records(&self.topic_partition);
+        damage.keep_remainder(segment)
     }
 
     fn assemble(
@@ -323,15 +253,16 @@ impl OpenLog {
         let first_offset = segments.first().map_or(0, Segment::base_offset);
         let log_start_offset = self.log_start_offset.unwrap_or(0).max(first_offset);
         let log_end_offset = tail.next_offset;
-        if log_start_offset > log_end_offset {
-            // Records were deleted up to an offset that the log lost in a crash; it goes on from there.
-            let ends = (log_start_offset, log_end_offset);
-            return self.start_over(&dir, topic_id, segments, ends, epochs);
-        }
         let segments = SegmentList::new(segments.into_iter().map(Arc::new).collect());
+        let check = EpochCheck {
+            topic_partition: &self.topic_partition,
+            segments: &segments,
+            start_offset: log_start_offset,
+            end_offset: log_end_offset,
+        };
+        check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
         self.load_producers(&mut producers, &segments, log_start_offset, log_end_offset)?;
-        epochs.trim(log_start_offset, log_end_offset);
         let high_watermark = self
             .high_watermark
             .unwrap_or(log_start_offset)
@@ -374,32 +305,27 @@ impl OpenLog {
         Ok(log)
     }
 
-    fn start_over(
-        mut self,
-        dir: &Arc<Path>,
-        topic_id: Option<crate::types::TopicId>,
+    /// Removes segments that all lie below the log's start: records were deleted up to an offset that a crash then
+    /// lost. A clean stop cannot leave that, so after one the checkpoint may be wrong and the files are kept.
+    fn remove_below_start(
+        &self,
         segments: Vec<Segment>,
-        (log_start_offset, log_end_offset): (i64, i64),
-        mut epochs: LeaderEpochCache,
-    ) -> Result<Log, StorageError> {
-        tracing::warn!(
-            topic_partition = %self.topic_partition, log_start_offset, log_end_offset,
-            "the log ends before its start offset, beginning anew there"
-        );
+        was_clean: bool,
+    ) -> Result<(), StorageError> {
+        if was_clean {
+            self.log_dir.note_lost_records(&self.topic_partition);
+            return keep_segments(
+                &self.dir,
+                segments.into_iter(),
+                "the log ends before its start offset",
+            );
+        }
         for segment in &segments {
             for path in segment.rename_to_deleted()? {
                 remove(&path)?;
             }
         }
-        let new = Segment::create(dir, log_start_offset, &self.config)?;
-        epochs.truncate_from_end(log_start_offset);
-        self.recovery_point = log_start_offset;
-        let tail = Tail {
-            next_offset: log_start_offset,
-            index_builder: crate::segment::IndexBuilder::new(),
-            was_cut: false,
-        };
-        self.assemble(Arc::clone(dir), topic_id, vec![new], tail, epochs)
+        Ok(())
     }
 
     /// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole.
@@ -435,7 +361,7 @@ impl OpenLog {
             now_ms: self.now_ms,
             expiration_ms: self.producer_id_expiration_ms,
         };
-        Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
+        let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
             if txn.is_aborted
                 && let Some((_, txns)) = doubtful
                     .iter_mut()
@@ -444,7 +370,19 @@ impl OpenLog {
                 txns.push(aborted(txn));
             }
         })?;
-        for (segment, txns) in doubtful {
+        for (segment, mut txns) in doubtful {
+            if !is_complete && let Ok(known) = segment.txn_index.entries() {
+                // The index knows of batches that can no longer be read.
+                txns.splice(
+                    ..0,
+                    known
+                        .iter()
+                        .copied()
+                        .filter(|txn| txn.last_offset < end_offset),
+                );
+                txns.sort_by_key(|txn| txn.last_offset);
+                txns.dedup_by_key(|txn| txn.last_offset);
+            }
             let fits = segment
                 .txn_index
                 .entries()
@@ -462,17 +400,4 @@ impl OpenLog {
         }
         Ok(())
     }
-}
-
-fn rebuild_epochs(segments: &[Segment], epochs: &mut LeaderEpochCache) -> Result<(), StorageError> {
-    for segment in segments {
-        segment.scan(0, segment.size(), |_, header, _| {
-            if header.partition_leader_epoch >= 0 {
-                let epoch = LeaderEpoch(header.partition_leader_epoch);
-                epochs.assign(epoch, header.base_offset);
-            }
-            Ok(())
-        })?;
-    }
-    Ok(())
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::checkpoint::sync_dir;
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::producer_state::{
@@ -11,6 +12,8 @@ use crate::producer_state::{
 use crate::record_batch::BatchHeader;
 use crate::segment::{Segment, SegmentList};
 
+use super::damage::keep_file;
+use super::listing::remove;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
 
 impl Log {
@@ -42,10 +45,7 @@ impl Log {
         let segments = self.segments.load();
         let newest = segments.floor(scan.before_offset().saturating_sub(1));
         for segment in segments.as_slice()[..=newest].iter().rev() {
-            segment.scan(0, segment.size(), |_, header, _| {
-                scan.observe(header);
-                Ok(())
-            })?;
+            segment.scan_readable(0, |header, _| scan.observe(header))?;
             scan.end_segment();
             if scan.is_done() {
                 break;
@@ -167,43 +167,41 @@ impl Log {
 
     /// Makes `producers` what the log up to `end_offset` says: the latest snapshot at or before
     /// `latest_snapshot`, then the batches that follow it. `on_completed` is told of every transaction that ends,
-    /// with the segment of its marker. Snapshots that cannot be read are removed.
+    /// with the segment of its marker. Corrupt snapshots are set aside. Returns whether every batch could be read.
     pub(super) fn rebuild_producers(
         producers: &mut ProducerStateManager,
         segments: &SegmentList,
         replay: &Replay<'_>,
         mut on_completed: impl FnMut(&Arc<Segment>, &CompletedTxn),
-    ) -> Result<(), StorageError> {
-        let from = load_snapshot(producers, replay)?;
+    ) -> Result<bool, StorageError> {
+        // Batches below the log's start count too: a transaction may have begun there.
+        let first = segments.as_slice().first();
+        let first_offset = first.map_or(replay.log_start_offset, |first| first.base_offset());
+        let from = load_snapshot(producers, replay, first_offset)?;
+        let mut is_complete = true;
         for segment in &segments.as_slice()[segments.floor(from)..] {
             let size = segment.size();
             let start = if from > segment.base_offset() {
                 match segment.find(from, size) {
                     Ok(Some(found)) => found.position,
                     Ok(None) => continue,
-                    // Bad bytes below the recovery point are reported by whoever reads them.
-                    Err(error) => {
-                        tracing::warn!(%error, "cannot replay producers from a damaged segment");
-                        continue;
-                    }
+                    Err(ReadError::Storage(error)) => return Err(error),
+                    // The scan reports the damage and skips it.
+                    Err(_) => 0,
                 }
             } else {
                 0
             };
-            segment.scan(start, size, |_, header, bytes| {
-                if header.base_offset >= replay.end_offset {
-                    return Err("the end".to_owned());
-                }
-                if header.base_offset >= from
+            is_complete &= segment.scan_readable(start, |header, bytes| {
+                if (from..replay.end_offset).contains(&header.base_offset)
                     && let Some(txn) = producers.apply(header, bytes)
                 {
                     on_completed(segment, &txn);
                 }
-                Ok(())
             })?;
         }
         producers.update_map_end_offset(replay.end_offset);
-        Ok(())
+        Ok(is_complete)
     }
 
     /// Sets what readers see of the producers' state after it was rebuilt.
@@ -232,14 +230,17 @@ pub(super) struct Replay<'a> {
 fn load_snapshot(
     producers: &mut ProducerStateManager,
     replay: &Replay<'_>,
+    first_offset: i64,
 ) -> Result<i64, StorageError> {
     for (offset, path) in snapshot_file::list_snapshots(replay.dir)?.into_iter().rev() {
         if offset > replay.end_offset {
-            // Of batches that were cut off.
-            remove(&path);
+            // Of truncated batches. It must be gone for good before others take their offsets.
+            remove(&path)?;
+            sync_dir(replay.dir).map_err(|error| StorageError::io("flush", replay.dir, error))?;
             continue;
         }
-        if offset > replay.latest_snapshot {
+        // One before the first segment may hold open transactions whose markers are gone.
+        if offset > replay.latest_snapshot || offset < first_offset {
             continue;
         }
         match snapshot_file::read_snapshot(&path) {
@@ -247,20 +248,12 @@ fn load_snapshot(
                 producers.load(&snapshot, offset, replay.now_ms, replay.expiration_ms);
                 return Ok(offset);
             }
-            Err(error) => {
-                tracing::warn!(%error, "removing a producer snapshot that cannot be read");
-                remove(&path);
-            }
+            Err(StorageError::Corrupt { reason, .. }) => keep_file(&path, &reason)?,
+            Err(error) => return Err(error),
         }
     }
-    producers.clear(replay.log_start_offset);
-    Ok(replay.log_start_offset)
-}
-
-fn remove(path: &std::path::Path) {
-    if let Err(error) = std::fs::remove_file(path) {
-        tracing::warn!(snapshot = %path.display(), %error, "cannot remove a producer snapshot");
-    }
+    producers.clear(first_offset);
+    Ok(first_offset)
 }
 
 /// The transaction index's entry for an aborted transaction.

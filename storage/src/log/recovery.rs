@@ -1,15 +1,15 @@
 //! Making sure of a log's tail when it is opened.
 //!
 //! After a clean stop only the batches behind the last index entry of the active segment are looked at, and only
-//! their headers. After a crash everything from the recovery point on is read, checksums included, and cut off at
-//! the first byte that is wrong; what precedes it was on disk for sure.
+//! their headers. After a crash everything from the recovery point on is read, checksums included, up to the
+//! first byte that is wrong; what precedes the recovery point was on disk for sure.
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
-use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::record_batch::{BatchHeader, verify_crc};
 use crate::segment::{IndexBuilder, Segment};
-use crate::types::LeaderEpoch;
+
+use super::damage::Damage;
 
 /// How sure the batches are before they are looked at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,8 +27,6 @@ pub(super) struct Tail {
     pub(super) next_offset: i64,
     /// What the indexes go on with.
     pub(super) index_builder: IndexBuilder,
-    /// Something was wrong and has been cut off.
-    pub(super) was_cut: bool,
 }
 
 /// Where a walk begins, and the index entries that stay.
@@ -59,6 +57,10 @@ impl Start {
                 return None;
             }
             times.retain(|entry| entry.offset <= last.offset);
+            // The time index must know the largest timestamp of the batches that are skipped.
+            if times.is_empty() || segment.time_index.is_full() {
+                return None;
+            }
             Some(Self {
                 position: last.position,
                 offsets,
@@ -110,36 +112,37 @@ impl FoundTimes {
     }
 }
 
-/// Walks over the tail of `segment`, cuts off what is wrong, and makes both sparse indexes fit.
+/// Walks over the tail of `segment`, has `truncate` remove what is wrong, and makes both sparse indexes fit.
 pub(super) fn recover_segment(
     segment: &mut Segment,
     trust: Trust,
-    epochs: &mut LeaderEpochCache,
+    truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
 ) -> Result<Tail, StorageError> {
     let start = match trust {
         Trust::Headers => Start::at_index_entry(segment, i64::MAX),
         Trust::NothingFrom(offset) if offset > segment.base_offset() => {
-            Start::at_index_entry(segment, offset)
+            // Only entries below the recovery point are known to be in both indexes.
+            Start::at_index_entry(segment, offset - 1)
         }
         Trust::NothingFrom(_) => Start::of_segment(),
     };
-    let from = |segment: &mut Segment, epochs: &mut LeaderEpochCache, start| {
+    let mut from = |segment: &mut Segment, start| {
         recover_from(
             segment,
             start,
             trust,
-            epochs,
+            truncate,
             index_interval_bytes,
             is_active,
         )
     };
-    match from(segment, epochs, start)? {
+    match from(segment, start)? {
         Some(tail) => Ok(tail),
         // Not one good batch from the entry on: where the kept part ends is only known by walking
         // over it.
-        None => from(segment, epochs, Start::of_segment())?.ok_or_else(|| {
+        None => from(segment, Start::of_segment())?.ok_or_else(|| {
             StorageError::corrupt(segment.path(), "a walk from the start found no end")
         }),
     }
@@ -151,7 +154,7 @@ fn recover_from(
     segment: &mut Segment,
     start: Start,
     trust: Trust,
-    epochs: &mut LeaderEpochCache,
+    truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
 ) -> Result<Option<Tail>, StorageError> {
@@ -168,10 +171,6 @@ fn recover_from(
         check(header, bytes, next_offset, trust)?;
         walked_any = true;
         next_offset = header.next_offset();
-        epochs.assign(
-            LeaderEpoch(header.partition_leader_epoch),
-            header.base_offset,
-        );
         if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
             offsets.push(offset);
             if times
@@ -189,13 +188,13 @@ fn recover_from(
     if start_position > 0 && !walked_any {
         return Ok(None);
     }
-    let was_cut = end.damage.is_some();
-    if let Some(damage) = end.damage {
-        tracing::warn!(
-            segment = %segment.path().display(), position = end.position, size = segment.size(),
-            offset = next_offset, %damage, "cutting off a damaged tail"
-        );
-        segment.cut_to(end.position)?;
+    if let Some(reason) = end.damage {
+        let damage = Damage {
+            position: end.position,
+            offset: next_offset,
+            reason,
+        };
+        truncate(segment, &damage)?;
     }
     // A roll adds the largest timestamp as the last entry.
     if let Some(max) = builder.max_timestamp()
@@ -212,7 +211,6 @@ fn recover_from(
     Ok(Some(Tail {
         next_offset,
         index_builder: builder,
-        was_cut,
     }))
 }
 
@@ -224,10 +222,13 @@ fn check(header: &BatchHeader, bytes: &[u8], next_offset: i64, trust: Trust) -> 
             header.last_offset()
         ));
     }
-    if trust == Trust::Headers {
-        return Ok(());
+    match trust {
+        Trust::NothingFrom(offset) if header.last_offset() >= offset => {
+            verify_crc(bytes).map_err(|error| error.to_string())
+        }
+        // A bad checksum below the recovery point is for readers to find; it must not cost the batches after it.
+        _ => Ok(()),
     }
-    verify_crc(bytes).map_err(|error| error.to_string())
 }
 
 fn replace_if_changed(

@@ -44,6 +44,9 @@ impl Log {
                 .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?;
         }
         let base_offset = cleaned.base_offset();
+        // Recovery takes a gap beyond the recovery point for lost records.
+        let last = segments.floor(base_offset) + group.len() - 1;
+        self.checkpoint_flushed_below(segments.end_offset_of(last, self.log_end_offset()))?;
         let new = self
             .swap_files(base_offset, group)
             .inspect_err(|error| self.set_failed(error.clone()))?;

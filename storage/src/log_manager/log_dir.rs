@@ -62,6 +62,8 @@ pub(crate) struct LogDir {
     clean_mark: Option<CleanShutdownMark>,
     /// Whether the mark is still on the disk.
     is_marked: Mutex<bool>,
+    /// Whether a log turned out to lack records that were on disk.
+    has_lost_records: AtomicBool,
     /// Log starts that are not a segment's beginning.
     pub(crate) log_start_offsets: OffsetCheckpoint,
     /// What is on disk of each partition.
@@ -107,6 +109,7 @@ impl LogDir {
             _lock: lock,
             clean_mark,
             is_marked: Mutex::new(clean_mark.is_some()),
+            has_lost_records: AtomicBool::new(false),
             log_start_offsets: OffsetCheckpoint::open(path, LOG_START_OFFSET_CHECKPOINT),
             recovery_points: OffsetCheckpoint::open(path, RECOVERY_POINT_CHECKPOINT),
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT),
@@ -161,6 +164,19 @@ impl LogDir {
         self.clean_mark
     }
 
+    /// The mark of the last stop, unless a log has turned out to lack records that it had then.
+    pub(crate) fn valid_clean_mark(&self) -> Option<CleanShutdownMark> {
+        self.clean_mark
+            .filter(|_| !self.has_lost_records.load(Ordering::Acquire))
+    }
+
+    /// A log may lack records that were on disk, so the controller must not take this broker's replicas for complete.
+    pub(crate) fn note_lost_records(&self, topic_partition: &TopicPartition) {
+        if !self.has_lost_records.swap(true, Ordering::AcqRel) && self.clean_mark.is_some() {
+            tracing::warn!(%topic_partition, "flushed records may be missing: the last shutdown counts as unclean");
+        }
+    }
+
     /// Removes the mark from the disk, durably: from here on an end without a word is a crash.
     pub(crate) fn take_mark_off(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
@@ -174,7 +190,7 @@ impl LogDir {
     /// Puts the mark that was found back on the disk.
     pub(crate) fn put_mark_back(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
-        if let Some(mark) = self.clean_mark
+        if let Some(mark) = self.valid_clean_mark()
             && !*is_marked
         {
             mark.write(&self.path)?;

@@ -1,6 +1,7 @@
 //! All of a broker's logs: opening them on a few threads, making and deleting them, checkpoints, and the sweeps
 //! that the server calls with the time.
 
+mod clean_check;
 mod cleaner;
 mod contents;
 mod duplicates;
@@ -71,7 +72,8 @@ impl Default for LogManagerSettings {
 pub struct LogDirStatus {
     /// The directory.
     pub path: PathBuf,
-    /// Whether the last stop was clean.
+    /// Whether the last stop was clean and no flushed record is known to be missing, see
+    /// [`LogManager::verify_clean_shutdown`].
     pub was_clean: bool,
     /// The broker epoch at the last clean stop, -1 when unknown.
     pub previous_broker_epoch: i64,
@@ -132,7 +134,7 @@ impl LogManager {
         self.dirs
             .iter()
             .map(|log_dir| {
-                let mark = log_dir.clean_mark();
+                let mark = log_dir.valid_clean_mark();
                 let (total_bytes, usable_bytes) = log_dir.space();
                 LogDirStatus {
                     path: log_dir.path().to_owned(),
@@ -517,6 +519,7 @@ fn forget_checkpoints(
         &log_dir.log_start_offsets,
         &log_dir.recovery_points,
         &log_dir.cleaner_offsets,
+        &log_dir.high_watermarks,
     ] {
         checkpoint.remove(topic_partition)?;
     }

@@ -108,20 +108,29 @@ impl Segment {
     /// The offset after the last batch; of an empty segment, where it begins. Looks only at the headers behind the
     /// last index entry.
     pub(crate) fn next_offset(&self) -> Result<i64, ReadError> {
+        let last = self.last_before(i64::MAX)?;
+        Ok(last.map_or(self.base_offset, |last| last.next_offset()))
+    }
+
+    /// The last batch that begins before `offset`.
+    pub(crate) fn last_before(&self, offset: i64) -> Result<Option<BatchHeader>, ReadError> {
         let end = self.size();
-        let mut next_offset = self.base_offset;
+        let mut last = None;
         if end > 0 {
             let map = self.map(end)?;
-            let start = self.floor_position(&map, i64::MAX, end);
+            let start = self.floor_position(&map, offset.saturating_sub(1), end);
             let mut position = start;
             for batch in Batches::new(map.get(start as usize..end as usize)) {
                 let (header, _) =
                     batch.map_err(|error| self.corrupt_at(position, &error.to_string()))?;
-                next_offset = header.next_offset();
+                if header.base_offset >= offset {
+                    break;
+                }
+                last = Some(header);
                 position += header.size_in_bytes() as u32;
             }
         }
-        Ok(next_offset)
+        Ok(last)
     }
 
     pub(crate) fn corrupt_at(&self, position: u32, reason: &str) -> ReadError {
@@ -196,6 +205,36 @@ impl Segment {
                 },
             };
             return Ok(ScanEnd { position, damage });
+        }
+    }
+
+    /// Shows the batches from `start` on to `visit`. After one that does not parse it continues at the next index
+    /// entry. Returns whether it saw all of them.
+    pub(crate) fn scan_readable(
+        &self,
+        mut start: u32,
+        mut visit: impl FnMut(&BatchHeader, &[u8]),
+    ) -> Result<bool, StorageError> {
+        let mut is_complete = true;
+        loop {
+            let end = self.scan(start, self.size(), |_, header, bytes| {
+                visit(header, bytes);
+                Ok(())
+            })?;
+            let Some(damage) = end.damage else {
+                return Ok(is_complete);
+            };
+            is_complete = false;
+            let entries = self.offset_index.entries().unwrap_or_else(|error| {
+                self.note_damage(&error.to_string());
+                Vec::new()
+            });
+            let next = entries.iter().find(|entry| entry.position > end.position);
+            start = next.map_or(self.size(), |entry| entry.position);
+            tracing::warn!(
+                segment = %self.path().display(), position = end.position, next_position = start, %damage,
+                "skipping damaged bytes; they stay in the segment"
+            );
         }
     }
 

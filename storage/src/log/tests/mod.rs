@@ -4,9 +4,12 @@ mod cleaner_checkpoint;
 mod compaction;
 mod concurrency;
 mod damage;
+mod derived_state;
 mod disk_full;
+mod epochs;
 mod failed_flush;
 mod full_index;
+mod kept;
 mod model;
 mod mutation;
 mod synced_names;
@@ -22,7 +25,7 @@ pub(crate) use failed_flush::FaultyDisk;
 use super::{AppendInfo, AppendOrigin, Log, OpenLog, Throttle};
 use crate::errors::AppendError;
 use crate::log_config::LogConfig;
-use crate::log_manager::LogDir;
+use crate::log_manager::{LogDir, LogManager, LogManagerSettings};
 use crate::record_batch::{Batches, DecompressLimits, RecordBatchBuilder, decode_records};
 use crate::types::{LeaderEpoch, TopicPartition};
 
@@ -95,6 +98,30 @@ impl Fixture {
         .open()
         .expect("a log opens whatever its files hold")
     }
+}
+
+/// A manager of one log directory that loads logs on this thread.
+fn open_manager(root: &Path) -> LogManager {
+    let settings = LogManagerSettings {
+        log_dirs: vec![root.to_owned()],
+        recovery_threads_per_dir: 1,
+        ..LogManagerSettings::default()
+    };
+    LogManager::open(settings).expect("opened")
+}
+
+fn start_manager(root: &Path, config: &LogConfig) -> LogManager {
+    let logs = open_manager(root);
+    assert!(logs.load_logs(&|_| config.clone(), NOW_MS).is_empty());
+    logs
+}
+
+/// A batch with the offset and the epoch that a leader gave it.
+fn placed(batch: &[u8], offset: i64, epoch: i32) -> Vec<u8> {
+    let mut bytes = batch.to_vec();
+    bytes[..8].copy_from_slice(&offset.to_be_bytes());
+    bytes[12..16].copy_from_slice(&epoch.to_be_bytes());
+    bytes
 }
 
 /// A batch of records whose values are the numbers from `first` on, a millisecond apart.

@@ -1,0 +1,147 @@
+//! What recovery does with bytes that cannot stay in the log.
+//!
+//! Only a torn tail beyond the recovery point is dropped. Everything else goes to a `.damaged` file in the partition's
+//! directory, which the broker neither reads nor removes while the partition exists.
+
+use std::fs::File;
+use std::io::{self, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use crate::checkpoint::sync_dir;
+use crate::errors::StorageError;
+use crate::mapped_file::prefault;
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
+use crate::segment::{LOG_LAST, Segment, file_name};
+
+use super::listing::remove;
+use super::old_format::refuse_old_format;
+
+/// Where the valid batches of a segment end, before its file does.
+#[derive(Debug)]
+pub(super) struct Damage {
+    pub(super) position: u32,
+    /// The offset after the last valid batch.
+    pub(super) offset: i64,
+    pub(super) reason: String,
+}
+
+/// What the bytes after the last valid batch are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Remainder {
+    /// Space that was never written.
+    Zeros,
+    /// The beginning of one batch.
+    Torn,
+    /// Anything else; it may hold records.
+    Unknown,
+}
+
+impl Remainder {
+    fn of(bytes: &[u8]) -> Self {
+        let Some(last_written) = bytes.iter().rposition(|byte| *byte != 0) else {
+            return Self::Zeros;
+        };
+        if last_written + 1 < BATCH_HEADER_BYTES {
+            return Self::Torn;
+        }
+        let Ok(header) = BatchHeader::parse(bytes) else {
+            return Self::Unknown;
+        };
+        // A damaged length also points beyond the end, but later batches follow it.
+        let later = header.next_offset()..header.next_offset().saturating_add(i32::MAX.into());
+        let is_later_batch =
+            |bytes| BatchHeader::parse(bytes).is_ok_and(|next| later.contains(&next.base_offset));
+        if header.size_in_bytes() <= bytes.len()
+            || bytes.windows(BATCH_HEADER_BYTES).any(is_later_batch)
+        {
+            Self::Unknown
+        } else {
+            Self::Torn
+        }
+    }
+}
+
+impl Damage {
+    /// Classifies the bytes from the damage on. Fails if they are messages of an old format.
+    pub(super) fn remainder(&self, segment: &Segment) -> Result<Remainder, StorageError> {
+        refuse_old_format(&segment.path(), self.position)?;
+        let bytes = segment.slice(self.position, segment.size())?;
+        // A read error must fail the recovery; it is no reason to truncate.
+        prefault(&bytes).map_err(|error| StorageError::io("read", segment.path(), error))?;
+        Ok(Remainder::of(&bytes))
+    }
+
+    /// Truncates the segment at the damage.
+    pub(super) fn drop_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
+        tracing::warn!(
+            segment = %segment.path().display(), position = self.position, size = segment.size(),
+            offset = self.offset, damage = %self.reason, "truncating a torn tail"
+        );
+        segment.cut_to(self.position)
+    }
+
+    /// Truncates the segment at the damage, once a copy of the rest is on disk.
+    pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
+        let kept = unused_name(&segment.path())?;
+        let copied = File::create_new(&kept).and_then(|mut file| {
+            let mut from = File::open(segment.path())?;
+            from.seek(SeekFrom::Start(self.position.into()))?;
+            io::copy(&mut from, &mut file)?;
+            file.sync_data()?;
+            kept.parent().map_or(Ok(()), sync_dir)
+        });
+        if let Err(error) = copied {
+            remove(&kept)?;
+            return Err(StorageError::io("copy damaged bytes to", &kept, error));
+        }
+        tracing::error!(
+            segment = %segment.path().display(), position = self.position, size = segment.size(),
+            offset = self.offset, damage = %self.reason, kept_in = %kept.display(),
+            "truncating a damaged segment; the removed bytes are kept"
+        );
+        segment.cut_to(self.position)
+    }
+}
+
+/// Takes segments out of the log and keeps their batches. The newest goes first, so that a crash leaves no hole.
+pub(super) fn keep_segments(
+    dir: &Path,
+    segments: impl DoubleEndedIterator<Item = Segment>,
+    reason: &str,
+) -> Result<(), StorageError> {
+    for segment in segments.rev() {
+        segment.close();
+        keep_file(&segment.path(), reason)?;
+        for suffix in LOG_LAST {
+            remove(&dir.join(file_name(segment.base_offset(), suffix)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Renames a file that cannot be used to `.damaged`, durably; an empty one is removed.
+pub(super) fn keep_file(path: &Path, reason: &str) -> Result<(), StorageError> {
+    let failed = |error| StorageError::io("set aside", path, error);
+    if path.metadata().map_err(failed)?.len() == 0 {
+        tracing::warn!(file = %path.display(), reason, "removing an empty file");
+        remove(path)?;
+    } else {
+        let kept = unused_name(path)?;
+        std::fs::rename(path, &kept).map_err(failed)?;
+        tracing::error!(file = %path.display(), reason, kept_in = %kept.display(), "a file cannot be used; it is kept");
+    }
+    path.parent().map_or(Ok(()), sync_dir).map_err(failed)
+}
+
+/// `<path>.<n>.damaged` with the lowest free n.
+fn unused_name(path: &Path) -> Result<PathBuf, StorageError> {
+    let mut number = 1u64;
+    loop {
+        let name = path.with_added_extension(format!("{number}.damaged"));
+        match name.try_exists() {
+            Ok(false) => return Ok(name),
+            Ok(true) => number += 1,
+            Err(error) => return Err(StorageError::io("look for", &name, error)),
+        }
+    }
+}

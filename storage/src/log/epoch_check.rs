@@ -1,0 +1,200 @@
+//! Checks the leader epoch checkpoint against the batches when a log is opened, and repairs it.
+//!
+//! Epochs never decrease along a log. So the checkpoint is right if it is right for the first and the last batch of
+//! each entry, and the start of an epoch can be found by bisection. Neither reads a whole segment.
+
+use std::sync::Arc;
+
+use crate::errors::{ReadError, StorageError};
+use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
+use crate::record_batch::BatchHeader;
+use crate::segment::{Segment, SegmentList};
+use crate::types::{LeaderEpoch, TopicPartition};
+
+/// The batches of a log from its start offset to its end offset.
+pub(super) struct EpochCheck<'a> {
+    pub(super) topic_partition: &'a TopicPartition,
+    pub(super) segments: &'a SegmentList,
+    pub(super) start_offset: i64,
+    pub(super) end_offset: i64,
+}
+
+impl EpochCheck<'_> {
+    /// Makes `epochs` agree with the batches.
+    pub(super) fn run(&self, epochs: &mut LeaderEpochCache) -> Result<(), StorageError> {
+        epochs.trim(self.start_offset, self.end_offset);
+        if self.agrees(epochs)? {
+            return Ok(());
+        }
+        let found = epochs.entries().to_vec();
+        let mut entries = self.epochs_of_batches()?;
+        // Only the checkpoint knows where an epoch began whose first batches were compacted away.
+        for entry in &found {
+            if self.is_possible(entry)? {
+                entries.push(*entry);
+            }
+        }
+        entries.sort_by_key(|entry| entry.start_offset);
+        epochs.clear();
+        for entry in entries {
+            epochs.assign(LeaderEpoch(entry.epoch), entry.start_offset);
+        }
+        epochs.trim(self.start_offset, self.end_offset);
+        if epochs.entries() == found {
+            return Ok(());
+        }
+        let first_corrected = epochs.entries().iter().find(|new| !found.contains(new));
+        tracing::warn!(
+            topic_partition = %self.topic_partition,
+            epoch = first_corrected.map(|entry| entry.epoch),
+            start_offset = first_corrected.map(|entry| entry.start_offset),
+            "the leader epoch checkpoint did not match the batches and was repaired"
+        );
+        match epochs.flush() {
+            // The log can be read meanwhile; the next append writes the file.
+            Err(error) if error.is_storage_full() => {
+                tracing::warn!(%error, "cannot write the leader epoch checkpoint");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    fn agrees(&self, epochs: &LeaderEpochCache) -> Result<bool, StorageError> {
+        let is_right = |batch: BatchHeader| {
+            let epoch = Some(LeaderEpoch(batch.partition_leader_epoch));
+            let ends = [
+                batch.base_offset.max(self.start_offset),
+                batch.last_offset(),
+            ];
+            batch.partition_leader_epoch < 0
+                || ends
+                    .iter()
+                    .all(|end| epochs.epoch_for_offset(*end) == epoch)
+        };
+        let starts = epochs.entries().iter().map(|entry| entry.start_offset);
+        let inner = starts.filter(|start| *start > self.start_offset);
+        for offset in inner.chain([self.start_offset, self.end_offset]) {
+            if !(self.batch_before(offset)?.is_none_or(is_right)
+                && self.batch_from(offset)?.is_none_or(is_right))
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether no batch contradicts the entry.
+    fn is_possible(&self, entry: &EpochEntry) -> Result<bool, StorageError> {
+        let is_earlier = |batch: BatchHeader| batch.partition_leader_epoch < entry.epoch;
+        let can_follow = |batch: BatchHeader| {
+            let epoch = batch.partition_leader_epoch;
+            epoch == entry.epoch || (epoch > entry.epoch && batch.base_offset > entry.start_offset)
+        };
+        Ok(self
+            .batch_before(entry.start_offset)?
+            .is_none_or(is_earlier)
+            && self.batch_from(entry.start_offset)?.is_none_or(can_follow))
+    }
+
+    /// The last batch that begins before `offset`.
+    fn batch_before(&self, offset: i64) -> Result<Option<BatchHeader>, StorageError> {
+        if offset <= self.start_offset {
+            return Ok(None);
+        }
+        let earlier = &self.segments.as_slice()[..=self.segments.floor(offset - 1)];
+        let batch = self.search(earlier.iter().rev(), |segment| segment.last_before(offset))?;
+        Ok(batch.filter(|batch| batch.last_offset() >= self.start_offset))
+    }
+
+    /// The first batch that reaches `offset`.
+    fn batch_from(&self, offset: i64) -> Result<Option<BatchHeader>, StorageError> {
+        if offset >= self.end_offset {
+            return Ok(None);
+        }
+        let later = &self.segments.as_slice()[self.segments.floor(offset)..];
+        self.search(later.iter(), |segment| first_from(segment, offset))
+    }
+
+    /// The first batch that `find` returns. Damaged segments are skipped.
+    fn search<'s>(
+        &self,
+        segments: impl Iterator<Item = &'s Arc<Segment>>,
+        find: impl Fn(&Segment) -> Result<Option<BatchHeader>, ReadError>,
+    ) -> Result<Option<BatchHeader>, StorageError> {
+        for segment in segments.filter(|segment| segment.size() > 0) {
+            let found = find(segment);
+            let active = self.segments.active();
+            if !active.is_some_and(|active| Arc::ptr_eq(active, segment)) {
+                segment.close();
+            }
+            match found {
+                Ok(None) => {}
+                Ok(found) => return Ok(found),
+                Err(ReadError::Storage(error)) => return Err(error),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot check the leader epoch of a damaged batch")
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn epochs_of_batches(&self) -> Result<Vec<EpochEntry>, StorageError> {
+        let mut entries: Vec<EpochEntry> = Vec::new();
+        let mut add = |batch: &BatchHeader| {
+            let (epoch, start_offset) = (batch.partition_leader_epoch, batch.base_offset);
+            if entries.last().is_none_or(|last| last.epoch != epoch) {
+                entries.push(EpochEntry {
+                    epoch,
+                    start_offset,
+                });
+            }
+        };
+        for segment in &self.segments.as_slice()[self.segments.floor(self.start_offset)..] {
+            match first_batches_of_epochs(segment) {
+                Ok(batches) => batches.iter().for_each(&mut add),
+                Err(ReadError::Storage(error)) => return Err(error),
+                Err(_) => {
+                    segment.scan_readable(0, |batch, _| add(batch))?;
+                }
+            }
+            segment.close();
+        }
+        Ok(entries)
+    }
+}
+
+fn first_from(segment: &Segment, offset: i64) -> Result<Option<BatchHeader>, ReadError> {
+    Ok(segment
+        .find(offset, segment.size())?
+        .map(|found| found.header))
+}
+
+/// The first batch of each epoch in a segment.
+fn first_batches_of_epochs(segment: &Segment) -> Result<Vec<BatchHeader>, ReadError> {
+    let mut firsts = Vec::new();
+    let Some(last) = segment.last_before(i64::MAX)? else {
+        return Ok(firsts);
+    };
+    let mut low = segment.base_offset();
+    while let Some(first) = first_from(segment, low)? {
+        firsts.push(first);
+        let is_same =
+            |batch: BatchHeader| batch.partition_leader_epoch == first.partition_leader_epoch;
+        let mut high = last.last_offset();
+        if is_same(last) || low >= high {
+            break;
+        }
+        low += 1;
+        while low < high {
+            let middle = low + (high - low) / 2;
+            if first_from(segment, middle)?.is_some_and(is_same) {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+        }
+    }
+    Ok(firsts)
+}

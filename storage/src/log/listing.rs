@@ -1,0 +1,197 @@
+//! The files in a partition's directory, and finishing what a crash interrupted there.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use crate::checkpoint::{PARTITION_METADATA, sync_dir};
+use crate::errors::StorageError;
+use crate::producer_state::snapshot_file;
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchError, BatchHeader, verify_crc};
+use crate::segment::{
+    CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX,
+    TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
+};
+
+use super::old_format::refuse_old_format;
+
+const LOG_SWAP_SUFFIX: &str = ".log.swap";
+
+/// The files of a partition's directory.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) logs: BTreeSet<i64>,
+    pub(super) indexes: BTreeSet<i64>,
+    pub(super) time_indexes: BTreeSet<i64>,
+    pub(super) txn_indexes: BTreeSet<i64>,
+    snapshots: BTreeSet<i64>,
+    pub(super) has_metadata: bool,
+    swapped_logs: BTreeSet<i64>,
+    swapped_txn_indexes: BTreeSet<i64>,
+    leftovers: Vec<String>,
+}
+
+impl Listing {
+    pub(super) fn of(dir: &Path) -> Result<Self, StorageError> {
+        let failed = |error| StorageError::io("list", dir, error);
+        let mut listing = Self::default();
+        for file in std::fs::read_dir(dir).map_err(failed)? {
+            let name = file.map_err(failed)?.file_name();
+            let Some(name) = name.to_str() else { continue };
+            if let Some(base_offset) = base_offset_of(name, LOG_SUFFIX) {
+                listing.logs.insert(base_offset);
+            } else if let Some(base_offset) = base_offset_of(name, INDEX_SUFFIX) {
+                listing.indexes.insert(base_offset);
+            } else if let Some(base_offset) = base_offset_of(name, TIME_INDEX_SUFFIX) {
+                listing.time_indexes.insert(base_offset);
+            } else if let Some(base_offset) = base_offset_of(name, TXN_INDEX_SUFFIX) {
+                listing.txn_indexes.insert(base_offset);
+            } else if let Some(offset) = snapshot_file::snapshot_offset(name) {
+                listing.snapshots.insert(offset);
+            } else if name == PARTITION_METADATA {
+                listing.has_metadata = true;
+            } else if let Some(base_offset) = base_offset_of(name, LOG_SWAP_SUFFIX) {
+                listing.swapped_logs.insert(base_offset);
+            } else if let Some(base_offset) = base_offset_of(name, ".txnindex.swap") {
+                listing.swapped_txn_indexes.insert(base_offset);
+            } else if [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"]
+                .iter()
+                .any(|suffix| name.ends_with(suffix))
+            {
+                listing.leftovers.push(name.to_owned());
+            }
+        }
+        Ok(listing)
+    }
+
+    /// Fails if a segment begins with a message of format 0 or 1. To be called before any file is changed.
+    pub(super) fn refuse_old_formats(&self, dir: &Path) -> Result<(), StorageError> {
+        for (bases, suffix) in [
+            (&self.logs, LOG_SUFFIX),
+            (&self.swapped_logs, LOG_SWAP_SUFFIX),
+        ] {
+            for base_offset in bases {
+                refuse_old_format(&dir.join(file_name(*base_offset, suffix)), 0)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts compacted segments in place that were written in full before a crash, over those they replace. The
+    /// log's own `.swap` is made last and put in place first, so it says how far things had come; the sparse
+    /// indexes are built again, and the transaction index is kept.
+    pub(super) fn finish_swaps(&mut self, dir: &Path) -> Result<(), StorageError> {
+        for base_offset in std::mem::take(&mut self.swapped_logs) {
+            let swap = dir.join(file_name(base_offset, LOG_SWAP_SUFFIX));
+            let log = dir.join(file_name(base_offset, LOG_SUFFIX));
+            let last_offset = verify_swap(&swap, base_offset)?;
+            tracing::info!(segment = %log.display(), "finishing the swap of a compacted segment");
+            let replaced = self.logs.range(base_offset..=last_offset).copied();
+            for old in replaced.chain([base_offset]).collect::<BTreeSet<_>>() {
+                for suffix in LOG_LAST {
+                    remove(&dir.join(file_name(old, suffix)))?;
+                }
+                for bases in [
+                    &mut self.logs,
+                    &mut self.indexes,
+                    &mut self.time_indexes,
+                    &mut self.txn_indexes,
+                ] {
+                    bases.remove(&old);
+                }
+            }
+            // Renamed last, so that the next start can do all this again.
+            sync_dir(dir)
+                .and_then(|()| std::fs::rename(&swap, &log))
+                .and_then(|()| sync_dir(dir))
+                .map_err(|error| StorageError::io("rename", &swap, error))?;
+            self.logs.insert(base_offset);
+        }
+        for base_offset in std::mem::take(&mut self.swapped_txn_indexes) {
+            let log = file_name(base_offset, LOG_SUFFIX);
+            let is_of_old_log = dir.join(format!("{log}{CLEANED_SUFFIX}")).exists();
+            let name = file_name(base_offset, TXN_INDEX_SUFFIX);
+            let swap = dir.join(format!("{name}{SWAP_SUFFIX}"));
+            if is_of_old_log || !self.logs.contains(&base_offset) {
+                remove(&swap)?;
+            } else {
+                std::fs::rename(&swap, dir.join(name))
+                    .map_err(|error| StorageError::io("rename", &swap, error))?;
+                self.txn_indexes.insert(base_offset);
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes temporary and deleted files, and indexes and snapshots of no segment.
+    pub(super) fn remove_leftovers(&self, dir: &Path) -> Result<(), StorageError> {
+        for name in &self.leftovers {
+            remove(&dir.join(name))?;
+        }
+        for (bases, suffix) in [
+            (&self.indexes, INDEX_SUFFIX),
+            (&self.time_indexes, TIME_INDEX_SUFFIX),
+            (&self.txn_indexes, TXN_INDEX_SUFFIX),
+        ] {
+            for base_offset in bases.difference(&self.logs) {
+                remove(&dir.join(file_name(*base_offset, suffix)))?;
+            }
+        }
+        for offset in self.stray_snapshots() {
+            remove(&dir.join(snapshot_file::snapshot_file_name(offset)))?;
+        }
+        Ok(())
+    }
+
+    /// The snapshots where no segment begins, as a compaction leaves them that was cut short. The newest one counts as
+    /// such only if it does not lie behind all segments: a clean stop writes one there.
+    fn stray_snapshots(&self) -> impl Iterator<Item = i64> {
+        let at_end = self
+            .snapshots
+            .last()
+            .filter(|newest| self.logs.last() < Some(newest));
+        let strays = self.snapshots.difference(&self.logs);
+        strays
+            .filter(move |offset| Some(*offset) != at_end)
+            .copied()
+    }
+}
+
+/// Checks every batch of a compacted segment before the segments that it replaces are deleted. Returns its last
+/// offset, or `base_offset` if it is empty.
+fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
+    let failed = |error| StorageError::io("read", path, error);
+    let file = File::open(path).map_err(failed)?;
+    let size = file.metadata().map_err(failed)?.len();
+    let (mut position, mut last_offset) = (0, base_offset);
+    while position < size {
+        let corrupt = |error: BatchError| {
+            StorageError::corrupt(path, format!("at position {position}: {error}"))
+        };
+        let read = |needed: usize| {
+            let available = (size - position) as usize;
+            if needed > available {
+                return Err(corrupt(BatchError::Truncated { needed, available }));
+            }
+            let mut bytes = vec![0; needed];
+            file.read_exact_at(&mut bytes, position).map_err(failed)?;
+            Ok(bytes)
+        };
+        let header = BatchHeader::parse(&read(BATCH_HEADER_BYTES)?).map_err(corrupt)?;
+        verify_crc(&read(header.size_in_bytes())?).map_err(corrupt)?;
+        last_offset = header.last_offset().max(base_offset);
+        position += header.size_in_bytes() as u64;
+    }
+    Ok(last_offset)
+}
+
+/// Removes a file, if it exists.
+pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
+    match std::fs::remove_file(path) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(StorageError::io("remove", path, error))
+        }
+        _ => Ok(()),
+    }
+}

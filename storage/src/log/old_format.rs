@@ -1,0 +1,48 @@
+//! Recognises message formats 0 and 1 (Apache Kafka before 0.11), so that recovery does not mistake them for damage.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+
+use crate::errors::StorageError;
+
+/// Offset, length, CRC-32 and magic of a message.
+const PREFIX_BYTES: usize = 17;
+/// The length of a format 0 message without key and value.
+const MIN_LENGTH: u32 = 14;
+
+/// Fails if a message of format 0 or 1 begins at `position` of a segment file.
+pub(super) fn refuse_old_format(path: &Path, position: u32) -> Result<(), StorageError> {
+    match old_magic_at(path, position) {
+        Ok(None) => Ok(()),
+        Ok(Some(magic)) => {
+            let reason = format!(
+                "message format v{magic} at position {position} is not supported, only v2 is; the segments are \
+                 unchanged. Consume the records from Apache Kafka and produce them to a new topic, or move the \
+                 segments of that format out of the directory and restart"
+            );
+            let error = io::Error::new(io::ErrorKind::Unsupported, reason);
+            Err(StorageError::io("open", path, error))
+        }
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
+        Err(error) => Err(StorageError::io("read", path, error)),
+    }
+}
+
+/// The checksum tells an old message from zeros, and from a batch whose magic byte is damaged.
+fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(position.into()))?;
+    let mut prefix = [0; PREFIX_BYTES];
+    file.read_exact(&mut prefix)?;
+    let [.., l0, l1, l2, l3, c0, c1, c2, c3, magic] = prefix;
+    let length = u32::from_be_bytes([l0, l1, l2, l3]);
+    if magic > 1 || length < MIN_LENGTH {
+        return Ok(None);
+    }
+    // The length counts from the checksum on, the checksum from the magic on.
+    let rest = file.take(u64::from(length) - 5);
+    let mut body = flate2::CrcReader::new(prefix[PREFIX_BYTES - 1..].chain(rest));
+    io::copy(&mut body, &mut io::sink())?;
+    Ok((body.crc().sum() == u32::from_be_bytes([c0, c1, c2, c3])).then_some(magic))
+}

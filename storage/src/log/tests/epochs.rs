@@ -1,0 +1,116 @@
+//! The leader epoch checkpoint agrees with the batches.
+
+use super::*;
+
+const RIGHT: &str = "0\n3\n0 0\n1 20\n4 50\n";
+
+/// The epochs of [`RIGHT`], up to offset 80, after a clean stop.
+fn stopped(segment_bytes: u32) -> Fixture {
+    let fixture = Fixture::new(LogConfig {
+        segment_bytes,
+        ..small_segments()
+    });
+    let log = fixture.open();
+    for (epoch, batches) in [(0, 10), (1, 15), (4, 15)] {
+        for _ in 0..batches {
+            log.append_as_leader(
+                &batch(0, 2),
+                LeaderEpoch(epoch),
+                AppendOrigin::Client,
+                NOW_MS,
+            )
+            .expect("appended");
+        }
+    }
+    log.close().expect("closed");
+    fixture
+}
+
+fn entries(log: &Log) -> Vec<(i32, i64)> {
+    let epochs = log.epochs.read();
+    epochs
+        .entries()
+        .iter()
+        .map(|entry| (entry.epoch, entry.start_offset))
+        .collect()
+}
+
+fn replicated(offset: i64, epoch: i32) -> Vec<u8> {
+    placed(&batch(offset, 1), offset, epoch)
+}
+
+#[test]
+fn recovery_from_the_middle_of_a_segment_moves_no_epoch() {
+    let fixture = stopped(1 << 20);
+    for recovery_point in (0..=80).step_by(10) {
+        let (log, text) = logged(|| fixture.open_after_crash(recovery_point));
+        assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
+        assert_eq!(text, "");
+    }
+}
+
+#[test]
+fn a_wrong_checkpoint_is_repaired_also_after_a_clean_stop() {
+    for (segment_bytes, was_clean) in [(700, true), (700, false), (1 << 20, true)] {
+        let fixture = stopped(segment_bytes);
+        let path = fixture.dir().join("leader-epoch-checkpoint");
+        for wrong in [
+            "3\n0 0\n1 48\n4 50",
+            "3\n0 0\n1 10\n4 50",
+            "3\n0 0\n1 21\n4 50",
+            "3\n0 18\n1 20\n4 50",
+            "3\n0 0\n2 20\n4 50",
+            "2\n0 0\n4 50",
+            "2\n0 0\n1 20",
+            "4\n0 0\n1 20\n4 50\n7 60",
+            "1\n-1 0",
+        ] {
+            std::fs::write(&path, format!("0\n{wrong}\n")).expect("written");
+            let (_, text) = logged(|| fixture.open_with(was_clean, 80));
+            assert!(text.contains("was repaired"), "{wrong:?}: {text}");
+            assert_eq!(
+                std::fs::read_to_string(&path).expect("read"),
+                RIGHT,
+                "{wrong:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_repair_keeps_epochs_whose_batches_were_compacted_away() {
+    let fixture = Fixture::new(small_segments());
+    let log = fixture.open();
+    let batches =
+        [(0, 0), (20, 2), (21, 3), (22, 3)].map(|(offset, epoch)| replicated(offset, epoch));
+    log.append_as_follower(&batches.concat().into(), LeaderEpoch(3), NOW_MS)
+        .expect("appended");
+    log.close().expect("closed");
+    let path = fixture.dir().join("leader-epoch-checkpoint");
+    std::fs::write(path, "0\n4\n0 0\n1 5\n2 10\n3 22\n").expect("written");
+    assert_eq!(
+        entries(&fixture.open_with(true, 23)),
+        [(0, 0), (1, 5), (2, 10), (3, 21)]
+    );
+}
+
+#[test]
+fn a_refused_fetch_leaves_no_epoch_behind() {
+    let fixture = stopped(700);
+    let log = fixture.open_with(true, 80);
+    let batches = [replicated(80, 4), replicated(81, 5), replicated(3, 5)];
+    log.append_as_follower(&batches.concat().into(), LeaderEpoch(5), NOW_MS)
+        .expect_err("refused");
+    assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
+}
+
+#[test]
+fn an_epoch_that_continues_after_an_empty_one_keeps_its_start() {
+    let fixture = stopped(700);
+    let log = fixture.open_with(true, 80);
+    log.assign_epoch_start(LeaderEpoch(5), 80)
+        .expect("assigned");
+    log.append_as_follower(&replicated(80, 4).into(), LeaderEpoch(6), NOW_MS)
+        .expect("appended");
+    assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
+}

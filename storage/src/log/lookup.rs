@@ -1,5 +1,7 @@
 //! Look-ups by time.
 
+use std::cmp::Reverse;
+
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
 use crate::record_batch::{BatchHeader, DecompressLimits, decode_records};
@@ -51,26 +53,31 @@ impl Log {
         let log_start_offset = self.log_start_offset();
         let mut candidates: Vec<(TimeEntry, &Segment)> = Vec::new();
         for segment in &segments.as_slice()[segments.floor(log_start_offset)..] {
-            let max = if segment.base_offset() >= log_start_offset {
-                segment.max_timestamp()?
-            } else {
-                segment.max_timestamp_from(log_start_offset)?
-            };
-            candidates.extend(max.map(|max| (max, &**segment)));
+            candidates.extend(segment.max_timestamp()?.map(|max| (max, &**segment)));
         }
         // The largest first; among equals the earliest, since sorting is stable.
-        candidates.sort_by_key(|(max, _)| std::cmp::Reverse(max.timestamp));
+        candidates.sort_by_key(|(max, _)| Reverse(max.timestamp));
+        let mut best: Option<TimestampedOffset> = None;
         for (max, segment) in candidates {
-            if max.timestamp < 0 {
-                return Ok(None);
+            if best
+                .is_some_and(|best| rank(&best) >= (max.timestamp, Reverse(segment.base_offset())))
+                || max.timestamp < 0
+            {
+                break;
             }
-            let found = first_at_or_after(segment, max.timestamp, log_start_offset, self.limits())?;
-            // None: all records of that time lie below the log's start, though their batch does not.
-            if let Some(found) = found {
-                return Ok((found.offset < upper_bound_offset).then_some(found));
-            }
+            let first_at = |time| first_at_or_after(segment, time, log_start_offset, self.limits());
+            let found = match first_at(max.timestamp)? {
+                // The records of that time lie below the log's start, or compaction has emptied their batch.
+                None => first_at(max_record_timestamp(
+                    segment,
+                    log_start_offset,
+                    self.limits(),
+                )?)?,
+                found => found,
+            };
+            best = best.into_iter().chain(found).max_by_key(rank);
         }
-        Ok(None)
+        Ok(best.filter(|best| best.offset < upper_bound_offset))
     }
 
     fn limits(&self) -> DecompressLimits {
@@ -78,6 +85,35 @@ impl Log {
             max_bytes: self.config.load().max_decompressed_message_bytes,
         }
     }
+}
+
+/// The larger timestamp wins, then the lower offset.
+fn rank(found: &TimestampedOffset) -> (i64, Reverse<i64>) {
+    (found.timestamp, Reverse(found.offset))
+}
+
+/// The largest timestamp of the segment's records from `min_offset` on, and at least 0.
+fn max_record_timestamp(
+    segment: &Segment,
+    min_offset: i64,
+    limits: DecompressLimits,
+) -> Result<i64, ReadError> {
+    let mut max = 0;
+    let Some(first) = segment.find(min_offset, segment.size())? else {
+        return Ok(max);
+    };
+    first_record(segment, &first, limits, |timestamp, offset| {
+        if offset >= min_offset {
+            max = max.max(timestamp);
+        }
+        false
+    })?;
+    segment.scan_readable(first.end_position(), |header, _| {
+        if header.records_count > 0 {
+            max = max.max(header.max_timestamp);
+        }
+    })?;
+    Ok(max)
 }
 
 /// The first record of the segment at or after `target_ms` and `min_offset`.
@@ -136,7 +172,7 @@ fn first_record(
     segment: &Segment,
     batch: &Found,
     limits: DecompressLimits,
-    is_it: impl Fn(i64, i64) -> bool,
+    mut is_it: impl FnMut(i64, i64) -> bool,
 ) -> Result<Option<TimestampedOffset>, ReadError> {
     let bytes = segment.slice(batch.position, batch.end_position())?;
     let corrupt =

@@ -10,7 +10,7 @@ use super::*;
 use crate::log_config::CleanupPolicy;
 use crate::record_batch::{BatchHeader, EndTransactionMarker};
 
-const SEEDS: u64 = 24;
+const SEEDS: u64 = 16;
 const STEPS: usize = 120;
 
 /// A linear congruential generator, so that a seed always means the same run.

@@ -8,17 +8,22 @@
 //! 2. Published bytes never change and are never cut off: truncation below the published end copies what is
 //!    kept to a new file. Slices handed out stay good after the file was renamed, unlinked or closed.
 //!
+//! A disk that cannot be read, or another process that shortens the file, raises SIGBUS all the same;
+//! [`read_errors`] describes how that becomes an error.
+//!
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
 //! partitions cost neither descriptors nor maps. This is the only file of the project with `unsafe` in it.
 #![allow(unsafe_code)]
+
+pub(crate) mod read_errors;
 
 use std::fmt;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
@@ -86,6 +91,8 @@ pub(crate) struct MappedFile {
     is_retired: AtomicBool,
     /// Set after a descriptor or map was stored, cleared before they are closed.
     is_open: AtomicBool,
+    /// Set for good when published bytes could not be read. Shared with the maps, which may outlive this.
+    is_unreadable: Arc<AtomicBool>,
 }
 
 impl MappedFile {
@@ -98,6 +105,7 @@ impl MappedFile {
             map: ArcSwapOption::empty(),
             is_retired: AtomicBool::new(false),
             is_open: AtomicBool::new(false),
+            is_unreadable: Arc::default(),
         }
     }
 
@@ -188,7 +196,7 @@ impl MappedFile {
     /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         match self.file() {
-            Err(_) if self.is_retired.load(Ordering::SeqCst) => Ok(()),
+            Err(_) if self.is_retired.load(Ordering::SeqCst) && self.is_open() => Ok(()),
             file => file?.sync_data().map_err(SyncError::Failed),
         }
     }
@@ -201,7 +209,11 @@ impl MappedFile {
         {
             return Ok(map);
         }
-        let map = Arc::new(FileMap::new(&*self.file()?, end.max(capacity))?);
+        let map = Arc::new(FileMap::new(
+            &*self.file()?,
+            end.max(capacity),
+            &self.is_unreadable,
+        )?);
         self.map.store(Some(Arc::clone(&map)));
         self.is_open.store(true, Ordering::SeqCst);
         Ok(map)
@@ -223,6 +235,27 @@ impl MappedFile {
     /// Makes sure that the path is never opened again.
     pub(crate) fn forget_path(&self) {
         self.is_retired.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether published bytes could not be read, so that a map has shown zeros in their place.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        // The reads of the map that this is asked about come first.
+        std::sync::atomic::fence(Ordering::Acquire);
+        self.is_unreadable.load(Ordering::SeqCst)
+    }
+
+    /// Marks the file as unreadable if it is shorter than its `published` length. The rest of its last page reads as
+    /// zeros then, without a signal.
+    pub(crate) fn check_len(&self, published: u64) -> io::Result<()> {
+        let file = match self.file() {
+            Err(_) if self.is_retired.load(Ordering::SeqCst) => return Ok(()),
+            file => file?,
+        };
+        // Cheaper than `fstat`, and nothing uses the descriptor's position.
+        if rustix::fs::seek(&*file, rustix::fs::SeekFrom::End(0))? < published {
+            self.is_unreadable.store(true, Ordering::SeqCst);
+        }
+        Ok(())
     }
 
     /// Whether there may be a descriptor or a map to close.
@@ -261,8 +294,14 @@ impl AsRef<[u8]> for MapOwner {
     }
 }
 
+impl Drop for MapOwner {
+    fn drop(&mut self) {
+        read_errors::unregister(&self.0);
+    }
+}
+
 impl FileMap {
-    fn new(file: &File, len: u64) -> io::Result<Self> {
+    fn new(file: &File, len: u64, is_unreadable: &Arc<AtomicBool>) -> io::Result<Self> {
         let len = usize::try_from(len).map_err(|_| io::ErrorKind::FileTooLarge)?;
         if len == 0 {
             return Ok(Self {
@@ -271,11 +310,14 @@ impl FileMap {
         }
         // SAFETY: a map is unsound when its bytes change or vanish under a reader. Readers only look at published
         // bytes, and those are neither overwritten nor cut off while any process of ours has them mapped (rules 1
-        // and 2 above). Other processes are kept out of the directory by its lock file.
+        // and 2 above). Other processes are kept out of the directory by its lock file. After a read error the bytes do
+        // change, once, to zeros: they stay mapped, and what was made of them is discarded.
         let map = unsafe { MmapOptions::new().len(len).map(file)? };
         // Reading ahead is asked for by `will_need` alone. Left to page faults it happens in whatever touches the
         // marked page: a write to a socket, on a thread that serves other connections.
         map.advise(Advice::Random)?;
+        install_sigbus_handler()?;
+        read_errors::register(&map, is_unreadable);
         Ok(Self {
             bytes: Bytes::from_owner(MapOwner(map)),
         })
@@ -363,129 +405,74 @@ pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
             rustix::mm::Advice::LinuxPopulateRead,
         )
     };
-    match result {
-        Ok(()) => Ok(()),
-        // Linux before 5.14: touch each page instead.
-        Err(rustix::io::Errno::INVAL) => {
-            let mut sum = 0u8;
-            for byte in bytes.iter().step_by(PAGE_BYTES).chain(bytes.last()) {
-                sum = sum.wrapping_add(*byte);
+    if result.is_err() {
+        // A read error, which this finds again, or Linux before 5.14.
+        touch_pages(bytes);
+    }
+    read_errors::check_intact(bytes)
+}
+
+/// Reads a byte of each page.
+fn touch_pages(bytes: &[u8]) {
+    for byte in bytes.iter().step_by(PAGE_BYTES).chain(bytes.last()) {
+        std::hint::black_box(*byte);
+    }
+}
+
+/// What SIGBUS did before [`on_sigbus`] was installed, or why that could not be installed.
+static PREVIOUS_ACTION: OnceLock<Result<libc::sigaction, io::ErrorKind>> = OnceLock::new();
+
+fn install_sigbus_handler() -> io::Result<()> {
+    let installed = PREVIOUS_ACTION.get_or_init(|| {
+        // SAFETY: all zeros is a valid `sigaction` with an empty mask, both pointers are to live values, and the
+        // handler has the signature that SA_SIGINFO asks for.
+        unsafe {
+            let mut action: libc::sigaction = std::mem::zeroed();
+            let mut previous = action;
+            action.sa_sigaction = on_sigbus as *const () as libc::sighandler_t;
+            action.sa_flags = libc::SA_SIGINFO;
+            match libc::sigaction(libc::SIGBUS, &action, &mut previous) {
+                0 => Ok(previous),
+                _ => Err(io::Error::last_os_error().kind()),
             }
-            std::hint::black_box(sum);
-            Ok(())
         }
-        Err(error) => Err(error.into()),
+    });
+    installed.map(drop).map_err(io::Error::from)
+}
+
+/// Replaces a [`FileMap`] that cannot be read by zeros, so that the access succeeds when it is repeated. Any other
+/// SIGBUS is not handled.
+extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
+    // SAFETY: with SA_SIGINFO the kernel passes a valid, initialised `siginfo_t`.
+    let (code, address) = unsafe { ((*info).si_code, (*info).si_addr()) };
+    // Raised by an access of this thread, rather than sent by a process at an arbitrary moment.
+    let is_access = matches!(code, libc::BUS_ADRERR | libc::BUS_OBJERR);
+    if is_access && let Some(map) = read_errors::on_fault(address.addr()) {
+        let flags = rustix::mm::MapFlags::PRIVATE | rustix::mm::MapFlags::FIXED;
+        // SAFETY: the range is exactly one of our maps. The interrupted code borrows from it, so it is not unmapped
+        // meanwhile; it stays readable, and its owner unmaps it as before.
+        let replaced = unsafe {
+            rustix::mm::mmap_anonymous(
+                address.with_addr(map.start),
+                map.len(),
+                rustix::mm::ProtFlags::READ,
+                flags,
+            )
+        };
+        if replaced.is_ok() {
+            return;
+        }
+    }
+    // SAFETY: these calls are async-signal-safe, and the action is one that the kernel returned.
+    unsafe {
+        if is_access && let Some(Ok(previous)) = PREVIOUS_ACTION.get() {
+            libc::sigaction(signal, previous, std::ptr::null_mut());
+        } else {
+            libc::signal(signal, libc::SIG_DFL);
+            libc::raise(signal);
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn new_file() -> (tempfile::TempDir, MappedFile) {
-        let dir = tempfile::tempdir().expect("a directory");
-        let file = MappedFile::new(dir.path().into(), "00000000000000000000.log");
-        file.create().expect("created");
-        (dir, file)
-    }
-
-    #[test]
-    fn a_map_made_before_a_write_sees_it() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(b"abc")])
-            .expect("written");
-        let map = file.map(3, 1 << 20).expect("mapped");
-        let later: Vec<u8> = (0..100_000).map(|i| i as u8).collect();
-        file.write_at(3, &mut [IoSlice::new(b""), IoSlice::new(&later)])
-            .expect("written");
-        assert_eq!(map.get(0..3), b"abc");
-        assert_eq!(map.get(3..100_003), &later[..]);
-        assert_eq!(file.file_len().expect("known"), 100_003);
-    }
-
-    #[test]
-    fn a_map_beyond_the_end_of_the_file_can_be_shown() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(b"abc")])
-            .expect("written");
-        let _map = file.map(3, 1 << 20).expect("mapped");
-        assert!(format!("{file:?}").contains("FileMap { len: 1048576 }"));
-    }
-
-    #[test]
-    fn slices_outlive_close_and_unlink() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(b"abcdef")])
-            .expect("written");
-        let slice = file.map(6, 100).expect("mapped").slice(2..4);
-        assert!(file.close());
-        assert!(!file.close());
-        std::fs::remove_file(file.path()).expect("unlinked");
-        assert_eq!(&slice[..], b"cd");
-    }
-
-    #[test]
-    fn a_longer_end_than_the_map_makes_a_new_map() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(&[7; 10_000])])
-            .expect("written");
-        assert_eq!(file.map(10, 10).expect("mapped").get(0..10), &[7; 10]);
-        assert_eq!(
-            file.map(10_000, 10).expect("mapped").get(9_990..10_000),
-            &[7; 10]
-        );
-    }
-
-    #[test]
-    fn what_was_just_written_is_resident_and_can_be_prefaulted() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(&[7; 100_000])])
-            .expect("written");
-        let slice = file
-            .map(100_000, 1 << 30)
-            .expect("mapped")
-            .slice(5_000..100_000);
-        assert!(is_resident(&slice));
-        prefault(&slice).expect("prefaulted");
-        prefault(&slice[..0]).expect("nothing to do");
-    }
-
-    #[test]
-    fn reserving_space_does_not_change_the_length() {
-        let (_dir, file) = new_file();
-        match file.reserve(1 << 20) {
-            Ok(()) => assert_eq!(file.file_len().expect("known"), 0),
-            Err(error) => assert_eq!(error.kind(), io::ErrorKind::Unsupported),
-        }
-    }
-
-    #[test]
-    fn a_retired_file_is_not_mistaken_for_its_successor() {
-        let (_dir, file) = new_file();
-        file.write_at(0, &mut [IoSlice::new(b"old bytes")])
-            .expect("written");
-        file.close();
-        file.retire(9).expect("mapped");
-        std::fs::write(file.path(), b"new").expect("replaced");
-        // The successor has other bytes in the same file here; what matters is which map is used.
-        assert_eq!(file.map(9, 9).expect("mapped before").len(), 9);
-        file.close();
-        assert!(file.map(3, 3).is_err());
-    }
-
-    #[test]
-    fn an_absent_file_is_an_error_not_a_new_file() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let file = MappedFile::new(dir.path().into(), "x.log");
-        let kind = |error: io::Error| error.kind();
-        assert_eq!(
-            file.map(0, 10).map_err(kind).err(),
-            Some(io::ErrorKind::NotFound)
-        );
-        assert_eq!(file.file_len().map_err(kind), Err(io::ErrorKind::NotFound));
-        assert_eq!(
-            file.write_at(0, &mut [IoSlice::new(b"x")]).map_err(kind),
-            Err(io::ErrorKind::NotFound)
-        );
-    }
-}
+mod tests;

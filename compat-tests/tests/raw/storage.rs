@@ -286,3 +286,31 @@ fn everything_expired_keeps_the_end() {
         assert_eq!(produce_ok(&mut connection, topic, 0, fresh), 10);
     });
 }
+
+#[test]
+fn a_segment_that_cannot_be_read_takes_only_its_log_offline() {
+    for_each_broker_with(&BrokerOptions::new(), |broker| {
+        // Apache Kafka gives up a whole log directory, and stops when it has no other.
+        if !broker.is_highwater() {
+            return;
+        }
+        let mut connection = connect(broker);
+        for topic in ["emptied", "shortened", "whole"] {
+            create_topic(broker, topic, 1);
+            produce_ok(&mut connection, topic, 0, batch(2).encode());
+            assert_eq!(offsets(&mut connection, topic), [(0, 1)]);
+        }
+        fs::write(file(broker, "emptied", ".log"), []).unwrap();
+        cut(&file(broker, "shortened", ".log"), 3);
+        for topic in ["emptied", "shortened"] {
+            let found = fetch(&mut connection, topic, 0, 0);
+            assert_eq!(
+                found.error_code,
+                kafka_protocol::ResponseError::KafkaStorageError.code(),
+                "{topic}"
+            );
+            assert!(found.records.unwrap_or_default().is_empty());
+        }
+        assert_eq!(offsets(&mut connection, "whole"), [(0, 1)]);
+    });
+}

@@ -211,7 +211,7 @@ fn evaluate(
         let high_watermark = log.log().high_watermark();
         let records = match log
             .log()
-            .read(partition.fetch_offset, max_bytes, high_watermark, true)
+            .read_copy(partition.fetch_offset, max_bytes, high_watermark)
         {
             Ok(read) => read.records,
             // A snapshot has replaced it meanwhile: it is found now.

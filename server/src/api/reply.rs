@@ -222,7 +222,11 @@ impl ResponseWriter {
     pub fn splice(&mut self, bytes: Bytes) {
         if bytes.len() < Self::MIN_SPLICE_BYTES {
             self.tail.extend_from_slice(&bytes);
-            return;
+            if highwater_storage::check_intact(&bytes).is_ok() {
+                return;
+            }
+            // Records that could not be read. As a piece of their own they make the write fail.
+            self.tail.truncate(self.tail.len() - bytes.len());
         }
         self.pieces
             .push(Bytes::from(std::mem::take(&mut self.tail)));

@@ -208,7 +208,7 @@ impl MetadataReplica {
             )));
         }
         while next_offset < end_offset {
-            let read = log.read(next_offset, READ_BYTES, end_offset, true)?;
+            let read = log.read_copy(next_offset, READ_BYTES, end_offset)?;
             let batches = split_batches(&read.records, next_offset)?;
             if batches.is_empty() {
                 return Err(corrupt(format!(

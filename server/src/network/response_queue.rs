@@ -207,7 +207,9 @@ impl ResponseQueue {
                 count += 1;
             }
             let writer = Pin::new(&mut *writer);
-            let written = ready!(writer.poll_write_vectored(cx, &slices[..count]))?;
+            let slices = &slices[..count];
+            let write = || writer.poll_write_vectored(cx, slices);
+            let written = ready!(highwater_storage::write_intact(slices, write))?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
@@ -288,6 +290,49 @@ mod tests {
 
         fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
             Poll::Ready(Ok(()))
+        }
+    }
+
+    #[test]
+    fn records_that_could_not_be_read_fail_the_write_whether_copied_or_spliced() {
+        use highwater_storage::record_batch::RecordBatchBuilder;
+        use highwater_storage::{
+            AppendOrigin, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, TopicPartition,
+        };
+
+        for value_bytes in [1, 100_000] {
+            let dir = tempfile::tempdir().unwrap();
+            let logs = LogManager::open(LogManagerSettings {
+                log_dirs: vec![dir.path().to_owned()],
+                ..LogManagerSettings::default()
+            })
+            .unwrap();
+            let log = logs
+                .get_or_create(&TopicPartition::new("t", 0), None, LogConfig::default(), 0)
+                .unwrap();
+            let mut batch = RecordBatchBuilder::new();
+            batch.append(0, None, Some(&vec![7; value_bytes]));
+            log.append_as_leader(
+                &batch.build().unwrap(),
+                LeaderEpoch(0),
+                AppendOrigin::Client,
+                0,
+            )
+            .unwrap();
+            let read = log.read(0, 1 << 20, 1, true).unwrap();
+            std::fs::write(log.dir().join("00000000000000000000.log"), "").unwrap();
+            let mut response = ResponseWriter::new(1, 0, 8);
+            response.splice(read.records.clone());
+            assert!(read.prefault().is_err());
+            let mut queue = ResponseQueue::default();
+            let metrics = NetworkMetrics::default();
+            queue
+                .push_ready(stamp(), response.finish(), &metrics)
+                .unwrap();
+            let mut written = Vec::new();
+            let result =
+                queue.poll_write_to(&mut written, &mut Context::from_waker(noop_waker_ref()));
+            assert!(matches!(result, Poll::Ready(Err(_))) && written.is_empty());
         }
     }
 

@@ -149,7 +149,9 @@ impl Log {
             throttle,
             now_ms,
         };
-        let noted = notes.take(&segments, &mut map);
+        let noted = notes
+            .take(&segments, &mut map)
+            .inspect_err(|_| self.fail_if_unreadable());
         drop(self.lock_unless_truncated(filth.truncations)?);
         noted?;
         let end_offset = map.latest_offset() + 1;
@@ -175,7 +177,8 @@ impl Log {
         };
         let before = self.size_in_bytes();
         for group in groups(&segments, end_offset, &config) {
-            pass.rewrite(group)?;
+            pass.rewrite(group)
+                .inspect_err(|_| self.fail_if_unreadable())?;
         }
         // Tombstones may have filled the map before the dirty part; they are gone now.
         let end_offset = end_offset.max(filth.first_dirty_offset);

@@ -113,6 +113,7 @@ impl Log {
     /// The sweep: flushes what `flush.ms` makes due, and segments that were rolled; builds damaged indexes again;
     /// closes files that were not used since the last sweep.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
+        self.fail_if_unreadable();
         if self.check_open().is_err() {
             self.close_idle_files();
             return Ok(());
@@ -184,6 +185,7 @@ impl Log {
             return Ok(());
         }
         let _rewriting = self.rewriting.lock();
+        self.fail_if_unreadable();
         self.check_sound().inspect_err(|_| self.close_files())?;
         {
             let mut writer = self.writer.lock();

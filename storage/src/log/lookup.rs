@@ -21,6 +21,15 @@ impl Log {
         target_ms: i64,
         upper_bound_offset: i64,
     ) -> Result<Option<TimestampedOffset>, ReadError> {
+        self.find_timestamp(target_ms, upper_bound_offset)
+            .inspect_err(|_| self.fail_if_unreadable())
+    }
+
+    fn find_timestamp(
+        &self,
+        target_ms: i64,
+        upper_bound_offset: i64,
+    ) -> Result<Option<TimestampedOffset>, ReadError> {
         self.check_open()?;
         let segments = self.segments.load_full();
         let log_start_offset = self.log_start_offset();
@@ -45,6 +54,14 @@ impl Log {
     /// # Errors
     /// When the log cannot be read.
     pub fn offset_of_max_timestamp(
+        &self,
+        upper_bound_offset: i64,
+    ) -> Result<Option<TimestampedOffset>, ReadError> {
+        self.find_max_timestamp(upper_bound_offset)
+            .inspect_err(|_| self.fail_if_unreadable())
+    }
+
+    fn find_max_timestamp(
         &self,
         upper_bound_offset: i64,
     ) -> Result<Option<TimestampedOffset>, ReadError> {
@@ -134,6 +151,7 @@ fn first_at_or_after(
             timestamp >= target_ms && offset >= min_offset
         })?;
         if found.is_some() {
+            segment.check_readable()?;
             return Ok(found);
         }
         position = batch.end_position();

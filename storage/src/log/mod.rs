@@ -74,7 +74,7 @@ pub struct Log {
     /// Held, before the writer lock, by whoever replaces or removes files of segments. Appends do not need it.
     rewriting: Mutex<Rewrites>,
     is_closed: AtomicBool,
-    /// Why the log is offline: it could not be forced to disk.
+    /// Why the log is offline: it could not be read, written or forced to disk.
     failure: OnceLock<StorageError>,
     epochs: RwLock<LeaderEpochCache>,
     /// One flush at a time; those who wait find their work done.

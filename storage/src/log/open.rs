@@ -301,6 +301,9 @@ impl OpenLog {
             producer_id_expiration_ms: self.producer_id_expiration_ms,
         };
         log.on_producers_rebuilt(&mut log.writer.lock().producers);
+        if let Some(error) = log.read_error() {
+            return Err(error);
+        }
         log.check_cleaner_checkpoint();
         Ok(log)
     }

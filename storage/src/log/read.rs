@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::errors::ReadError;
+use crate::errors::{ReadError, StorageError};
+use crate::mapped_file::read_errors::check_intact;
 use crate::segment::{Segment, SegmentList};
 
 use super::{Log, LogRead};
@@ -15,7 +16,7 @@ impl Log {
     /// when there is nothing below the bound. Finding the place may wait for the disk.
     ///
     /// # Errors
-    /// [`ReadError::OffsetOutOfRange`] outside log start and log end.
+    /// [`ReadError::OffsetOutOfRange`] outside log start and log end. After a read error the log is offline.
     pub fn read(
         &self,
         fetch_offset: i64,
@@ -34,8 +35,50 @@ impl Log {
             );
             // A truncation or a deletion meanwhile: what was found may be gone, or was never there.
             if Arc::ptr_eq(&segments, &self.segments.load()) {
-                return read;
+                return read.inspect_err(|error| {
+                    if matches!(error, ReadError::Storage(StorageError::Io { .. })) {
+                        self.fail_if_unreadable();
+                    }
+                });
             }
+        }
+    }
+
+    /// As [`Log::read`] of at least one batch, for a caller that decodes the records: they are a copy, which a later
+    /// read error cannot change.
+    ///
+    /// # Errors
+    /// As [`Log::read`].
+    pub fn read_copy(
+        &self,
+        fetch_offset: i64,
+        max_bytes: usize,
+        upper_bound_offset: i64,
+    ) -> Result<LogRead, ReadError> {
+        let read = self.read(fetch_offset, max_bytes, upper_bound_offset, true)?;
+        let records = Bytes::copy_from_slice(&read.records);
+        check_intact(&read.records).map_err(|error| {
+            self.fail_if_unreadable();
+            StorageError::io("read", &*self.dir, error)
+        })?;
+        Ok(LogRead { records, ..read })
+    }
+
+    /// The read error that one of the files has had, if any.
+    pub(super) fn read_error(&self) -> Option<StorageError> {
+        let segments = self.segments.load();
+        segments
+            .as_slice()
+            .iter()
+            .find_map(|segment| segment.read_error())
+    }
+
+    /// Takes the log offline if one of its files has had a read error, as after a failed [`LogRead::prefault`].
+    pub fn fail_if_unreadable(&self) {
+        if self.failure().is_none()
+            && let Some(error) = self.read_error()
+        {
+            self.set_failed(error);
         }
     }
 

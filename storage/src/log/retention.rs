@@ -83,6 +83,7 @@ impl Log {
                         break;
                     }
                 }
+                self.fail_if_unreadable();
                 deleted += self.delete_segments(&config, now_ms, delay_ms, |segment, _| {
                     is_expired(segment, now_ms, config.retention_ms)
                 })?;

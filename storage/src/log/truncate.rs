@@ -45,7 +45,8 @@ impl Log {
                 tracing::info!(topic_partition = %self.topic_partition, offset, log_end_offset, "truncating");
             }
             rewrites.truncations += 1;
-            self.cut_segments(&mut writer, offset)?;
+            self.cut_segments(&mut writer, offset)
+                .inspect_err(|_| self.fail_if_unreadable())?;
         }
         let mut epochs = self.epochs.write();
         // Batches are cut off whole, so the log may end before the offset.

@@ -47,7 +47,8 @@ pub struct AppendInfo {
 /// Whole batches from one segment: a slice of the map, not a copy.
 #[derive(Debug, Clone)]
 pub struct LogRead {
-    /// The batches. The first may begin before the offset asked for.
+    /// The batches. The first may begin before the offset asked for. After a read error they are zeros, see
+    /// [`check_intact`](crate::check_intact).
     pub records: Bytes,
     /// The base offset of the segment they lie in.
     pub segment_base_offset: i64,

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use crate::errors::StorageError;
 use crate::index::{OffsetIndex, TimeEntry, TimeIndex, TransactionIndex};
 use crate::log_config::LogConfig;
+use crate::mapped_file::read_errors::unreadable;
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_full, will_need};
 
 pub(crate) use file_names::{
@@ -157,6 +158,8 @@ impl Segment {
     /// Writes bytes at the published end without publishing them.
     pub(crate) fn write_at_end(&self, parts: &mut [IoSlice<'_>]) -> Result<(), StorageError> {
         self.note_use();
+        // A write behind the end of a shortened file would fill the gap with zeros.
+        self.check_readable()?;
         self.log
             .write_at(u64::from(self.size()), parts)
             .map_err(|error| StorageError::io("append to", self.path(), error))
@@ -174,6 +177,7 @@ impl Segment {
 
     /// Cuts off what a failed append may have left behind the published end.
     pub(crate) fn cut_unpublished(&self) -> Result<(), StorageError> {
+        self.check_readable()?;
         self.log
             .set_len(u64::from(self.size()))
             .map_err(|error| StorageError::io("cut", self.path(), error))
@@ -208,7 +212,27 @@ impl Segment {
 
     /// The bytes from `position` to `end` as a slice of the map.
     pub(crate) fn slice(&self, position: u32, end: u32) -> Result<Bytes, StorageError> {
-        Ok(self.map(end)?.slice(position as usize..end as usize))
+        let slice = self.map(end)?.slice(position as usize..end as usize);
+        self.check_readable()?;
+        Ok(slice)
+    }
+
+    /// Checks that what the maps have shown so far is what was written. To be called after they were read and before
+    /// anything is concluded from it.
+    pub(crate) fn check_readable(&self) -> Result<(), StorageError> {
+        self.log
+            .check_len(u64::from(self.size()))
+            .map_err(|error| StorageError::io("open", self.path(), error))?;
+        self.read_error().map_or(Ok(()), Err)
+    }
+
+    /// The read error that one of the files has had, if any.
+    pub(crate) fn read_error(&self) -> Option<StorageError> {
+        let file = self
+            .mapped_files()
+            .into_iter()
+            .find(|file| file.is_unreadable())?;
+        Some(StorageError::io("read", file.path(), unreadable()))
     }
 
     /// Whether the bytes from `position` on were appended by this process not long ago.

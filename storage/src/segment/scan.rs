@@ -95,7 +95,10 @@ impl Segment {
                 will_need(map.get(from..asked_for));
             }
             match batches.next() {
-                None => return Ok(None),
+                None => {
+                    self.check_readable()?;
+                    return Ok(None);
+                }
                 Some(Ok((header, _))) if is_it(&header) => {
                     return Ok(Some(Found { position, header }));
                 }
@@ -133,7 +136,11 @@ impl Segment {
         Ok(last)
     }
 
+    /// The error for bytes that do not parse, which may be because they could not be read.
     pub(crate) fn corrupt_at(&self, position: u32, reason: &str) -> ReadError {
+        if let Err(error) = self.check_readable() {
+            return error.into();
+        }
         ReadError::CorruptMessage(format!(
             "{} at position {position}: {reason}",
             self.path().display()
@@ -204,6 +211,8 @@ impl Segment {
                     Err(reason) => Some(reason),
                 },
             };
+            // What could not be read is no damage, least of all a torn tail.
+            self.check_readable()?;
             return Ok(ScanEnd { position, damage });
         }
     }

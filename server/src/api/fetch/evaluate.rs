@@ -96,16 +96,20 @@ impl Evaluation {
         self.is_cold
     }
 
-    /// Brings all records into memory; waits for the disk.
-    pub(super) fn prefault(&self) {
-        let reads = self
-            .entries
-            .iter()
-            .filter_map(|entry| entry.outcome.as_ref().ok());
-        for read in reads.filter_map(|read| read.records.as_ref()) {
-            if let Err(error) = read.prefault() {
-                // The answer stays right; writing it may wait for the disk.
-                tracing::warn!(%error, "records cannot be brought into memory");
+    /// Brings all records into memory; waits for the disk. A partition whose records cannot be
+    /// read gets an error in their place, and its log goes offline.
+    pub(super) fn prefault(&mut self) {
+        for entry in &mut self.entries {
+            if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
+                && let Some(records) = &read.records
+                && let Err(error) = records.prefault()
+            {
+                tracing::error!(topic_partition = %partition.topic_partition(), %error, "records cannot be read");
+                partition.log().fail_if_unreadable();
+                entry.outcome = Err(ReadFailure {
+                    error: ResponseError::KafkaStorageError,
+                    ends_wait: true,
+                });
             }
         }
     }

@@ -101,7 +101,7 @@ impl Fetch {
     /// Reads on a thread that may wait for the disk, so that no other connection waits.
     async fn answer_from_disk(self, context: FetchContext) -> ResponseBody {
         let read = tokio::task::spawn_blocking(move || {
-            let evaluation = self.evaluate(&context, Look::Again { may_wait: true });
+            let mut evaluation = self.evaluate(&context, Look::Again { may_wait: true });
             evaluation.prefault();
             self.answer(context, evaluation)
         });

@@ -95,7 +95,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
             return Ok(chunk);
         }
         let read = log
-            .read(from_offset, LOAD_BUFFER_BYTES, log_end_offset, true)
+            .read_copy(from_offset, LOAD_BUFFER_BYTES, log_end_offset)
             .map_err(|error| error.error_code())?;
         let mut next_offset = from_offset;
         let mut batches = Batches::new(&read.records);

@@ -12,6 +12,7 @@ mod full_index;
 mod kept;
 mod model;
 mod mutation;
+mod read_errors;
 mod synced_names;
 mod verbs;
 

@@ -222,11 +222,11 @@ impl MappedFile {
     /// To be called before the path is given to another file: maps the first `end` bytes for readers that still
     /// hold this one, and opens the path never again.
     pub(crate) fn retire(&self, end: u64) -> io::Result<()> {
-        let was_open = self.file.load().is_some();
+        let was_open = self.has_descriptor();
         let mapped = self.map(end, end);
         if !was_open {
             // Thousands of segments may go at once.
-            self.file.store(None);
+            self.close_descriptor();
         }
         self.forget_path();
         mapped.map(drop)
@@ -261,6 +261,15 @@ impl MappedFile {
     /// Whether there may be a descriptor or a map to close.
     pub(crate) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn has_descriptor(&self) -> bool {
+        self.file.load().is_some()
+    }
+
+    /// Closes the descriptor and keeps the map.
+    pub(crate) fn close_descriptor(&self) {
+        self.file.store(None);
     }
 
     /// Closes descriptor and map; slices in flight keep the map alive. Whether anything was open.

@@ -40,7 +40,9 @@ impl Log {
             if !reaches_target {
                 continue;
             }
-            let found = first_at_or_after(segment, target_ms, log_start_offset, self.limits())?;
+            let found = segment.look_briefly(|| {
+                first_at_or_after(segment, target_ms, log_start_offset, self.limits())
+            })?;
             if let Some(found) = found {
                 return Ok((found.offset < upper_bound_offset).then_some(found));
             }
@@ -82,7 +84,11 @@ impl Log {
             {
                 break;
             }
-            let first_at = |time| first_at_or_after(segment, time, log_start_offset, self.limits());
+            let first_at = |time| {
+                segment.look_briefly(|| {
+                    first_at_or_after(segment, time, log_start_offset, self.limits())
+                })
+            };
             let found = match first_at(max.timestamp)? {
                 // The records of that time lie below the log's start, or compaction has emptied their batch.
                 None => first_at(max_record_timestamp(

@@ -60,12 +60,10 @@ impl Log {
             return Err(StorageError::corrupt(&*self.dir, "no segment"));
         };
         let size = last.size();
-        let end = match last.find(offset, size) {
-            Ok(found) => found.map_or(size, |found| found.position),
-            Err(ReadError::Storage(error)) => return Err(error),
-            Err(error) => return Err(StorageError::corrupt(last.path(), error.to_string())),
-        };
-        let new_end = next_offset_at(last, end)?;
+        let (end, new_end) = truncation_point(last, offset).map_err(|error| match error {
+            ReadError::Storage(error) => error,
+            error => StorageError::corrupt(last.path(), error.to_string()),
+        })?;
         last.write_pending()?;
         self.lower_checkpoints(new_end)?;
         // This segment becomes the active one, and all of that counts as dirty.
@@ -230,18 +228,16 @@ impl Log {
     }
 }
 
-/// The offset after the last batch in the first `end` bytes of a segment.
-fn next_offset_at(segment: &Segment, end: u32) -> Result<i64, StorageError> {
-    let mut next_offset = segment.base_offset();
-    let scanned = segment.scan(0, end, |_, header, _| {
-        next_offset = header.next_offset();
-        Ok(())
-    })?;
-    match scanned.damage {
-        None => Ok(next_offset),
-        Some(damage) => Err(StorageError::corrupt(
-            segment.path(),
-            format!("at position {}: {damage}", scanned.position),
-        )),
-    }
+/// The position and the offset at which the segment ends without the batches that reach `offset`.
+fn truncation_point(segment: &Segment, offset: i64) -> Result<(u32, i64), ReadError> {
+    let (position, first_dropped) = match segment.find(offset, segment.size())? {
+        Some(found) => (found.position, found.header.base_offset),
+        None => (segment.size(), offset),
+    };
+    let last_kept = segment.last_before(first_dropped)?;
+    segment.check_readable()?;
+    Ok((
+        position,
+        last_kept.map_or(segment.base_offset(), |last| last.next_offset()),
+    ))
 }

@@ -24,6 +24,14 @@ impl Segment {
         if size == 0 {
             return Ok(None);
         }
+        let max = self.look_briefly(|| self.read_max_timestamp(size))?;
+        let mut known = self.max_timestamp.lock();
+        // What an append has set meanwhile is newer.
+        *known = known.or(max);
+        Ok(*known)
+    }
+
+    fn read_max_timestamp(&self, size: u32) -> Result<Option<TimeEntry>, StorageError> {
         let max = match self.time_index.last() {
             Ok(Some(entry)) if !self.is_entry_of_batch(&entry, size) => {
                 self.note_damage("the last time index entry is not of a batch");
@@ -41,10 +49,7 @@ impl Segment {
                 self.scan_max_timestamp(size)?
             }
         };
-        let mut known = self.max_timestamp.lock();
-        // What an append has set meanwhile is newer.
-        *known = known.or(max);
-        Ok(*known)
+        Ok(max)
     }
 
     /// Whether a batch after the time index's `last` entry has a larger timestamp. Entries are lost on a full disk,

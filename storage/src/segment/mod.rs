@@ -185,6 +185,7 @@ impl Segment {
 
     /// Cuts the segment to `size`; only while nobody reads, as when a log is opened.
     pub(crate) fn cut_to(&mut self, size: u32) -> Result<(), StorageError> {
+        self.check_readable()?;
         self.log.close();
         self.log
             .set_len(u64::from(size))
@@ -329,6 +330,19 @@ impl Segment {
         if self.has_open_files() && !self.was_used.swap(false, Ordering::Relaxed) {
             self.close();
         }
+    }
+
+    /// Runs `look`, and closes the descriptors again at once if the segment was not in use: retention, or one request,
+    /// may look at more segments between two sweeps than the process has descriptors.
+    pub(crate) fn look_briefly<T>(&self, look: impl FnOnce() -> T) -> T {
+        let was_in_use = self.log.has_descriptor();
+        let result = look();
+        if !was_in_use {
+            self.mapped_files()
+                .into_iter()
+                .for_each(MappedFile::close_descriptor);
+        }
+        result
     }
 
     /// Closes the files for good: their paths may soon belong to a new partition of the same name.

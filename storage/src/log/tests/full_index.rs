@@ -98,6 +98,24 @@ fn a_time_index_that_overflowed_earlier_is_noticed_and_rebuilt() {
     }
 }
 
+fn descriptors_in(dir: &Path) -> usize {
+    let dir = dir.canonicalize().expect("there");
+    let descriptors = files(Path::new("/proc/self/fd"), "").into_iter();
+    descriptors
+        .filter(|link| link.read_link().is_ok_and(|path| path.starts_with(&dir)))
+        .count()
+}
+
+#[test]
+fn retention_and_lookups_by_time_keep_no_descriptor_until_the_next_sweep() {
+    let fixture = Fixture::new(config(120));
+    filled(&fixture, 1).close().expect("closed");
+    let log = fixture.open_with(true, COUNT);
+    assert_times(&log);
+    log.offset_of_max_timestamp(COUNT).expect("readable");
+    assert_eq!(descriptors_in(&fixture.dir()), 0);
+}
+
 #[test]
 fn whatever_opens_the_files_of_an_idle_log_they_are_closed_again() {
     let uses: [fn(&Log); 7] = [
@@ -117,11 +135,7 @@ fn whatever_opens_the_files_of_an_idle_log_they_are_closed_again() {
         let dir = fixture.dir().canonicalize().expect("there");
         let open_files = || {
             let maps = std::fs::read_to_string("/proc/self/maps").expect("read");
-            let descriptors = files(Path::new("/proc/self/fd"), "").into_iter();
-            descriptors
-                .filter(|link| link.read_link().is_ok_and(|path| path.starts_with(&dir)))
-                .count()
-                + maps.matches(&*dir.to_string_lossy()).count()
+            descriptors_in(&dir) + maps.matches(&*dir.to_string_lossy()).count()
         };
         filled(&fixture, 1).close().expect("closed");
         let log = fixture.open_with(true, COUNT);

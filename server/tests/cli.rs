@@ -4,5 +4,7 @@
 mod arguments;
 #[path = "cli/process.rs"]
 mod process;
+#[path = "cli/recovery.rs"]
+mod recovery;
 #[path = "cli/running.rs"]
 mod running;

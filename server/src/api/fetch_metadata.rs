@@ -20,7 +20,7 @@ use super::error_code::ErrorCode;
 use super::metadata_quorum::{Leader, MAX_RESPONSE_BYTES, check_cluster_id, is_metadata_topic};
 use super::{Reply, RequestContext, ResponseBody};
 use crate::broker::Broker;
-use crate::metadata::{self, MetadataLog};
+use crate::metadata::{self, ControllerHistory, HISTORY_TAG, MetadataLog};
 
 /// From here on topics are named by id.
 const TOPIC_IDS_FROM: i16 = 13;
@@ -55,6 +55,7 @@ pub(crate) fn handle(broker: &Arc<Broker>, ctx: &RequestContext, request: FetchR
             .unwrap_or(0)
             .min(MAX_RESPONSE_BYTES),
         partition,
+        wants_history: request.unknown_tagged_fields.contains_key(&HISTORY_TAG),
     };
     let is_sound = request.max_wait_ms >= 0
         && fetch.partition.fetch_offset >= 0
@@ -81,6 +82,8 @@ struct MetadataFetch {
     replica_id: i32,
     max_bytes: usize,
     partition: FetchPartition,
+    /// Whether the observer compares histories; those of Apache Kafka do not.
+    wants_history: bool,
 }
 
 /// What a fetch comes to.
@@ -182,6 +185,22 @@ impl MetadataFetch {
                     .with_host(host)
                     .with_port(port.into()),
             ];
+        }
+        if self.wants_history {
+            let controller = &self.broker.controller;
+            let history = ControllerHistory {
+                is_active: controller.is_active(),
+                history: Arc::unwrap_or_clone(controller.metadata_log().history()),
+            };
+            match postcard::to_stdvec(&history) {
+                Ok(field) => {
+                    response = response.with_unknown_tagged_field(HISTORY_TAG, field.into())
+                }
+                Err(error) => {
+                    tracing::error!(%error, "the history of the metadata cannot be encoded");
+                    return refuse(&self.ctx, ResponseError::UnknownServerError);
+                }
+            }
         }
         self.ctx.encode(&response)
     }

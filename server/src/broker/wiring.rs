@@ -64,9 +64,12 @@ pub(super) fn recover_metadata(
         log_config,
         now_ms(),
     )?;
-    let opened = MetadataReplica::open(log, cluster_id).and_then(|replica| {
+    let opened = MetadataReplica::open(log, cluster_id).and_then(|mut replica| {
         if config.quorum.roles.controller {
             refuse_inert(replica.image(), replica.dir())?;
+            if replica.image().offset() < 0 && logs.find_records()?.is_some() {
+                replica.mark_lost();
+            }
         }
         Ok(replica)
     });

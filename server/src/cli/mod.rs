@@ -7,6 +7,7 @@ mod link_tools;
 mod logging;
 mod playground;
 mod ready;
+mod recover_metadata;
 mod runtime;
 mod settings;
 mod signals;
@@ -56,6 +57,8 @@ enum Command {
     Cluster(cluster::ClusterArguments),
     /// Ask the node that these settings start whether it works; the exit code is 0 if so
     Health(health::HealthArguments),
+    /// Rebuild the controllers' quorum from the most complete copy of the metadata
+    RecoverMetadata(recover_metadata::RecoverArguments),
     /// Make links with the names of Kafka's scripts (kafka-topics.sh) that are this program's tools
     LinkTools(link_tools::LinkToolsArguments),
     /// Start three brokers and a page on which replication can be seen, broken and repaired
@@ -114,6 +117,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Start(arguments) => start::start(&arguments),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::Health(arguments) => health::health(&arguments),
+        Command::RecoverMetadata(arguments) => recover_metadata::recover_metadata(&arguments),
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
         Command::Playground(arguments) => playground::playground(&arguments),
         Command::ConfigDocs => print(&config::markdown()),

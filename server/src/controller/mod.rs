@@ -36,7 +36,7 @@ pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults};
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
-pub(crate) use quorum::QUORUM_API_KEY;
+pub(crate) use quorum::{QUORUM_API_KEY, is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use quorum::{QuorumServer, QuorumSettings};
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 pub use start::{Controller, ControllerSettings};

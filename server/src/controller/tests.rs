@@ -325,8 +325,12 @@ fn a_snapshot_without_its_footer_or_with_a_flipped_byte_is_refused() {
     let image = controller.handle().image();
     controller.stop();
     drop(logs);
-    let id = snapshot::write(dir.path(), &image, 5, 6).expect("written");
-    let (read, timestamp_ms) = snapshot::read(dir.path(), &id, CLUSTER_ID).expect("read");
+    let id = snapshot::write(dir.path(), &image, &Default::default(), 5, 6).expect("written");
+    let snapshot::Content {
+        image: read,
+        timestamp_ms,
+        ..
+    } = snapshot::read(dir.path(), &id, CLUSTER_ID).expect("read");
     assert_eq!((read, timestamp_ms), (ClusterImage::clone(&image), 6));
     let path = dir
         .path()

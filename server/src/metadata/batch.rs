@@ -7,7 +7,7 @@ use highwater_storage::record_batch::{
     decode_records, verify_crc,
 };
 
-use super::MetadataError;
+use super::{HISTORY_TAG, History, MetadataError};
 
 /// Control record types of KRaft's log.
 const LEADER_CHANGE: i16 = 2;
@@ -92,16 +92,49 @@ pub(crate) fn leader_change_batch(
     control_batch(LEADER_CHANGE, &value, base_offset, epoch, now_ms)
 }
 
-/// The first batch of a snapshot.
+/// Tagged fields as pairs of tag and content. postcard encodes counts, tags and lengths as Kafka does: as unsigned varints.
+type TaggedFields = Vec<(u32, Vec<u8>)>;
+
+/// The first batch of a snapshot. The history is a tagged field, which other readers skip.
 pub(super) fn snapshot_header_batch(
     last_contained_log_timestamp_ms: i64,
+    history: &History,
     epoch: i32,
     now_ms: i64,
 ) -> Result<Bytes, MetadataError> {
     let mut value = vec![0, 0]; // version
     value.extend_from_slice(&last_contained_log_timestamp_ms.to_be_bytes());
-    value.push(0);
+    let history = postcard::to_stdvec(history).map_err(bad_history)?;
+    let fields: TaggedFields = vec![(HISTORY_TAG.unsigned_abs(), history)];
+    value.extend(postcard::to_stdvec(&fields).map_err(bad_history)?);
     control_batch(SNAPSHOT_HEADER, &value, 0, epoch, now_ms)
+}
+
+/// The history in the first batch of a snapshot, if it has one.
+pub(super) fn snapshot_history(batch: &Bytes) -> Result<Option<History>, MetadataError> {
+    let value = control_value(batch, SNAPSHOT_HEADER)
+        .map_err(|source| MetadataError::Batch { offset: 0, source })?;
+    // Version 0 has a timestamp before the tagged fields.
+    let Some(fields) = value
+        .as_ref()
+        .and_then(|value| value.strip_prefix(&[0, 0])?.get(8..))
+    else {
+        return Ok(None);
+    };
+    let fields: TaggedFields = postcard::from_bytes(fields).map_err(bad_history)?;
+    let field = fields
+        .iter()
+        .find(|(tag, _)| *tag == HISTORY_TAG.unsigned_abs());
+    field
+        .map(|(_, content)| postcard::from_bytes(content).map_err(bad_history))
+        .transpose()
+}
+
+fn bad_history(error: postcard::Error) -> MetadataError {
+    MetadataError::Corrupt {
+        path: "snapshot header".to_owned(),
+        reason: error.to_string(),
+    }
 }
 
 /// The last batch of a snapshot; without it the snapshot is incomplete.
@@ -115,15 +148,22 @@ pub(super) fn snapshot_footer_batch(
 
 /// Whether this is the last batch of a snapshot.
 pub(super) fn is_snapshot_footer(batch: &Bytes) -> Result<bool, BatchError> {
+    Ok(control_value(batch, SNAPSHOT_FOOTER)?.is_some())
+}
+
+/// The value of the batch's first record, if that is a control record of this type.
+fn control_value(batch: &Bytes, control_type: i16) -> Result<Option<Bytes>, BatchError> {
     let header = BatchHeader::parse(batch)?;
     if !header.is_control() {
-        return Ok(false);
+        return Ok(None);
     }
     let first = decode_records(batch, DecompressLimits::default())?
         .next()
         .transpose()?;
-    let key = first.and_then(|record| record.key);
-    Ok(key.is_some_and(|key| key.get(2..4) == Some(&SNAPSHOT_FOOTER.to_be_bytes())))
+    Ok(first.and_then(|record| {
+        let is_of_type = record.key?.get(2..4) == Some(&control_type.to_be_bytes());
+        is_of_type.then(|| record.value.unwrap_or_default())
+    }))
 }
 
 /// Splits whole batches; `offset` names the place in errors.

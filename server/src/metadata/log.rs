@@ -6,12 +6,13 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use bytes::Bytes;
 use highwater_storage::{Log, StorageError};
 use tokio::sync::watch;
 
-use super::MetadataError;
 use super::snapshot::{self, SnapshotId};
+use super::{History, MetadataError};
 
 /// A part of a snapshot.
 #[derive(Debug, Clone)]
@@ -28,6 +29,7 @@ pub struct MetadataLog {
     log: Arc<Log>,
     dir: PathBuf,
     high_watermark: watch::Sender<i64>,
+    history: ArcSwap<History>,
 }
 
 impl MetadataLog {
@@ -35,8 +37,18 @@ impl MetadataLog {
         Self {
             dir: log.dir(),
             high_watermark: watch::Sender::new(log.high_watermark()),
+            history: ArcSwap::default(),
             log,
         }
+    }
+
+    /// Identifies the committed records.
+    pub(crate) fn history(&self) -> Arc<History> {
+        self.history.load_full()
+    }
+
+    pub(super) fn set_history(&self, history: History) {
+        self.history.store(Arc::new(history));
     }
 
     /// The log itself. Its high watermark is the end of the committed records.

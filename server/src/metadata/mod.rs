@@ -4,6 +4,7 @@
 
 mod batch;
 mod error;
+mod history;
 mod inert;
 mod log;
 mod log_config;
@@ -19,4 +20,5 @@ pub use replica::MetadataReplica;
 pub use snapshot::SnapshotId;
 
 pub(crate) use batch::{batches_from, data_batch, leader_change_batch};
+pub(crate) use history::{ControllerHistory, HISTORY_TAG, History, RECOVERY_HINT};
 pub(crate) use inert::{InertNotices, refuse_inert};

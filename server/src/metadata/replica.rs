@@ -10,8 +10,8 @@ use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{LeaderEpoch, Log};
 
 use super::batch::{decode_batch, split_batches};
-use super::snapshot::{self, SnapshotId};
-use super::{MetadataError, MetadataLog};
+use super::snapshot::{self, Content, SnapshotId};
+use super::{History, MetadataError, MetadataLog, RECOVERY_HINT};
 
 /// Bytes of the log that are decoded at a time.
 const READ_BYTES: usize = 4 << 20;
@@ -25,6 +25,7 @@ pub struct MetadataReplica {
     replay: Replay,
     bytes_since_snapshot: u64,
     timestamp_ms: i64,
+    was_lost: bool,
 }
 
 impl std::fmt::Debug for MetadataReplica {
@@ -39,6 +40,7 @@ impl std::fmt::Debug for MetadataReplica {
 struct Step {
     image: ClusterImage,
     replay: Replay,
+    history: History,
     delta: ClusterDelta,
     timestamp_ms: i64,
     size_bytes: u64,
@@ -55,11 +57,17 @@ impl MetadataReplica {
             replay: Replay::default(),
             bytes_since_snapshot: 0,
             timestamp_ms: -1,
+            was_lost: false,
             log: Arc::new(MetadataLog::new(log)),
         };
         if let Some(newest) = replica.log.latest_snapshot()? {
-            let (image, timestamp_ms) = snapshot::read(replica.dir(), &newest, cluster_id)?;
+            let Content {
+                image,
+                history,
+                timestamp_ms,
+            } = snapshot::read(replica.dir(), &newest, cluster_id)?;
             replica.image = Arc::new(image);
+            replica.log.set_history(history);
             replica.timestamp_ms = timestamp_ms;
             if replica.log().log_end_offset() < newest.end_offset {
                 replica.begin_log_after(&newest)?;
@@ -74,6 +82,16 @@ impl MetadataReplica {
             "replayed the metadata log"
         );
         Ok(replica)
+    }
+
+    /// Notes that this copy is empty although the node has partitions with records: the cluster is not a new one.
+    pub(crate) fn mark_lost(&mut self) {
+        self.was_lost = true;
+    }
+
+    /// Whether [`Self::mark_lost`] was called.
+    pub(crate) fn was_lost(&self) -> bool {
+        self.was_lost
     }
 
     /// The metadata after the last record of the log.
@@ -141,7 +159,7 @@ impl MetadataReplica {
     /// snapshots.
     ///
     /// # Errors
-    /// When the snapshot is no whole one: then nothing changed. When a file cannot be written.
+    /// When the snapshot is incomplete or of another history: then nothing changed. When a file cannot be written.
     pub fn install_snapshot(
         &mut self,
         id: &SnapshotId,
@@ -149,12 +167,25 @@ impl MetadataReplica {
     ) -> Result<ClusterDelta, MetadataError> {
         let path = id.path(self.dir());
         let cluster_id = Arc::clone(self.image.cluster_id());
-        let (image, timestamp_ms) = snapshot::parse(content, &path, id, &cluster_id)?;
+        let Content {
+            image,
+            history,
+            timestamp_ms,
+        } = snapshot::parse(content, &path, id, &cluster_id)?;
+        if let Some(offset) = self.log.history().divergence(&history) {
+            return Err(MetadataError::Corrupt {
+                path: self.dir().display().to_string(),
+                reason: format!(
+                    "the controllers' snapshot has another history from offset {offset} on; {RECOVERY_HINT}"
+                ),
+            });
+        }
         snapshot::write_durably(&path, "part", content)?;
         self.begin_log_after(id)?;
         snapshot::remove_older(self.dir(), id)?;
         let delta = ClusterDelta::between(&self.image, &image);
         self.image = Arc::new(image);
+        self.log.set_history(history);
         self.replay = Replay::default();
         self.timestamp_ms = timestamp_ms;
         self.bytes_since_snapshot = 0;
@@ -173,7 +204,13 @@ impl MetadataReplica {
         if self.in_transaction() || self.image.offset() < 0 {
             return Ok(None);
         }
-        let id = snapshot::write(self.dir(), &self.image, self.timestamp_ms, now_ms)?;
+        let id = snapshot::write(
+            self.dir(),
+            &self.image,
+            &self.log.history(),
+            self.timestamp_ms,
+            now_ms,
+        )?;
         tracing::info!(
             end_offset = id.end_offset,
             epoch = id.epoch,
@@ -229,6 +266,7 @@ impl MetadataReplica {
         from_offset: i64,
     ) -> Result<Step, MetadataError> {
         let mut replay = self.replay.clone();
+        let mut history = History::clone(&self.log.history());
         let mut effective = Vec::new();
         let (mut offset, mut epoch) = (from_offset, self.image.epoch());
         let (mut timestamp_ms, mut size_bytes) = (self.timestamp_ms, 0);
@@ -237,6 +275,7 @@ impl MetadataReplica {
             let decoded = decode_batch(&header, &batch)?;
             offset = decoded.next_offset;
             epoch = decoded.epoch;
+            history.push(epoch, header.crc, offset);
             timestamp_ms = timestamp_ms.max(decoded.timestamp_ms);
             size_bytes += decoded.size_bytes as u64;
             let records = replay.push(decoded.records);
@@ -247,6 +286,7 @@ impl MetadataReplica {
         Ok(Step {
             image,
             replay,
+            history,
             delta,
             timestamp_ms,
             size_bytes,
@@ -256,6 +296,7 @@ impl MetadataReplica {
     fn take(&mut self, step: Step) -> ClusterDelta {
         self.image = Arc::new(step.image);
         self.replay = step.replay;
+        self.log.set_history(step.history);
         self.timestamp_ms = step.timestamp_ms;
         self.bytes_since_snapshot += step.size_bytes;
         step.delta

@@ -162,3 +162,32 @@ fn a_snapshot_of_another_replica_replaces_what_was_there() {
     drop(replica);
     assert_eq!(**open(dir.path()).image(), **source.image());
 }
+
+#[test]
+fn the_history_survives_a_snapshot_and_one_of_another_history_is_refused() {
+    let dirs = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+    let [mut other, mut replica] = dirs.each_ref().map(|dir| open(dir.path()));
+    replica
+        .append(&batches(&replica, 1, &["a"]), 1, NOW_MS)
+        .expect("appended");
+    let later = leader_change_batch(1, &[1], 0, 1, NOW_MS + 1).expect("a batch");
+    other.append(&later, 1, NOW_MS).expect("appended");
+    other
+        .append(&batches(&other, 1, &["b"]), 1, NOW_MS)
+        .expect("appended");
+    let history = other.metadata_log().history();
+    let id = other
+        .write_snapshot(NOW_MS)
+        .expect("written")
+        .expect("a snapshot");
+    let content = std::fs::read(id.path(other.dir())).expect("read");
+    drop(other);
+    assert_eq!(open(dirs[0].path()).metadata_log().history(), history);
+
+    let error = replica
+        .install_snapshot(&id, &content.into())
+        .expect_err("another history");
+    assert!(error.to_string().contains("recover-metadata"), "{error}");
+    drop(replica);
+    assert_eq!(names(open(dirs[1].path()).image()), ["a"]);
+}

@@ -12,11 +12,11 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::StorageError;
 use highwater_storage::record_batch::verify_crc;
 
-use super::MetadataError;
 use super::batch::{
     data_batch, decode_batch, is_snapshot_footer, snapshot_footer_batch, snapshot_header_batch,
-    split_batches,
+    snapshot_history, split_batches,
 };
+use super::{History, MetadataError};
 
 const EXTENSION: &str = "checkpoint";
 /// Records in one batch of a snapshot.
@@ -69,24 +69,32 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<SnapshotId>, MetadataError> {
     Ok(snapshots)
 }
 
-/// Reads a snapshot into an image of the cluster `cluster_id`, and says when its last record was written.
+/// What a snapshot holds.
+pub(crate) struct Content {
+    pub(crate) image: ClusterImage,
+    pub(crate) history: History,
+    /// When its last record was written.
+    pub(crate) timestamp_ms: i64,
+}
+
+/// Reads a snapshot of the cluster `cluster_id`.
 pub(crate) fn read(
     dir: &Path,
     id: &SnapshotId,
     cluster_id: &str,
-) -> Result<(ClusterImage, i64), MetadataError> {
+) -> Result<Content, MetadataError> {
     let path = id.path(dir);
     let bytes = std::fs::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
     parse(&bytes.into(), &path, id, cluster_id)
 }
 
-/// Reads the content of a snapshot into an image, and says when its last record was written. `path` is for errors.
+/// Reads the content of a snapshot. `path` is for errors.
 pub(crate) fn parse(
     bytes: &Bytes,
     path: &Path,
     id: &SnapshotId,
     cluster_id: &str,
-) -> Result<(ClusterImage, i64), MetadataError> {
+) -> Result<Content, MetadataError> {
     let corrupt = |reason: &str| MetadataError::Corrupt {
         path: path.display().to_string(),
         reason: reason.into(),
@@ -117,13 +125,19 @@ pub(crate) fn parse(
     let (image, _) = ClusterImage::empty(cluster_id)
         .apply(&effective, offset - 1, id.epoch)
         .map_err(|source| MetadataError::Apply { offset, source })?;
-    Ok((image, timestamp_ms))
+    let history = snapshot_history(&batches[0].1)?.unwrap_or_else(|| History::of_snapshot_id(id));
+    Ok(Content {
+        image,
+        history,
+        timestamp_ms,
+    })
 }
 
 /// Writes `image` as a snapshot. `log_timestamp_ms` is when its last record was written.
 pub(crate) fn write(
     dir: &Path,
     image: &ClusterImage,
+    history: &History,
     log_timestamp_ms: i64,
     now_ms: i64,
 ) -> Result<SnapshotId, MetadataError> {
@@ -131,7 +145,7 @@ pub(crate) fn write(
         end_offset: image.offset() + 1,
         epoch: image.epoch(),
     };
-    let mut content = snapshot_header_batch(log_timestamp_ms, id.epoch, now_ms)?.to_vec();
+    let mut content = snapshot_header_batch(log_timestamp_ms, history, id.epoch, now_ms)?.to_vec();
     let mut next_offset = 1;
     for records in image.to_records().chunks(RECORDS_PER_BATCH) {
         content.extend_from_slice(&data_batch(records, next_offset, id.epoch, now_ms)?);

@@ -1,5 +1,6 @@
 //! Three controllers in one process, each with its own files and sockets, and a network that can be cut.
 
+mod histories;
 mod support;
 
 use std::collections::BTreeSet;

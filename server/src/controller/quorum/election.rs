@@ -20,6 +20,16 @@ use super::lease::Lease;
 use super::log_store::LogStore;
 use super::network::{QuorumClient, QuorumNetwork};
 use super::types::{LogId, Raft};
+use crate::metadata::RECOVERY_HINT;
+
+/// The outcome of a pre-vote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PreVote {
+    Granted,
+    Refused,
+    /// The candidate lacks committed entries. One veto outweighs a majority, which must have lost them too.
+    Vetoed,
+}
 
 /// When a leader, or a candidate that this node votes for, was last heard from.
 #[derive(Debug)]
@@ -34,6 +44,11 @@ impl Contact {
     /// Notes that it was heard from now.
     pub(super) fn touch(&self) {
         *self.0.lock() = Some(Instant::now());
+    }
+
+    /// Whether it was heard from after `instant`.
+    fn is_after(&self, instant: Instant) -> bool {
+        self.0.lock().is_some_and(|last| last > instant)
     }
 
     /// Until when nobody else is to lead.
@@ -52,6 +67,8 @@ pub(super) struct Electorate {
     pub(super) leader_lease: Duration,
     /// What this node may do while it leads.
     pub(super) lease: Arc<Lease>,
+    /// Whether this node started with records in its partitions, but without metadata.
+    pub(super) lost_metadata: bool,
 }
 
 impl Electorate {
@@ -59,7 +76,13 @@ impl Electorate {
     /// with its vote, and could make one leader who does not have it; until it is up to date, it votes only where nothing
     /// was agreed on yet: in a new cluster.
     pub(super) fn may_vote_for(&self, last_log_id: Option<LogId>) -> bool {
-        !self.store.may_lack_entries() || has_only_begun(last_log_id)
+        !self.forbids_new_cluster(last_log_id)
+            && (!self.store.may_lack_entries() || has_only_begun(last_log_id))
+    }
+
+    /// Whether a candidate with this log would start a new cluster, in which the records of this node belong to no topic.
+    pub(super) fn forbids_new_cluster(&self, last_log_id: Option<LogId>) -> bool {
+        self.lost_metadata && has_only_begun(last_log_id)
     }
 
     /// Whether this node is about to have a part in the first election of a new cluster: from then on it lacks nothing.
@@ -101,6 +124,9 @@ impl ElectionTimer {
     /// Runs until the consensus ends on this node.
     pub(super) async fn run(mut self) {
         let mut clients = BTreeMap::new();
+        let started = Instant::now();
+        // A veto holds until the log changes, also if its sender stops.
+        let mut vetoed = None;
         let mut due = self.next_due();
         loop {
             sleep_until(due).await;
@@ -109,8 +135,26 @@ impl ElectionTimer {
                 continue;
             }
             let last_log_id = self.electorate.store.last_log_id();
-            if self.electorate.may_vote_for(last_log_id)
-                && self.has_pre_votes(&mut clients).await
+            let outcome = if vetoed == Some(last_log_id) {
+                PreVote::Refused
+            } else if self.electorate.forbids_new_cluster(last_log_id) {
+                PreVote::Vetoed
+            } else if self.electorate.may_vote_for(last_log_id) {
+                self.pre_vote(&mut clients, last_log_id, started).await
+            } else {
+                PreVote::Refused
+            };
+            if outcome == PreVote::Vetoed {
+                vetoed = Some(last_log_id);
+                if self.electorate.store.may_lack_entries() {
+                    tracing::warn!(
+                        "this controller has no metadata, but the cluster is not new: waiting for an active controller. \
+                         If a majority of the controllers have lost their metadata there will be none; {RECOVERY_HINT}"
+                    );
+                }
+            }
+            if outcome == PreVote::Granted
+                && self.lease_end() <= Instant::now()
                 && self.may_ask(last_log_id)
                 && let Err(error) = self.raft.trigger().elect().await
             {
@@ -148,11 +192,16 @@ impl ElectionTimer {
         self.lease_end() + random_up_to(self.election_timeout / 2)
     }
 
-    /// Whether a majority would vote for this node. The answers of the rest are not waited for.
-    async fn has_pre_votes(&mut self, clients: &mut BTreeMap<u64, QuorumClient>) -> bool {
+    /// Whether a majority would vote for this node. The rest get time for a veto only if no leader was heard since
+    /// `started`: a disk is emptied or restored while its node is down.
+    async fn pre_vote(
+        &mut self,
+        clients: &mut BTreeMap<u64, QuorumClient>,
+        last_log_id: Option<LogId>,
+        started: Instant,
+    ) -> PreVote {
         let voters = self.others.len() + 1;
         let majority = voters / 2 + 1;
-        let last_log_id = self.electorate.store.last_log_id();
         let mut asked = JoinSet::new();
         for other in self.others.clone() {
             let mut client = match clients.remove(&other) {
@@ -161,15 +210,30 @@ impl ElectionTimer {
             };
             let patience = self.election_timeout;
             asked.spawn(async move {
-                let granted = timeout(patience, client.pre_vote(last_log_id)).await;
-                (other, client, granted.unwrap_or(false))
+                let answer = timeout(patience, client.pre_vote(last_log_id)).await;
+                (other, client, answer.unwrap_or(PreVote::Refused))
             });
         }
-        is_granted_by(majority - 1, &mut asked, |(other, client, granted)| {
+        let mut is_vetoed = false;
+        let mut count = |(other, client, answer): (u64, QuorumClient, PreVote)| {
             clients.insert(other, client);
-            granted
-        })
-        .await
+            is_vetoed |= answer == PreVote::Vetoed;
+            answer == PreVote::Granted
+        };
+        let is_granted = is_granted_by(majority - 1, &mut asked, &mut count).await;
+        if !self.electorate.contact.is_after(started) {
+            let limit = match has_only_begun(last_log_id) {
+                true => self.election_timeout,
+                false => self.election_timeout / 4,
+            };
+            // Silence is no veto.
+            let _ = timeout(limit, is_granted_by(voters, &mut asked, &mut count)).await;
+        }
+        match (is_vetoed, is_granted) {
+            (true, _) => PreVote::Vetoed,
+            (false, true) => PreVote::Granted,
+            (false, false) => PreVote::Refused,
+        }
     }
 }
 

@@ -225,6 +225,17 @@ impl LogStore {
         inner.slot(index).map_or(-1, |slot| slot.end_offset)
     }
 
+    /// The entry with this index, if the log has it.
+    pub(super) fn entry_at(&self, index: u64) -> Result<Option<Entry>, MetadataError> {
+        let inner = self.inner.lock();
+        inner.slot(index).map(|slot| inner.entry(slot)).transpose()
+    }
+
+    /// The last entry that was purged.
+    pub(super) fn purged(&self) -> Option<LogId> {
+        self.inner.lock().purged
+    }
+
     /// Who votes, as the newest entry says that does; `None` when none in the log does.
     pub(super) fn membership(&self) -> Result<Option<StoredMembership>, MetadataError> {
         let inner = self.inner.lock();

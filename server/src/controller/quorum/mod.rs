@@ -4,11 +4,13 @@
 //! of it goes to the controller's thread as [`QuorumEvent`]s, in the order in which it happened.
 
 mod election;
+mod history_check;
 mod lease;
 mod log_file;
 mod log_record;
 mod log_store;
 mod network;
+mod rebuild;
 mod room;
 mod rpc;
 mod snapshot_meta;
@@ -31,6 +33,7 @@ use openraft::error::{ClientWriteError, RaftError};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
+pub(crate) use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub(crate) use rpc::QUORUM_API_KEY;
 pub use rpc::QuorumServer;
 pub(super) use types::{Applied, MetadataEntry};

@@ -16,6 +16,8 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use super::election::PreVote;
+use super::history_check::Trailer;
 use super::lease::Lease;
 use super::log_store::LogStore;
 use super::rpc::{Answer, Envelope, Message, request_frame};
@@ -144,13 +146,15 @@ impl QuorumClient {
     }
 
     async fn try_call(&mut self, message: Message) -> Result<Answer, CallError> {
+        let trailer = Trailer::of(&message, self.view.metadata_log(), &self.store)
+            .map_err(|error| CallError(io::Error::other(error)))?;
         let envelope = Envelope {
             cluster_id: self.cluster_id.to_string(),
             sender: raft_id(self.view.node_id()),
             target: self.target,
             message,
         };
-        let body = postcard::to_stdvec(&envelope)
+        let body = postcard::to_stdvec(&(envelope, trailer))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         let (mut stream, is_reused) = match self.stream.take() {
             Some(stream) => (stream, true),
@@ -193,11 +197,12 @@ impl QuorumClient {
     }
 
     /// Whether the other one would vote for this node, whose log ends with `last_log_id`.
-    pub(super) async fn pre_vote(&mut self, last_log_id: Option<LogId>) -> bool {
-        matches!(
-            self.call(Message::PreVote(last_log_id)).await,
-            Ok(Answer::PreVote(true))
-        )
+    pub(super) async fn pre_vote(&mut self, last_log_id: Option<LogId>) -> PreVote {
+        match self.call(Message::PreVote(last_log_id)).await {
+            Ok(Answer::PreVote(true)) => PreVote::Granted,
+            Ok(Answer::Veto) => PreVote::Vetoed,
+            _ => PreVote::Refused,
+        }
     }
 
     /// Makes sure that the other one is not made to follow a leader that hears nobody: while no majority answers, it is
@@ -273,6 +278,14 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         self.ask_for_an_answer().await?;
         let sent = Instant::now();
         match self.call(Message::AppendEntries(request)).await? {
+            // An election that this node won before it lost its disk does not make it the leader now.
+            Answer::AppendEntries(AppendEntriesResponse::HigherVote(mut vote))
+                if vote.leader_id().voted_for() == Some(raft_id(self.view.node_id()))
+                    && vote.leader_id().term > term =>
+            {
+                vote.committed = false;
+                Ok(AppendEntriesResponse::HigherVote(vote))
+            }
             Answer::AppendEntries(response) => {
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                     self.lease.on_ack(self.target, term, sent);

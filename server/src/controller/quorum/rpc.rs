@@ -14,10 +14,12 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::election::Electorate;
+use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
 use super::room::Room;
 use super::types::{Entry, LogId, QuorumTypes, Raft};
-use crate::metadata::MetadataError;
+use super::{Events, QuorumEvent};
+use crate::metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
 
 /// The api key of messages between controllers: none of Kafka's.
 pub(crate) const QUORUM_API_KEY: i16 = 0x4857;
@@ -57,6 +59,8 @@ pub(super) enum Answer {
     /// The node takes no message now, or not this one; says why.
     Refused(String),
     Ping,
+    /// To a pre-vote with a trailer: the candidate lacks committed entries, and must not lead whoever votes for it.
+    Veto,
 }
 
 /// The frame of a message, with its length.
@@ -79,6 +83,8 @@ pub struct QuorumServer {
     electorate: Electorate,
     cluster_id: Arc<str>,
     room: Arc<Room>,
+    log: Arc<MetadataLog>,
+    events: Events,
     /// The snapshot that is being received, and how much of it is there.
     receiving: Mutex<Option<(String, u64)>>,
 }
@@ -97,12 +103,16 @@ impl QuorumServer {
         electorate: Electorate,
         cluster_id: Arc<str>,
         room: Arc<Room>,
+        log: Arc<MetadataLog>,
+        events: Events,
     ) -> Self {
         Self {
             raft,
             electorate,
             cluster_id,
             room,
+            log,
+            events,
             receiving: Mutex::default(),
         }
     }
@@ -139,18 +149,31 @@ impl QuorumServer {
         if api_version != QUORUM_API_VERSION {
             return Err(format!("version {api_version} is of another release"));
         }
-        let envelope: Envelope = postcard::from_bytes(body).map_err(|error| error.to_string())?;
-        let answer = self.answer(envelope).await;
+        let (envelope, rest) =
+            postcard::take_from_bytes(body).map_err(|error| error.to_string())?;
+        let trailer = (!rest.is_empty()).then(|| postcard::from_bytes(rest));
+        let trailer = trailer.transpose().map_err(|error| error.to_string())?;
+        let answer = self.answer(envelope, trailer).await;
         postcard::to_stdvec(&answer).map_err(|error| error.to_string())
     }
 
-    async fn answer(&self, envelope: Envelope) -> Answer {
+    async fn answer(&self, envelope: Envelope, trailer: Option<Trailer>) -> Answer {
         if *envelope.cluster_id != *self.cluster_id {
             return Answer::Refused(format!("this is cluster {}", self.cluster_id));
         }
         let node = self.electorate.node;
         if envelope.target != node {
             return Answer::Refused(format!("this is node {node}"));
+        }
+        if let Some(trailer) = trailer {
+            match self.check_history(&envelope, trailer).await {
+                Ok(None) => {}
+                Ok(Some(answer)) => return answer,
+                Err(error) => {
+                    tracing::error!(%error, "the quorum's log cannot be read");
+                    return Answer::Refused(error);
+                }
+            }
         }
         match envelope.message {
             Message::AppendEntries(request) => self.append_entries(request).await,
@@ -161,6 +184,54 @@ impl QuorumServer {
             }
             Message::InstallSnapshot(request) => self.install_snapshot(request).await,
         }
+    }
+
+    /// The answer to a message that must not reach the consensus.
+    async fn check_history(
+        &self,
+        envelope: &Envelope,
+        trailer: Trailer,
+    ) -> Result<Option<Answer>, String> {
+        let applied = self.log.history();
+        if let Some(offset) = applied.divergence(&trailer.history) {
+            return Ok(Some(
+                self.refuse_history(envelope, &format!("offset {offset}")),
+            ));
+        }
+        match &envelope.message {
+            Message::AppendEntries(request) => {
+                let request = request.clone();
+                let index = self
+                    .on_disk(move |_, store| conflict(store, &applied, &request, trailer.previous))
+                    .await?;
+                Ok(index.map(|index| self.refuse_history(envelope, &format!("entry {index}"))))
+            }
+            &Message::PreVote(last) => {
+                let vetoes = self.electorate.forbids_new_cluster(last)
+                    || self
+                        .on_disk(move |_, store| lacks_committed(store, &applied, last))
+                        .await?;
+                Ok(vetoes.then_some(Answer::Veto))
+            }
+            Message::Vote(_) | Message::InstallSnapshot(_) | Message::Ping => Ok(None),
+        }
+    }
+
+    /// Refuses a message of another history. If its sender leads, this node can never follow, and fails.
+    fn refuse_history(&self, envelope: &Envelope, place: &str) -> Answer {
+        let reason = format!(
+            "controller {} has another history than controller {} from {place} on, as after controllers were emptied or \
+             restored from a backup; {RECOVERY_HINT}",
+            envelope.sender, envelope.target
+        );
+        if matches!(
+            envelope.message,
+            Message::AppendEntries(_) | Message::InstallSnapshot(_)
+        ) {
+            // Nobody listens once the controller has stopped.
+            let _ = self.events.send(QuorumEvent::Failed(reason.clone()));
+        }
+        Answer::Refused(reason)
     }
 
     async fn vote(&self, request: VoteRequest<u64>) -> Answer {

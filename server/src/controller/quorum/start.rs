@@ -15,6 +15,7 @@ use super::election::{Contact, ElectionTimer, Electorate, send_heartbeats};
 use super::lease::Lease;
 use super::log_store::{Durability, LogStore};
 use super::network::{QuorumNetwork, Reachable};
+use super::rebuild::adopt_rebuilt;
 use super::room::Room;
 use super::snapshot_meta::SnapshotMetaFile;
 use super::state_machine::{OnImage, StateMachine};
@@ -23,9 +24,9 @@ use super::watch::Watcher;
 use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings, QuorumView};
 use crate::controller::reserve::Reserve;
 use crate::controller::{ControllerError, quorum_state};
-use crate::metadata::{MetadataError, MetadataReplica};
+use crate::metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
 
-const LOG_FILE: &str = "quorum-log";
+pub(super) const LOG_FILE: &str = "quorum-log";
 /// Entries that stay in the quorum's log although a snapshot has them: for controllers that are a little behind.
 const ENTRIES_KEPT: u64 = 100;
 /// Signs of life of a leader while one of them counts: some may be late or lost.
@@ -93,6 +94,7 @@ impl Quorum {
             lease: Arc::clone(&lease),
         };
         let cluster_id = Arc::clone(replica.image().cluster_id());
+        let (log, lost_metadata) = (Arc::clone(replica.metadata_log()), replica.was_lost());
         let on_image: OnImage = {
             let events = events.clone();
             Box::new(move |image, delta| {
@@ -110,6 +112,7 @@ impl Quorum {
             contact: Arc::new(Contact::new(knows_a_leader)),
             store: store.clone(),
             leader_lease,
+            lost_metadata,
             lease: Arc::clone(&lease),
         };
         let parts = Parts {
@@ -143,7 +146,14 @@ impl Quorum {
             .recv()
             .map_err(|_| ended())?
             .map_err(|error| ControllerError::Failed(error.into()))?;
-        let server = QuorumServer::new(raft.clone(), electorate, cluster_id, Arc::clone(&room));
+        let server = QuorumServer::new(
+            raft.clone(),
+            electorate,
+            cluster_id,
+            Arc::clone(&room),
+            log,
+            events.clone(),
+        );
         Ok(Self {
             raft,
             runtime: handle,
@@ -240,10 +250,12 @@ fn begin(
     replica: &MetadataReplica,
     settings: &QuorumSettings,
 ) -> Result<(), ControllerError> {
+    let is_rebuilt = adopt_rebuilt(replica, &configured_voters(settings))?;
     let is_empty = replica.image().offset() < 0;
-    if !is_empty && !settings.is_quorum_of_one() {
+    if !is_empty && !is_rebuilt && !settings.is_quorum_of_one() {
         return Err(ControllerError::Incompatible(format!(
-            "{} has metadata of a quorum of one: controller.quorum.voters cannot name others beside it yet",
+            "{} has metadata of a quorum of one: controller.quorum.voters cannot name others beside it yet. If the \
+             file {LOG_FILE} was lost, {RECOVERY_HINT}",
             replica.dir().display()
         )));
     }
@@ -261,19 +273,23 @@ fn begin(
     let mut vote = Vote::default();
     vote.leader_id.term = u64::from(epoch);
     // Others may know better: this may be a voter whose disk was replaced.
-    let may_lack_entries = !settings.is_quorum_of_one();
+    let may_lack_entries = !is_rebuilt && !settings.is_quorum_of_one();
     store.begin(first, vote, may_lack_entries)?;
     Ok(())
 }
 
 /// The entry that says who votes.
 fn first_entry(settings: &QuorumSettings) -> Entry {
+    Entry::new_membership(LogId::default(), configured_voters(settings))
+}
+
+fn configured_voters(settings: &QuorumSettings) -> Membership {
     let voters: BTreeSet<u64> = settings
         .voters
         .iter()
         .map(|voter| raft_id(voter.id))
         .collect();
-    Entry::new_membership(LogId::default(), Membership::new(vec![voters], ()))
+    Membership::new(vec![voters], ())
 }
 
 /// Refuses to run with other voters than those that the log was begun with: a majority of the one set need not share a

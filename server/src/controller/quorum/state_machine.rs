@@ -61,6 +61,12 @@ impl StateMachine {
             mut last_applied,
             mut membership,
         } = store.applied();
+        // A metadata log that has lost its tail would skip every later entry: apply them again.
+        if last_applied
+            .is_some_and(|last| store.end_offset_at(last.index) > replica.image().offset() + 1)
+        {
+            (last_applied, membership) = Default::default();
+        }
         let snapshot = SnapshotMetaFile::read(replica.dir())?;
         // The snapshot was on disk before it was noted that its entries are applied.
         if let Some(meta) = &snapshot

@@ -18,13 +18,15 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use uuid::Uuid;
 
+use super::history_check::conflict;
 use super::log_store::{Durability, LogStore};
 use super::state_machine::StateMachine;
 use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote};
 use super::{Applied, MetadataEntry};
 use crate::controller::reserve::Reserve;
 use crate::metadata::{
-    MetadataReplica, data_batch, metadata_log_config, metadata_topic_id, metadata_topic_partition,
+    History, MetadataReplica, data_batch, metadata_log_config, metadata_topic_id,
+    metadata_topic_partition,
 };
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
@@ -376,4 +378,34 @@ fn a_snapshot_brings_another_controller_to_the_same_metadata() {
         let again = other.machine.get_current_snapshot().await.expect("read");
         assert_eq!(again.expect("kept").meta, built.meta);
     });
+}
+
+#[test]
+fn entries_of_another_history_conflict_before_anything_is_applied_or_truncated() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut store = Files::open(dir.path()).store;
+    let own = topics(2, 2, 0, &["a"]);
+    block_on(async {
+        store.save_vote(&Vote::new(2, 1)).await.expect("saved");
+        store
+            .blocking_append([blank(0, 0), blank(2, 1), own.clone()])
+            .await
+            .expect("appended");
+    });
+    let check = |applied: &History, entry: Entry| {
+        let request = openraft::raft::AppendEntriesRequest {
+            vote: Vote::new_committed(entry.log_id.leader_id.term, 3),
+            prev_log_id: None,
+            entries: vec![entry],
+            leader_commit: None,
+        };
+        conflict(&store, applied, &request, None).expect("read")
+    };
+    let mut applied = History::default();
+    assert_eq!(check(&applied, own), None);
+    assert_eq!(check(&applied, topics(2, 2, 0, &["b"])), Some(2));
+    assert_eq!(check(&applied, blank(3, 1)), None, "not committed");
+    applied.push(2, 0, 1);
+    assert_eq!(check(&applied, blank(3, 1)), Some(1));
+    assert_eq!(check(&applied, blank(1, 1)), None, "a deposed leader");
 }

@@ -79,3 +79,12 @@ pub(in crate::controller) fn node_id(raft_id: u64) -> i32 {
 pub(in crate::controller) fn epoch_of(term: u64) -> i32 {
     i32::try_from(term).unwrap_or(i32::MAX)
 }
+
+/// The batches of an entry, unless it has none or was proposed for another epoch and changes nothing.
+pub(super) fn records_of(entry: &Entry) -> Option<&MetadataEntry> {
+    let epoch = epoch_of(entry.log_id.leader_id.term);
+    match &entry.payload {
+        openraft::EntryPayload::Normal(records) if records.epoch == epoch => Some(records),
+        _ => None,
+    }
+}

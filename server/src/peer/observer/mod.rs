@@ -18,6 +18,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use highwater_replication::cluster::ClusterDelta;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::StrBytes;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -31,7 +32,7 @@ use crate::broker::now_ms;
 use crate::config::QuorumVoter;
 use crate::controller::QuorumView;
 use crate::metadata::{
-    InertNotices, MetadataError, MetadataPublisher, MetadataReplica, SnapshotId,
+    InertNotices, MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
 };
 use crate::network::client::{Backoff, Client, ClientConfig};
 
@@ -74,7 +75,7 @@ pub enum ObserverError {
     #[error(transparent)]
     Metadata(#[from] MetadataError),
     /// The quorum has lost what it had committed.
-    #[error("the controllers have lost committed metadata: {0}")]
+    #[error("the controllers have lost committed metadata: {0}; {hint}", hint = RECOVERY_HINT)]
     CommittedLost(String),
 }
 
@@ -198,6 +199,10 @@ impl Observer {
     async fn follow(&mut self) -> ObserverError {
         loop {
             if let Err(error) = self.fetch().await {
+                if matches!(error, ObserverError::CommittedLost(_)) {
+                    // Nothing is asked of these controllers any more, not even a controlled shutdown.
+                    self.view.set_active_controller(None);
+                }
                 return error;
             }
         }
@@ -220,7 +225,13 @@ impl Observer {
         let request = reply::fetch(&self.identity, position, MAX_WAIT_MS, max_bytes);
         let response = client.call_within(reply::FETCH_VERSIONS, |_| request).await;
         let (told, fetched) = match response {
-            Ok((_, response)) => reply::fetched(response),
+            Ok((_, response)) if self.shares_history(&client, &response)? => {
+                reply::fetched(response)
+            }
+            Ok(_) => {
+                self.ask_another(FAILURE_BACKOFF).await;
+                return Ok(());
+            }
             Err(error) => {
                 tracing::debug!(%error, "no answer from a controller");
                 self.ask_another(self.settings.retry_backoff).await;
@@ -248,6 +259,36 @@ impl Observer {
             }
             Fetched::Snapshot(id) => self.fetch_snapshot(&client, id).await,
         }
+    }
+
+    /// Whether the response may be used. Fails if the active controller has another history.
+    fn shares_history(
+        &self,
+        client: &Client,
+        response: &FetchResponse,
+    ) -> Result<bool, ObserverError> {
+        let address = client.address();
+        let controller = match reply::history(response) {
+            Ok(Some(controller)) => controller,
+            Ok(None) => return Ok(true),
+            Err(error) => {
+                tracing::error!(%address, %error, "a controller's history does not parse");
+                return Ok(false);
+            }
+        };
+        let own = self.replica.metadata_log().history();
+        let Some(offset) = own.divergence(&controller.history) else {
+            return Ok(true);
+        };
+        let reason = format!(
+            "{address} has another history than {} from offset {offset} on",
+            self.replica.dir().display()
+        );
+        if controller.is_active {
+            return Err(ObserverError::CommittedLost(reason));
+        }
+        tracing::warn!(reason, "ignoring a controller");
+        Ok(false)
     }
 
     /// The node to ask now.

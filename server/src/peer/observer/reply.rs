@@ -17,7 +17,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::leader::{Address, Told};
-use crate::metadata::SnapshotId;
+use crate::metadata::{ControllerHistory, HISTORY_TAG, SnapshotId};
 
 /// Fetch from the version on in which the response says where the leader is.
 pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 17..=18;
@@ -68,6 +68,13 @@ pub(super) fn fetch(
         .with_max_wait_ms(max_wait_ms)
         .with_max_bytes(max_bytes)
         .with_topics(vec![topic])
+        .with_unknown_tagged_field(HISTORY_TAG, Bytes::new())
+}
+
+/// The history of the controller that answered. Apache Kafka and earlier releases send none.
+pub(super) fn history(response: &FetchResponse) -> postcard::Result<Option<ControllerHistory>> {
+    let field = response.unknown_tagged_fields.get(&HISTORY_TAG);
+    field.map(|field| postcard::from_bytes(field)).transpose()
 }
 
 /// What a fetch brought.

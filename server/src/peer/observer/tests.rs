@@ -209,7 +209,9 @@ fn snapshot_of(dir: &std::path::Path, topics: &[&str]) -> (SnapshotId, Bytes) {
     let last_offset = records.len() as i64 - 1;
     let image = ClusterImage::empty(CLUSTER_ID);
     let (image, _) = image.apply(&records, last_offset, 1).unwrap();
-    let id = crate::metadata::snapshot::write(dir, &image, NOW_MS, NOW_MS).unwrap();
+    let mut history = crate::metadata::History::default();
+    history.push(1, 0, last_offset + 1);
+    let id = crate::metadata::snapshot::write(dir, &image, &history, NOW_MS, NOW_MS).unwrap();
     let content = std::fs::read(id.path(dir)).unwrap();
     (id, content.into())
 }

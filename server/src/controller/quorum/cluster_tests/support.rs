@@ -324,6 +324,39 @@ impl Cluster {
             .join("__cluster_metadata-0/quorum-log")
     }
 
+    /// Stops all nodes cleanly.
+    pub(super) fn stop_all(&mut self) {
+        for (controller, server) in self
+            .nodes
+            .values_mut()
+            .filter_map(|node| node.running.take())
+        {
+            self.runtime
+                .block_on(server.stop(Duration::from_millis(100)));
+            controller.stop();
+        }
+    }
+
+    pub(super) fn backup(&self, id: i32) -> TempDir {
+        image_of(self.nodes[&id].dir.path())
+    }
+
+    pub(super) fn restore(&mut self, id: i32, backup: TempDir) {
+        self.nodes.get_mut(&id).expect("a node").dir = backup;
+    }
+
+    /// Truncates the metadata log of a node before its next start.
+    pub(super) fn lose_metadata_from(&mut self, id: i32, offset: i64) {
+        self.nodes.get_mut(&id).expect("a node").lost_from = Some(offset);
+    }
+
+    /// Waits until a node has failed, and returns why.
+    pub(super) fn until_failed(&self, id: i32) -> Arc<str> {
+        let (controller, _) = self.nodes[&id].running.as_ref().expect("it runs");
+        let failed = async { tokio::time::timeout(PATIENCE, controller.until_failed()).await };
+        self.block_on(failed).expect("it fails")
+    }
+
     /// Cuts a node off, both ways.
     pub(super) fn isolate(&self, id: i32) {
         for other in NODES.into_iter().filter(|other| *other != id) {

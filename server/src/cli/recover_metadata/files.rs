@@ -1,0 +1,107 @@
+//! Reading and replacing the metadata in a data directory.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use highwater_storage::{Log, LogManager, LogManagerSettings, MetaProperties, StorageError};
+
+use super::plan::Metadata;
+use crate::broker::now_ms;
+use crate::controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
+use crate::metadata::{
+    MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
+};
+
+/// Settings for one data directory.
+pub(super) fn settings(dir: &Path) -> LogManagerSettings {
+    LogManagerSettings {
+        log_dirs: vec![dir.to_owned()],
+        ..LogManagerSettings::default()
+    }
+}
+
+fn metadata_dir(dir: &Path) -> PathBuf {
+    dir.join(metadata_topic_partition().to_string())
+}
+
+fn open_log(logs: &LogManager) -> Result<Arc<Log>, StorageError> {
+    logs.get_or_create(
+        &metadata_topic_partition(),
+        Some(metadata_topic_id()),
+        metadata_log_config(),
+        now_ms(),
+    )
+}
+
+/// The metadata in `dir`; `None` when it has none. Works on a temporary copy, since opening a log repairs it.
+pub(super) fn read(dir: &Path, cluster_id: &str) -> anyhow::Result<Option<Metadata>> {
+    let entries = match fs::read_dir(metadata_dir(dir)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        entries => entries?,
+    };
+    let scratch = tempfile::tempdir().context("cannot create a temporary directory (TMPDIR)")?;
+    let copy = metadata_dir(scratch.path());
+    fs::create_dir(&copy)?;
+    for entry in entries {
+        let entry = entry?;
+        let path = entry.path();
+        if path.is_file() {
+            // Without its permissions: a backup may be read-only.
+            File::open(&path)
+                .and_then(|mut file| {
+                    io::copy(&mut file, &mut File::create(copy.join(entry.file_name()))?)
+                })
+                .map_err(|error| StorageError::io("copy", &path, error))?;
+        }
+    }
+    let logs = LogManager::open(settings(scratch.path()))?;
+    let mut replica = MetadataReplica::open(open_log(&logs)?, cluster_id)?;
+    replay_quorum_log(&mut replica)?;
+    if replica.image().offset() < 0 {
+        return Ok(None);
+    }
+    Ok(Some(Metadata {
+        image: replica.image().as_ref().clone(),
+        history: Arc::unwrap_or_clone(replica.metadata_log().history()),
+        timestamp_ms: replica.timestamp_ms(),
+        is_rebuilt: is_rebuilt(&replica)?,
+    }))
+}
+
+/// Moves the metadata of `dir`, if any, into a new subdirectory that can serve as `--from`, and returns that.
+pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
+    if !metadata_dir(dir).try_exists()? {
+        return Ok(None);
+    }
+    let mut names = (1..u32::MAX).map(|number| dir.join(format!("metadata-backup.{number}")));
+    let backup = names
+        .find(|path| !path.exists())
+        .context("too many backups")?;
+    fs::create_dir(&backup)?;
+    if let Some(properties) = MetaProperties::read(dir)? {
+        properties.write(&backup)?;
+    }
+    sync(dir)?;
+    fs::rename(metadata_dir(dir), metadata_dir(&backup))?;
+    sync(&backup)?;
+    Ok(Some(backup))
+}
+
+/// Writes `metadata` into the data directory of `logs`, which has none.
+pub(super) fn write(logs: &LogManager, metadata: &Metadata) -> anyhow::Result<()> {
+    // Creating the log also drops the old one's checkpoints.
+    let log = open_log(logs)?;
+    let time = metadata.timestamp_ms;
+    let id = snapshot::write(&log.dir(), &metadata.image, &metadata.history, time, time)?;
+    mark_rebuilt(&log.dir(), &id)?;
+    sync(&log.log_dir())?;
+    // The partitions are as their broker left them.
+    Ok(logs.leave_unchanged()?)
+}
+
+fn sync(dir: &Path) -> io::Result<()> {
+    File::open(dir)?.sync_all()
+}

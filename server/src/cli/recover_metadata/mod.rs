@@ -1,0 +1,256 @@
+//! `highwater recover-metadata`: rebuilds the quorum from the most complete copy of the metadata, while the nodes are down.
+
+mod files;
+mod plan;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use highwater_storage::log_manager::is_in_use;
+use highwater_storage::{BrokerId, MetaProperties};
+
+use self::plan::Metadata;
+use super::{failed, in_full, print};
+use crate::log_dirs;
+
+/// What is rebuilt, and from what.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Stop all nodes first. Nothing is deleted: old metadata move to metadata-backup.N in their data \
+    directory.\n\nExamples:\n  highwater recover-metadata data/1 2=data/2 3=data/3\n  \
+    highwater recover-metadata --from copy-of-1 --lost-data 2,3 /var/lib/highwater   (on each machine)"
+)]
+pub(super) struct RecoverArguments {
+    /// The first of log.dirs of each node, controllers and brokers; an empty one needs its node.id, as in 2=data/2
+    #[arg(value_name = "[ID=]DIR", required = true)]
+    dirs: Vec<String>,
+
+    /// Use this copy: a directory with meta.properties and __cluster_metadata-0 [default: the DIR that contains all others]
+    #[arg(long, value_name = "DIR")]
+    from: Option<PathBuf>,
+
+    /// Brokers whose partitions were emptied or restored too, and must not lead; an emptied DIR is detected
+    #[arg(long, value_name = "ID,...", value_delimiter = ',')]
+    lost_data: Vec<i32>,
+
+    /// Show the copies and the choice; change nothing
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// A data directory as it was found.
+struct Node {
+    id: i32,
+    dir: PathBuf,
+    properties: Option<MetaProperties>,
+    metadata: anyhow::Result<Option<Metadata>>,
+}
+
+impl Node {
+    fn of_argument(text: &str) -> anyhow::Result<Self> {
+        let named = text
+            .split_once('=')
+            .and_then(|(id, dir)| Some((id.parse::<i32>().ok()?, dir)));
+        match named {
+            Some((id, dir)) => {
+                ensure!(id >= 0 && !dir.is_empty(), "'{text}' is not ID=DIR");
+                Self::read(Path::new(dir), Some(id))
+            }
+            None => Self::read(Path::new(text), None),
+        }
+    }
+
+    fn read(dir: &Path, id: Option<i32>) -> anyhow::Result<Self> {
+        let shown = dir.display();
+        let properties = MetaProperties::read(dir)?;
+        let Some(id) = id.or(properties.as_ref().map(|found| found.node_id)) else {
+            bail!(
+                "{shown} has no meta.properties; if it is an emptied data directory, give its node.id: ID={shown}"
+            );
+        };
+        let metadata = match &properties {
+            Some(found) => {
+                ensure!(
+                    found.node_id == id,
+                    "{shown} belongs to node {}, not to node {id}",
+                    found.node_id
+                );
+                ensure!(!is_in_use(dir)?, "{shown} is in use: stop all nodes first");
+                files::read(dir, &found.cluster_id)
+            }
+            None => Ok(None),
+        };
+        Ok(Self {
+            id,
+            dir: dir.to_owned(),
+            properties,
+            metadata,
+        })
+    }
+
+    fn copy(&self) -> Option<&Metadata> {
+        self.metadata.as_ref().ok()?.as_ref()
+    }
+
+    /// Whether `source` knows this node as a broker with other directories than this one.
+    fn was_emptied(&self, source: &Metadata) -> bool {
+        source
+            .image
+            .broker(BrokerId(self.id))
+            .is_some_and(|broker| {
+                self.properties.as_ref().is_none_or(|found| {
+                    !broker.log_dirs.is_empty() && !broker.log_dirs.contains(&found.directory_id.0)
+                })
+            })
+    }
+
+    fn describe(&self) -> String {
+        let content = match &self.metadata {
+            Ok(Some(Metadata { image, .. })) => format!(
+                "end offset {}, epoch {}, {} topics, {} partitions",
+                image.offset() + 1,
+                image.epoch(),
+                image.topic_count(),
+                image.partition_count()
+            ),
+            Ok(None) => "no metadata".to_owned(),
+            Err(error) => format!("unreadable: {}", in_full(error)),
+        };
+        format!("{} (node {}): {content}\n", self.dir.display(), self.id)
+    }
+}
+
+/// Runs the command and returns the exit code.
+pub(super) fn recover_metadata(arguments: &RecoverArguments) -> ExitCode {
+    match run(arguments) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => failed(&error),
+    }
+}
+
+fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
+    let nodes = arguments.dirs.iter().map(|text| Node::of_argument(text));
+    let nodes = nodes.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut ids = BTreeSet::new();
+    for node in &nodes {
+        ensure!(
+            ids.insert(node.id),
+            "node {} is named twice: give only the first of its log.dirs",
+            node.id
+        );
+        print(&node.describe());
+    }
+    let from = arguments
+        .from
+        .as_deref()
+        .map(|dir| {
+            let found = MetaProperties::read(dir)?
+                .with_context(|| format!("--from: {} has no meta.properties", dir.display()))?;
+            Node::read(dir, Some(found.node_id))
+        })
+        .transpose()?;
+    let chosen = match &from {
+        Some(from) => from,
+        None => most_complete(&nodes)?,
+    };
+    print(&format!("Source: {}", chosen.describe()));
+    let source = chosen
+        .copy()
+        .context("the source has no readable metadata")?;
+
+    let mut lost_data = BTreeSet::new();
+    for id in &arguments.lost_data {
+        ensure!(
+            source.image.broker(BrokerId(*id)).is_some(),
+            "--lost-data: the source knows no broker {id}"
+        );
+        lost_data.insert(*id);
+    }
+    lost_data.extend(
+        nodes
+            .iter()
+            .filter(|node| node.was_emptied(source))
+            .map(|node| node.id),
+    );
+    if !lost_data.is_empty() {
+        let ids: Vec<_> = lost_data.iter().map(i32::to_string).collect();
+        print(&format!(
+            "Brokers that leave the ISRs: --lost-data {}\n",
+            ids.join(",")
+        ));
+    }
+    let rebuilt = plan::rebuild(source, &lost_data)?;
+    for node in &nodes {
+        if let Some(copy) = node.copy() {
+            let is_better = copy.contains(source) && !rebuilt.contains(copy);
+            ensure!(
+                !is_better,
+                "{} has all that the source has, and more: use it as --from",
+                node.dir.display()
+            );
+        }
+    }
+    if arguments.dry_run {
+        print("Dry run: nothing was changed.\n");
+        return Ok(());
+    }
+    replace(&nodes, &rebuilt)?;
+    print(&format!(
+        "Rebuilt at end offset {}, epoch {}. Start the nodes once every controller is rebuilt.\n",
+        rebuilt.history.end_offset(),
+        rebuilt.image.epoch()
+    ));
+    Ok(())
+}
+
+/// The node whose copy contains all others. Between two histories the operator chooses: the longer may be the wrong one.
+fn most_complete(nodes: &[Node]) -> anyhow::Result<&Node> {
+    if let Some(node) = nodes.iter().find(|node| node.metadata.is_err()) {
+        bail!(
+            "the copy in {} cannot be read; to go on without it, choose another with --from DIR",
+            node.dir.display()
+        );
+    }
+    let copies = || nodes.iter().filter_map(|node| Some((node, node.copy()?)));
+    let (node, longest) = copies()
+        .max_by_key(|(_, copy)| copy.history.end_offset())
+        .context("none of these directories has metadata: name a copy with --from DIR")?;
+    for (other, copy) in copies() {
+        if let Some(offset) = longest.history.divergence(&copy.history) {
+            bail!(
+                "{} and {} have different histories from offset {offset} on: choose one with --from DIR, usually that of \
+                 a node that was neither emptied nor restored",
+                node.dir.display(),
+                other.dir.display()
+            );
+        }
+    }
+    Ok(node)
+}
+
+/// Locks all directories and checks whose they are, and only then replaces their metadata.
+fn replace(nodes: &[Node], rebuilt: &Metadata) -> anyhow::Result<()> {
+    let cluster_id = rebuilt.image.cluster_id();
+    let locked = nodes
+        .iter()
+        .map(|node| log_dirs::open(files::settings(&node.dir), node.id, Some(cluster_id)));
+    let locked = locked.collect::<Result<Vec<_>, _>>()?;
+    let mut work: Vec<_> = nodes.iter().zip(&locked).collect();
+    // The source last, so that an interrupted run can be repeated.
+    work.sort_by_key(|(node, _)| {
+        node.copy()
+            .filter(|copy| rebuilt.contains(copy))
+            .map(|copy| copy.history.end_offset())
+    });
+    for (node, dirs) in work {
+        let context = || format!("cannot replace the metadata in {}", node.dir.display());
+        if let Some(backup) = files::back_up(&node.dir).with_context(context)? {
+            print(&format!("Kept the old metadata in {}\n", backup.display()));
+        }
+        files::write(&dirs.manager, rebuilt).with_context(context)?;
+    }
+    Ok(())
+}

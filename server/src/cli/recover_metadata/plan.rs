@@ -1,0 +1,130 @@
+//! Which copy a quorum is rebuilt from, and what it starts with. Pure.
+
+use std::collections::BTreeSet;
+
+use anyhow::Context as _;
+use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};
+use highwater_replication::cluster::{ClusterImage, MetadataRecord};
+
+use crate::metadata::History;
+
+/// Epochs that are skipped: metadata that no copy has may have used them, and partitions may hold records of them.
+const EPOCH_GAP: i32 = 1000;
+/// Producer ids that are skipped, for the same reason.
+const PRODUCER_ID_GAP: i64 = 1_000_000;
+
+/// One copy of the metadata.
+#[derive(Clone)]
+pub(super) struct Metadata {
+    pub(super) image: ClusterImage,
+    pub(super) history: History,
+    /// When its last record was written.
+    pub(super) timestamp_ms: i64,
+    /// Whether it is the result of [`rebuild`], and no quorum has added to it.
+    pub(super) is_rebuilt: bool,
+}
+
+impl Metadata {
+    /// Whether `other` is a prefix of this copy, or the same.
+    pub(super) fn contains(&self, other: &Self) -> bool {
+        self.history.end_offset() >= other.history.end_offset()
+            && self.history.divergence(&other.history).is_none()
+    }
+}
+
+/// What the new quorum starts with: `source` and one more offset in a new epoch, so that nodes with more than `source`
+/// see another history. Depends on its arguments alone, so it can be repeated on each machine.
+pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::Result<Metadata> {
+    let mut records = source.image.to_records();
+    let mut is_changed = false;
+    let mut next_producer_id = PRODUCER_ID_GAP;
+    records.retain_mut(|record| {
+        match record {
+            MetadataRecord::Partition(partition) => {
+                is_changed |= demote(partition, lost_data);
+                partition.leader_epoch = partition.leader_epoch.saturating_add(EPOCH_GAP);
+                partition.partition_epoch = partition.partition_epoch.saturating_add(EPOCH_GAP);
+            }
+            MetadataRecord::ProducerIds(ids) => {
+                next_producer_id = ids.next_producer_id.saturating_add(PRODUCER_ID_GAP);
+                return false;
+            }
+            _ => {}
+        }
+        true
+    });
+    if source.is_rebuilt && !is_changed {
+        return Ok(source.clone());
+    }
+    records.push(
+        ProducerIdsRecord {
+            broker_id: -1,
+            broker_epoch: -1,
+            next_producer_id,
+        }
+        .into(),
+    );
+    let offset = source.image.offset() + 1;
+    let epoch = source
+        .image
+        .epoch()
+        .checked_add(EPOCH_GAP)
+        .context("the quorum has no epochs left")?;
+    let (image, _) =
+        ClusterImage::empty(&**source.image.cluster_id()).apply(&records, offset, epoch)?;
+    // Independent of the order of the records.
+    let checksums = records
+        .iter()
+        .map(|record| crc32c::crc32c(&record.encode()));
+    let mut history = source.history.clone();
+    history.push(epoch, checksums.fold(0, u32::wrapping_add), offset + 1);
+    Ok(Metadata {
+        image,
+        history,
+        timestamp_ms: source.timestamp_ms,
+        is_rebuilt: true,
+    })
+}
+
+/// Keeps brokers that lost their data from leading a partition that has another replica. Returns whether it changed.
+fn demote(partition: &mut PartitionRecord, lost_data: &BTreeSet<i32>) -> bool {
+    let is_intact = |id: &i32| !lost_data.contains(id);
+    if !partition.replicas.iter().any(is_intact) {
+        return false;
+    }
+    let before = partition.clone();
+    partition.isr.retain(is_intact);
+    let eligible = [
+        &mut partition.eligible_leader_replicas,
+        &mut partition.last_known_elr,
+    ];
+    for replicas in eligible.into_iter().flatten() {
+        replicas.retain(is_intact);
+    }
+    if !is_intact(&partition.leader) {
+        partition.leader = partition.isr.first().copied().unwrap_or(-1);
+    }
+    *partition != before
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_lost_its_data_leads_only_what_nobody_else_has() {
+        let demoted = |replicas: &[i32], isr: &[i32]| {
+            let mut partition = PartitionRecord {
+                replicas: replicas.to_vec(),
+                isr: isr.to_vec(),
+                leader: isr[0],
+                ..PartitionRecord::default()
+            };
+            demote(&mut partition, &BTreeSet::from([2, 3]));
+            (partition.leader, partition.isr)
+        };
+        assert_eq!(demoted(&[1, 2, 3], &[2, 1, 3]), (1, vec![1]));
+        assert_eq!(demoted(&[1, 2, 3], &[2, 3]), (-1, vec![]));
+        assert_eq!(demoted(&[2, 3], &[2, 3]), (2, vec![2, 3]));
+    }
+}

@@ -1,0 +1,108 @@
+//! A majority of the controllers comes back emptied, or restored from a backup.
+
+use std::time::Duration;
+
+use super::NODES;
+use super::support::{Cluster, wait_until};
+
+fn create(cluster: &Cluster, name: &str) {
+    wait_until("it is created", || {
+        cluster.create(cluster.leader(), name).is_ok()
+    });
+}
+
+/// All are stopped. Node 1 has topics a and b; the others are restored to before the epoch of b.
+fn restored() -> Cluster {
+    // Short timeouts would cut the wait for a veto short on a busy machine.
+    let mut cluster = Cluster::start_with(|settings| {
+        settings.quorum.election_timeout = Duration::from_secs(3);
+        settings.quorum.fetch_timeout = Duration::from_secs(6);
+    });
+    create(&cluster, "a");
+    cluster.until_alike(&["a"]);
+    cluster.stop_all();
+    let backups = [2, 3].map(|node| (node, cluster.backup(node)));
+    for node in NODES {
+        cluster.restart(node);
+    }
+    create(&cluster, "b");
+    cluster.until_alike(&["a", "b"]);
+    cluster.stop_all();
+    for (node, backup) in backups {
+        cluster.restore(node, backup);
+    }
+    cluster
+}
+
+fn emptied() -> Cluster {
+    let mut cluster = restored();
+    cluster.wipe(2);
+    cluster.wipe(3);
+    cluster
+}
+
+/// Nodes 2 and 3 write a longer history without node 1, which then refuses it and applies nothing.
+fn assert_refuses(mut cluster: Cluster) {
+    cluster.restart(2);
+    cluster.restart(3);
+    for number in 0..10 {
+        create(&cluster, &format!("new-{number}"));
+    }
+    cluster.isolate(1);
+    cluster.restart(1);
+    let before = cluster.handle(1).image();
+    cluster.heal();
+    let reason = cluster.until_failed(1);
+    assert!(reason.contains("highwater recover-metadata"), "{reason}");
+    assert_eq!(cluster.handle(1).image(), before);
+    create(&cluster, "the others go on");
+}
+
+#[test]
+fn emptied_voters_start_no_new_cluster_beside_an_intact_one() {
+    let mut cluster = emptied();
+    for node in NODES {
+        cluster.restart(node);
+    }
+    std::thread::sleep(Duration::from_secs(5));
+    for node in [2, 3] {
+        assert_eq!(cluster.handle(node).image().offset(), -1);
+    }
+}
+
+#[test]
+fn restored_voters_elect_the_intact_one() {
+    let mut cluster = restored();
+    // It answers, but cannot win before the others have tried.
+    cluster.cut_requests(1, 2);
+    cluster.cut_requests(1, 3);
+    for node in NODES {
+        cluster.restart(node);
+    }
+    std::thread::sleep(Duration::from_secs(6));
+    cluster.heal();
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn the_history_of_emptied_voters_is_refused() {
+    assert_refuses(emptied());
+}
+
+#[test]
+fn an_epoch_that_is_used_twice_is_refused() {
+    assert_refuses(restored());
+}
+
+#[test]
+fn a_metadata_log_that_lost_its_tail_after_a_clean_stop_is_filled_again() {
+    let mut cluster = Cluster::start();
+    create(&cluster, "a");
+    cluster.until_alike(&["a"]);
+    cluster.stop_all();
+    cluster.lose_metadata_from(1, 1);
+    for node in NODES {
+        cluster.restart(node);
+    }
+    cluster.until_alike(&["a"]);
+}

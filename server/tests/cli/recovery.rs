@@ -1,0 +1,266 @@
+//! Controllers that lost metadata are refused, and `recover-metadata` brings topics and records back.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command, Output};
+use std::time::{Duration, Instant};
+
+use super::process::{highwater, stderr};
+
+const HINT: &str = "highwater recover-metadata";
+
+/// Nodes 1 to 3, with their data in directories named after them.
+struct Cluster {
+    root: tempfile::TempDir,
+    /// The addresses of each node for clients and for controllers.
+    addresses: BTreeMap<i32, [String; 2]>,
+    running: BTreeMap<i32, Child>,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.kill(&[1, 2, 3]);
+    }
+}
+
+impl Cluster {
+    fn new(brokers: &[i32], controllers: &[i32]) -> Self {
+        let sockets = [1, 2, 3].map(|id| {
+            (
+                id,
+                [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port")),
+            )
+        });
+        let address = |socket: TcpListener| socket.local_addr().expect("bound").to_string();
+        let addresses = BTreeMap::from(sockets.map(|(id, pair)| (id, pair.map(address))));
+        let voters: Vec<_> = controllers
+            .iter()
+            .map(|id| format!("{id}@{}", addresses[id][1]))
+            .collect();
+        let root = tempfile::tempdir().expect("a directory");
+        for (id, [client, controller]) in &addresses {
+            let roles = [
+                brokers
+                    .contains(id)
+                    .then(|| ("broker", format!("PLAINTEXT://{client}"))),
+                controllers
+                    .contains(id)
+                    .then(|| ("controller", format!("CONTROLLER://{controller}"))),
+            ];
+            let (roles, listeners): (Vec<_>, Vec<_>) = roles.into_iter().flatten().unzip();
+            let text = format!(
+                "node.id={id}\nlog.dirs={id}\nprocess.roles={}\nlisteners={}\ncontroller.quorum.voters={}\n\
+                 controller.listener.names=CONTROLLER\n",
+                roles.join(","),
+                listeners.join(","),
+                voters.join(",")
+            );
+            fs::write(root.path().join(format!("{id}.properties")), text).expect("written");
+        }
+        Self {
+            root,
+            addresses,
+            running: BTreeMap::new(),
+        }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.root.path().join(name)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = highwater(&line.split(' ').collect::<Vec<_>>());
+        command.current_dir(self.root.path());
+        command
+    }
+
+    fn run(&self, line: &str) -> String {
+        succeeded(self.command(line).output().expect("it runs"))
+    }
+
+    fn assert_refused(&self, line: &str, reason: &str) {
+        let output = self.command(line).output().expect("it runs");
+        assert_eq!(output.status.code(), Some(1), "{line}");
+        assert!(stderr(&output).contains(reason), "{}", stderr(&output));
+    }
+
+    /// Starts nodes, and waits until each has printed `text`.
+    fn start_until(&mut self, ids: &[i32], text: &str) {
+        for id in ids {
+            let log = File::create(self.path(&format!("{id}.log"))).expect("created");
+            let mut command = self.command(&format!(
+                "start {id}.properties --cluster-id 5L6g3nShT-eMCtK--X86sw"
+            ));
+            command.stdout(log.try_clone().expect("cloned")).stderr(log);
+            self.running
+                .insert(*id, command.spawn().expect("it starts"));
+        }
+        for id in ids {
+            until(text, || {
+                fs::read_to_string(self.path(&format!("{id}.log"))).expect("read")
+            });
+        }
+    }
+
+    fn start(&mut self, ids: &[i32]) {
+        self.start_until(ids, " is ready");
+    }
+
+    fn kill(&mut self, ids: &[i32]) {
+        for mut child in ids.iter().filter_map(|id| self.running.remove(id)) {
+            child.kill().expect("killed");
+            child.wait().expect("ended");
+        }
+    }
+
+    fn tool(&self, id: i32, line: &str) -> String {
+        format!("{line} --bootstrap-server {}", self.addresses[&id][0])
+    }
+
+    fn create(&self, id: i32, topic: &str, replicas: &str) {
+        self.run(&self.tool(
+            id,
+            &format!("topics --create --topic {topic} --replica-assignment {replicas}"),
+        ));
+        until(topic, || self.run(&self.tool(id, "topics --list")));
+    }
+
+    fn produce(&self, topic: &str, lines: &str) {
+        fs::write(self.path("input"), lines).expect("written");
+        let mut command = self.command(&self.tool(
+            1,
+            &format!("console-producer --topic {topic} --message-send-max-retries 1000"),
+        ));
+        command.stdin(File::open(self.path("input")).expect("opened"));
+        succeeded(command.output().expect("it runs"));
+    }
+
+    fn assert_records(&self, topic: &str, lines: &str) {
+        let count = lines.lines().count();
+        let line = format!(
+            "console-consumer --topic {topic} --partition 0 --offset earliest --max-messages {count} --timeout-ms 60000"
+        );
+        assert_eq!(self.run(&self.tool(2, &line)), lines);
+    }
+
+    fn metadata_log(&self, dir: &str) -> Vec<u8> {
+        fs::read(
+            self.path(dir)
+                .join("__cluster_metadata-0/00000000000000000000.log"),
+        )
+        .expect("read")
+    }
+}
+
+fn succeeded(output: Output) -> String {
+    assert!(output.status.success(), "{}", stderr(&output));
+    String::from_utf8(output.stdout).expect("text")
+}
+
+fn until(wanted: &str, read: impl Fn() -> String) {
+    let deadline = Instant::now() + Duration::from_secs(90);
+    loop {
+        let text = read();
+        if text.contains(wanted) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "no '{wanted}' in: {text}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn two_emptied_nodes_are_rebuilt_from_the_third() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
+    cluster.start(&[1, 2, 3]);
+    let before_topic = cluster.metadata_log("1");
+    cluster.create(1, "orders", "2:3:1");
+    cluster.produce("orders", "a\nb\n");
+    cluster.assert_refused("recover-metadata 1 2 3", "is in use");
+    cluster.kill(&[1, 2, 3]);
+    for dir in ["2", "3"] {
+        fs::remove_dir_all(cluster.path(dir)).expect("removed");
+    }
+    // After a power cut only the quorum's log has the topic.
+    fs::write(
+        cluster.path("1/__cluster_metadata-0/00000000000000000000.log"),
+        &before_topic,
+    )
+    .expect("written");
+
+    cluster.assert_refused("recover-metadata 1 2 3", "give its node.id");
+    cluster.assert_refused("recover-metadata 1 1", "named twice");
+    cluster.assert_refused("recover-metadata 2=1", "belongs to node 1");
+    cluster.assert_refused("recover-metadata 2=2", "none of these");
+    cluster.assert_refused("recover-metadata 1 --lost-data 7", "no broker 7");
+    let plan = cluster.run("recover-metadata 1 2=2 3=3 --dry-run");
+    assert!(plan.contains("--lost-data 2,3"), "{plan}");
+    assert!(!cluster.path("2").exists());
+
+    // Node 3 as if it were on another machine; and a repeated run comes to the same.
+    cluster.run("recover-metadata 3=3 --from 1 --lost-data 2,3");
+    let first = cluster.run("recover-metadata 1 2=2 --lost-data 3");
+    let again = cluster.run("recover-metadata 1 2 3");
+    assert_eq!(first.lines().last(), again.lines().last());
+    assert_eq!(cluster.metadata_log("1/metadata-backup.1"), before_topic);
+    cluster.start(&[1, 2, 3]);
+    cluster.produce("orders", "c\n");
+    cluster.assert_records("orders", "a\nb\nc\n");
+}
+
+#[test]
+fn a_restored_controller_is_refused_and_rebuilt_from_a_broker() {
+    let mut cluster = Cluster::new(&[1, 2], &[3]);
+    cluster.start(&[3, 1, 2]);
+    cluster.kill(&[2, 3]);
+    let copied = Command::new("cp")
+        .arg("-r")
+        .args([cluster.path("3"), cluster.path("backup")])
+        .status();
+    assert!(copied.expect("cp runs").success());
+    cluster.start(&[3]);
+    cluster.create(1, "orders", "1");
+    cluster.produce("orders", "a\nb\n");
+    cluster.kill(&[1, 3]);
+    fs::remove_dir_all(cluster.path("3")).expect("removed");
+    fs::rename(cluster.path("backup"), cluster.path("3")).expect("restored");
+
+    // The same epoch again, with more records.
+    cluster.start(&[3, 2]);
+    cluster.create(2, "other", &["2"; 30].join(","));
+    let log = cluster.metadata_log("1");
+    cluster.assert_refused("start 1.properties", HINT);
+    assert_eq!(cluster.metadata_log("1"), log);
+    cluster.kill(&[2, 3]);
+
+    cluster.assert_refused("recover-metadata 1 2 3", "different histories");
+    // The source itself need not be rebuilt: it fetches what it lacks.
+    cluster.run("recover-metadata 2 3 --from 1");
+    cluster.start(&[3, 1, 2]);
+    cluster.produce("orders", "c\n");
+    cluster.assert_records("orders", "a\nb\nc\n");
+    assert_eq!(
+        cluster.run(&cluster.tool(2, "topics --list --exclude-internal")),
+        "orders\n"
+    );
+}
+
+#[test]
+fn nodes_with_records_but_no_metadata_start_no_new_cluster() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
+    cluster.start(&[1, 2, 3]);
+    cluster.create(1, "orders", "1:2:3");
+    cluster.produce("orders", "a\n");
+    cluster.kill(&[1, 2, 3]);
+    for dir in ["2", "3"] {
+        fs::remove_dir_all(cluster.path(dir).join("__cluster_metadata-0")).expect("removed");
+    }
+    cluster.start_until(&[2, 3], HINT);
+    cluster.kill(&[2, 3]);
+    // Node 1 keeps its old quorum log, and installs the snapshot.
+    cluster.run("recover-metadata 2 3 --from 1");
+    cluster.start(&[1, 2, 3]);
+    cluster.assert_records("orders", "a\n");
+}

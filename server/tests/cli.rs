@@ -8,3 +8,5 @@ mod process;
 mod recovery;
 #[path = "cli/running.rs"]
 mod running;
+#[path = "cli/stored_data.rs"]
+mod stored_data;

@@ -27,7 +27,11 @@ pub(crate) fn check_complete(
     }
     let end_offset = segments.last().map_or(Ok(0), Segment::next_offset)?;
     let start_offset = log_dir.log_start_offsets.get(topic_partition).unwrap_or(0);
-    let compacted_below = log_dir.cleaner_offsets.get(topic_partition).unwrap_or(0);
+    // A shutdown may have interrupted compaction beyond its checkpoint.
+    let compacted_below = log_dir
+        .cleaner_offsets
+        .get(topic_partition)
+        .map_or(0, |_| i64::MAX);
     let hole = find_holes(&segments, compacted_below).pop();
     let missing = hole.unwrap_or(end_offset..recovery_point.max(start_offset));
     if missing.is_empty() {
@@ -61,7 +65,7 @@ pub(super) fn report_holes(
 fn find_holes(segments: &[Segment], compacted_below: i64) -> Vec<Range<i64>> {
     let mut holes = Vec::new();
     for (segment, next) in segments.iter().zip(segments.iter().skip(1)) {
-        if next.base_offset() <= compacted_below {
+        if segment.base_offset() < compacted_below {
             continue;
         }
         match segment.next_offset() {

@@ -292,10 +292,7 @@ impl ProducerStateManager {
     /// sequences go on.
     pub fn on_log_start_offset_incremented(&mut self, log_start_offset: i64) {
         self.on_high_watermark_updated(log_start_offset);
-        if self.map_end_offset < log_start_offset {
-            self.map_end_offset = log_start_offset;
-            self.last_snapshot_offset = self.last_snapshot_offset.max(log_start_offset);
-        }
+        self.update_map_end_offset(log_start_offset);
     }
 
     /// Forgets producers without an open transaction whose last batch is `producer.id.expiration.ms`

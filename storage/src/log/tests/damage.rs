@@ -1,6 +1,7 @@
 //! Crashes and damaged files (cases I01, I02, I03, I07).
 
 use super::*;
+use crate::record_batch::EndTransactionMarker;
 
 /// A log of twelve batches in several segments, left as a crash leaves it.
 fn crashed(config: LogConfig) -> Fixture {
@@ -400,4 +401,56 @@ fn an_epoch_that_begins_behind_the_end_is_not_believed() {
     let log = fixture.open_after_crash(36);
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(0)));
     assert_eq!(log.end_offset_for_epoch(LeaderEpoch(7)), None);
+}
+
+#[test]
+fn a_time_index_that_lost_its_unflushed_entry_hides_no_timestamp() {
+    let fixture = Fixture::new(small_segments());
+    let log = fixture.open();
+    // Offsets 2 and 4 get index entries.
+    for time in [0, 1, 2, 9] {
+        append(&log, &batch(time, 1)).expect("appended");
+    }
+    log.flush().expect("flushed");
+    let path = files(&fixture.dir(), ".timeindex").remove(0);
+    let flushed = std::fs::read(&path).expect("read");
+    append(&log, &batch(4, 1)).expect("appended");
+    log.close_files_for_test();
+    std::fs::write(path, flushed).expect("written");
+    let found = fixture
+        .open_after_crash(4)
+        .offset_for_timestamp(NOW_MS + 9, 5);
+    assert_eq!(found.expect("readable").map(|found| found.offset), Some(3));
+}
+
+#[test]
+fn damage_below_the_recovery_point_hides_no_later_producer_and_no_abort() {
+    let fixture = Fixture::new(LogConfig {
+        index_interval_bytes: 1,
+        ..LogConfig::default()
+    });
+    let log = fixture.open();
+    for id in 0..3 {
+        let mut builder = RecordBatchBuilder::new().producer(id, 0, 0).transactional();
+        builder.append(NOW_MS, None, None);
+        append(&log, &builder.build().expect("a batch")).expect("appended");
+        let abort = EndTransactionMarker {
+            is_commit: false,
+            coordinator_epoch: 0,
+        };
+        let abort = RecordBatchBuilder::end_transaction(abort, id, 0, NOW_MS)
+            .build()
+            .expect("a marker");
+        log.append_as_leader(&abort, LeaderEpoch(0), AppendOrigin::Coordinator, NOW_MS)
+            .expect("appended");
+    }
+    log.flush().expect("flushed");
+    drop(log);
+    let path = files(&fixture.dir(), ".log").remove(0);
+    let mut bytes = std::fs::read(&path).expect("read");
+    bytes[16] = 9;
+    std::fs::write(path, bytes).expect("written");
+    let log = fixture.open_after_crash(6);
+    assert_eq!(log.active_producers().len(), 3);
+    assert_eq!(log.aborted_transactions(0, 6).expect("readable").len(), 3);
 }

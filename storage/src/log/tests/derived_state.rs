@@ -11,6 +11,8 @@ use crate::log_config::CleanupPolicy;
 use crate::record_batch::{BatchHeader, EndTransactionMarker};
 
 const SEEDS: u64 = 16;
+/// Seeds that have found rare faults: a skipped producer snapshot, and a gap of compaction taken for a loss.
+const REGRESSION_SEEDS: [u64; 2] = [148, 373];
 const STEPS: usize = 120;
 
 /// A linear congruential generator, so that a seed always means the same run.
@@ -309,8 +311,10 @@ impl Run {
 fn derived_state_answers_as_the_batches_do() {
     let number = |name| Some(std::env::var(name).ok()?.parse::<u64>().expect("a number"));
     let seeds = match number("HIGHWATER_LOG_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("HIGHWATER_LOG_SEEDS").unwrap_or(SEEDS),
+        Some(seed) => vec![seed],
+        None => (0..number("HIGHWATER_LOG_SEEDS").unwrap_or(SEEDS))
+            .chain(REGRESSION_SEEDS)
+            .collect(),
     };
     for seed in seeds {
         let mut run = Run::new(seed);

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 
 use crate::checkpoint::sync_dir;
 use crate::errors::StorageError;
-use crate::mapped_file::prefault;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 use crate::segment::{LOG_LAST, Segment, file_name};
 
@@ -66,9 +65,10 @@ impl Damage {
     pub(super) fn remainder(&self, segment: &Segment) -> Result<Remainder, StorageError> {
         refuse_old_format(&segment.path(), self.position)?;
         let bytes = segment.slice(self.position, segment.size())?;
-        // A read error must fail the recovery; it is no reason to truncate.
-        prefault(&bytes).map_err(|error| StorageError::io("read", segment.path(), error))?;
-        Ok(Remainder::of(&bytes))
+        let remainder = Remainder::of(&bytes);
+        // A page that cannot be read shows as zeros.
+        segment.check_readable()?;
+        Ok(remainder)
     }
 
     /// Truncates the segment at the damage.

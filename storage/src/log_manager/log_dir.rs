@@ -57,7 +57,7 @@ pub(crate) struct LogDir {
     path: PathBuf,
     disk: Box<dyn Disk>,
     /// Holds the lock for as long as it is open.
-    _lock: File,
+    lock: File,
     /// The mark that the last stop left.
     clean_mark: Option<CleanShutdownMark>,
     /// Whether the mark is still on the disk.
@@ -106,7 +106,7 @@ impl LogDir {
         Ok(Self {
             path: path.to_owned(),
             disk,
-            _lock: lock,
+            lock,
             clean_mark,
             is_marked: Mutex::new(clean_mark.is_some()),
             has_lost_records: AtomicBool::new(false),
@@ -264,6 +264,15 @@ impl LogDir {
                 tracing::warn!(log_dir = %self.path.display(), %error, "cannot tell the space on the disk");
                 (0, 0)
             }
+        }
+    }
+}
+
+impl Drop for LogDir {
+    /// Closing the file is not enough: a child process that is being started shares the lock until its `exec`.
+    fn drop(&mut self) {
+        if let Err(error) = flock(&self.lock, FlockOperation::Unlock) {
+            tracing::warn!(log_dir = %self.path.display(), %error, "cannot unlock the log directory");
         }
     }
 }

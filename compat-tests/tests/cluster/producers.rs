@@ -61,3 +61,15 @@ fn the_next_leader_recognises_the_last_five_batches_of_a_producer() {
         assert_eq!(send(&mut first, producer, 8), (code::NONE, 8));
     });
 }
+
+#[test]
+fn a_write_to_a_topic_that_never_appears_is_refused_and_the_connection_goes_on() {
+    compat_tests::cluster::for_each_shared_cluster(|cluster| {
+        cluster.create_topic("appears", &[&[1, 2, 3]], &[]);
+        let mut connection = cluster.connect(1).unwrap();
+        let errors = ["never-appears", "appears"].map(|topic| {
+            produce(&mut connection, topic, -1, LONG, crate::support::one("a")).error_code
+        });
+        assert_eq!(errors, [code::UNKNOWN_TOPIC_OR_PARTITION, code::NONE]);
+    });
+}

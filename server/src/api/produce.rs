@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_replication::cluster::topic_name;
+use highwater_replication::cluster::{ClusterImage, topic_name};
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Appended, Partition};
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{BatchHeader, Compression};
-use highwater_storage::{AppendError, AppendOrigin, RecordError};
+use highwater_storage::{AppendError, AppendOrigin, RecordError, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{
@@ -27,6 +27,7 @@ use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::error_code::ErrorCode;
 use super::partitions;
 use super::pending::{Place, settle_each};
+use super::table::Dispatched;
 use super::{CloseReason, Reply, RequestContext};
 use crate::broker::Broker;
 
@@ -44,9 +45,40 @@ const CURRENT_LEADER_FROM: i16 = 10;
 const RECORD_ERRORS_FROM: i16 = 8;
 /// The client id with which Kafka's own tools may write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
+/// How far this broker's metadata may be behind that of the broker which told the client of a new topic.
+const METADATA_LAG: Duration = Duration::from_millis(100);
 
-/// Handles a Produce request.
-pub(super) fn handle(broker: &Arc<Broker>, ctx: &RequestContext, request: ProduceRequest) -> Reply {
+/// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
+pub(super) fn handle(
+    broker: &Arc<Broker>,
+    ctx: &RequestContext,
+    request: ProduceRequest,
+) -> Dispatched {
+    let image = broker.controller.publisher().peek();
+    if image.brokers().len() == 1 || has_known_topic(&image, &request) {
+        return produce(broker, ctx, request).into();
+    }
+    let (broker, ctx) = (Arc::clone(broker), ctx.clone());
+    Dispatched::Running(Box::pin(async move {
+        let metadata = broker.controller.publisher();
+        let known = metadata.wait_for(|image| has_known_topic(image, &request));
+        // Topics that are still unknown get their error below.
+        let _ = tokio::time::timeout(METADATA_LAG, known).await;
+        produce(&broker, &ctx, request)
+    }))
+}
+
+fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
+    request
+        .topic_data
+        .iter()
+        .any(|topic| match topic.topic_id.is_nil() {
+            true => image.topic(&topic.name).is_some(),
+            false => image.topic_by_id(TopicId(topic.topic_id)).is_some(),
+        })
+}
+
+fn produce(broker: &Arc<Broker>, ctx: &RequestContext, request: ProduceRequest) -> Reply {
     let now_ms = broker.now_ms();
     let acks = Acks::from_wire(request.acks);
     let mut producing = Producing {

@@ -31,6 +31,12 @@ pub enum Dispatched {
     Running(BoxFuture<'static, Reply>),
 }
 
+impl From<Reply> for Dispatched {
+    fn from(reply: Reply) -> Self {
+        Self::Done(reply)
+    }
+}
+
 /// Decodes a body and runs its handler.
 pub type DispatchFn = fn(&Arc<Broker>, &RequestContext, Bytes) -> Result<Dispatched, DecodeError>;
 
@@ -132,7 +138,7 @@ macro_rules! api_table {
     (@dispatch sync $request:ty, $handler:path) => {
         |broker, ctx, body| {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
-            Ok($crate::api::table::Dispatched::Done($handler(broker, ctx, request)))
+            Ok($crate::api::table::Dispatched::from($handler(broker, ctx, request)))
         }
     };
     (@dispatch async $request:ty, $handler:path) => {

@@ -34,6 +34,11 @@ impl MetadataPublisher {
         self.image.load_full()
     }
 
+    /// As [`image`](Self::image), for a short look that touches no shared counter.
+    pub(crate) fn peek(&self) -> arc_swap::Guard<Arc<ClusterImage>> {
+        self.image.load()
+    }
+
     /// Offset of the last record of the latest image, and word of each change: what this node has acted on.
     pub fn published_offset(&self) -> watch::Receiver<i64> {
         self.published_offset.subscribe()

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
 
@@ -92,7 +93,12 @@ impl Client {
             Self::Java => {
                 let classes = java_classes()?;
                 let mut command = apache_kafka::java(256, &[&classes])?;
-                command.arg("Client");
+                // Configuring all of Log4j takes a third of a short run.
+                command.args([
+                    "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+                    "-Dlog4j2.simplelogLevel=WARN",
+                    "Client",
+                ]);
                 command
             }
             Self::Rdkafka => Command::new(rust(&sources)?),
@@ -128,8 +134,19 @@ fn python(name: &str, sources: &Path) -> Result<PathBuf> {
 fn go(name: &str, sources: &Path) -> Result<PathBuf> {
     let files = ["main.go", "go.mod", "go.sum"].map(|file| sources.join(file));
     let folder = get_or_install(&keyed(name, &files)?, |folder| {
+        // One build at a time, so that the second finds the standard library compiled.
+        static BUILD: Mutex<()> = Mutex::new(());
+        let _build = BUILD.lock().unwrap_or_else(PoisonError::into_inner);
         run(Command::new("go")
-            .args(["build", "-o"])
+            .env("CGO_ENABLED", "0")
+            // No inlining and no debug information: the build takes longer than all runs together.
+            .args([
+                "build",
+                "-gcflags=all=-l -dwarf=false",
+                "-ldflags=-s -w",
+                "-buildvcs=false",
+                "-o",
+            ])
             .arg(folder.join("client"))
             .arg(".")
             .current_dir(sources))?;
@@ -173,17 +190,23 @@ pub fn java_classes() -> Result<PathBuf> {
 fn rust(sources: &Path) -> Result<PathBuf> {
     let files = ["Cargo.toml", "Cargo.lock", "src/main.rs", "src/workload.rs"]
         .map(|file| sources.join(file));
-    // librdkafka takes minutes to build: its build folder stays when only the program changes.
+    // librdkafka is slow to build: its build folder stays when only the program changes.
     let build = get_or_install(&keyed("rdkafka-build", &files[1..2])?, |_| Ok(()))?;
     let folder = get_or_install(&keyed("rdkafka", &files)?, |folder| {
         let copy = folder.join("sources");
         copy_folder(sources, &copy)?;
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         run(Command::new(cargo)
-            .args(["build", "--release", "--locked", "--quiet", "--target-dir"])
+            // Optimized, librdkafka and zstd take minutes to compile.
+            .envs([
+                ("CFLAGS", "-O0 -g0"),
+                ("CXXFLAGS", "-O0 -g0"),
+                ("CARGO_PROFILE_DEV_DEBUG", "0"),
+            ])
+            .args(["build", "--locked", "--quiet", "--target-dir"])
             .arg(&build)
             .current_dir(&copy))?;
-        fs::copy(build.join("release/compat-rdkafka"), folder.join("client"))?;
+        fs::copy(build.join("debug/compat-rdkafka"), folder.join("client"))?;
         Ok(())
     })?;
     Ok(folder.join("client"))

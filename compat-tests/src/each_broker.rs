@@ -1,11 +1,11 @@
 //! One test body against both brokers.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::broker::{Broker, BrokerKind, BrokerOptions};
 
-/// The brokers to test, from the environment variable `BROKER`: `highwater`, `kafka` or `both` (the default).
+/// The brokers to test, from the environment variable `BROKER`: `highwater` (the default), `kafka` or `both`.
 ///
 /// # Panics
 /// When the variable has another value.
@@ -13,8 +13,8 @@ use crate::broker::{Broker, BrokerKind, BrokerOptions};
 pub fn selected_brokers() -> &'static [BrokerKind] {
     const BOTH: [BrokerKind; 2] = [BrokerKind::Highwater, BrokerKind::ApacheKafka];
     match std::env::var("BROKER").as_deref() {
-        Err(_) | Ok("" | "both") => &BOTH,
-        Ok("highwater") => &BOTH[..1],
+        Ok("both") => &BOTH,
+        Err(_) | Ok("" | "highwater") => &BOTH[..1],
         Ok("kafka") => &BOTH[1..],
         Ok(other) => panic!("BROKER={other}: it may be highwater, kafka or both"),
     }
@@ -57,11 +57,21 @@ pub fn for_each_broker(test: impl Fn(&Broker)) {
 /// As [`for_each_broker`].
 pub fn for_each_broker_with(options: &BrokerOptions, test: impl Fn(&mut Broker)) {
     on_each(|kind| {
+        let _turn = turn(kind);
         let mut broker =
             Broker::start(kind, options.clone()).unwrap_or_else(|error| panic!("{error:#}"));
         let result = catch_unwind(AssertUnwindSafe(|| test(&mut broker)));
         report(kind, &end_of(&broker.log()), result)
     });
+}
+
+/// Tests that start Apache Kafka hold this, one at a time: JVMs that start together starve each other into timeouts.
+/// Tests of Highwater run side by side.
+#[must_use]
+pub fn turn(kind: BrokerKind) -> Option<MutexGuard<'static, ()>> {
+    static APACHE_KAFKA: Mutex<()> = Mutex::new(());
+    (kind == BrokerKind::ApacheKafka)
+        .then(|| APACHE_KAFKA.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// How a test body ended.

@@ -12,7 +12,7 @@ use crate::apache_kafka;
 use crate::clients::java_classes;
 
 /// At most so many JVMs run tools at a time.
-const MOST_JVMS: usize = 2;
+const MOST_JVMS: usize = 3;
 /// No tool call of a test takes longer.
 const LIMIT: Duration = Duration::from_secs(120);
 

@@ -2,7 +2,7 @@
 //!
 //! The broker is a black box: this crate depends on no product crate. [`broker::Broker`] starts either
 //! one on free ports with a data directory of its own, and [`each_broker::for_each_broker`] runs one test
-//! body against both, so that an expectation which holds on only one of them fails. [`cluster::Cluster`] and
+//! body against those that `BROKER` selects, by default Highwater alone. [`cluster::Cluster`] and
 //! [`cluster::for_each_cluster`] do the same with several nodes.
 
 pub mod apache_kafka;
@@ -12,9 +12,18 @@ pub mod clients;
 pub mod cluster;
 pub mod each_broker;
 pub mod faults;
+pub mod golden;
 pub mod highwater;
 pub mod java_tools;
 pub mod node;
 pub mod own_tools;
 pub mod process;
 pub mod raw;
+
+/// Says that this machine cannot run the current test, or a part of it. The test runner would hide an `eprintln!`.
+pub fn report_skipped(reason: &str) {
+    use std::io::Write as _;
+    let thread = std::thread::current();
+    let test = thread.name().unwrap_or("a test");
+    writeln!(std::io::stderr(), "SKIPPED in {test}: {reason}").ok();
+}

@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use crate::broker::BrokerKind;
 use crate::cluster::Clock;
-use crate::process::{ManagedProcess, poll};
+use crate::process::{ManagedProcess, POLL_INTERVAL, poll_at_least_every};
 use crate::{apache_kafka, highwater};
 
 /// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
@@ -124,7 +124,7 @@ impl Node {
     pub(crate) fn wait_until_ready(&mut self, mut ready: impl FnMut() -> bool) -> Result<Duration> {
         let process = self.process.as_mut().context("it does not run")?;
         let mut ended = None;
-        let in_time = poll(START_LIMIT, || {
+        let in_time = poll_at_least_every(POLL_INTERVAL, START_LIMIT, || {
             if let Ok(Some(status)) = process.exited() {
                 ended = Some(status);
                 return Some(());

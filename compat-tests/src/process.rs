@@ -150,17 +150,27 @@ impl Drop for ManagedProcess {
     }
 }
 
-/// Asks `probe` until it answers, at most for `limit`.
-pub fn poll<T>(limit: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
-    let end = Instant::now() + limit;
+/// Asks `probe` until it answers, at most for `limit`; less often as time passes, since many tests wait side by side.
+pub fn poll<T>(limit: Duration, probe: impl FnMut() -> Option<T>) -> Option<T> {
+    poll_at_least_every(10 * POLL_INTERVAL, limit, probe)
+}
+
+/// As [`poll`], with no pause longer than `interval`.
+pub(crate) fn poll_at_least_every<T>(
+    interval: Duration,
+    limit: Duration,
+    mut probe: impl FnMut() -> Option<T>,
+) -> Option<T> {
+    let start = Instant::now();
     loop {
         if let Some(found) = probe() {
             return Some(found);
         }
-        if Instant::now() >= end {
+        let waited = start.elapsed();
+        if waited >= limit {
             return None;
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep((waited / 20).max(POLL_INTERVAL).min(interval));
     }
 }
 

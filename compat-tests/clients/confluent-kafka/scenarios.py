@@ -136,7 +136,7 @@ def idempotent_load(bootstrap, topic, count):
 
 
 def compacted_needs_keys(bootstrap, topic):
-    """A compacted topic refuses a record without a key, and says which (cases.md C04)."""
+    """A compacted topic refuses a record without a key, and says which."""
     failed = []
     producer = Producer({"bootstrap.servers": bootstrap})
     producer.produce(topic, b"no key", partition=0, on_delivery=lambda error, _: failed.append(error))

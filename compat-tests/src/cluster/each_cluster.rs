@@ -1,25 +1,13 @@
 //! One test body against a cluster of both implementations.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use super::{Cluster, ClusterOptions};
 use crate::broker::BrokerKind;
-use crate::each_broker::{Outcome, on_each, report};
+use crate::each_broker::{Outcome, on_each, report, turn};
 
-/// One cluster of each implementation at a time: a machine has few cores, and time-outs are short. One of either
-/// beside each other costs little more than one: what a test of Apache Kafka does most is wait.
-fn turn(kind: BrokerKind) -> MutexGuard<'static, ()> {
-    static HIGHWATER: Mutex<()> = Mutex::new(());
-    static APACHE_KAFKA: Mutex<()> = Mutex::new(());
-    let turn = match kind {
-        BrokerKind::Highwater => &HIGHWATER,
-        BrokerKind::ApacheKafka => &APACHE_KAFKA,
-    };
-    turn.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Runs `test` for each selected implementation, with no other cluster of that implementation beside it.
+/// Runs `test` for each selected implementation; it starts its own cluster.
 ///
 /// # Panics
 /// When `test` panicked for one of them.
@@ -30,7 +18,7 @@ pub fn for_each_kind(test: impl Fn(BrokerKind)) {
     });
 }
 
-/// Runs `test` against a fresh cluster of each selected implementation, one test at a time for each.
+/// Runs `test` against a fresh cluster of each selected implementation.
 ///
 /// All of them are tried, also after a failure, so that one run tells on which an expectation holds.
 ///
@@ -62,28 +50,24 @@ fn on_fresh_cluster(
     report(kind, &cluster.ends_of_logs(25), result)
 }
 
-/// Runs `test` against the cluster of three combined nodes that all such tests of this process share. They take
-/// topics and groups with names of their own, and leave every node running.
+/// Runs `test` against three combined nodes with the default options. Apache Kafka is slow to start, so all such tests
+/// of this process share its cluster: they take topics and groups with names of their own, and leave every node
+/// running. On Highwater each test gets a cluster of its own, so that they can run side by side.
 ///
 /// # Panics
 /// As [`for_each_cluster`].
 pub fn for_each_shared_cluster(test: impl Fn(&Cluster)) {
+    static APACHE_KAFKA: OnceLock<Cluster> = OnceLock::new();
+    let options = ClusterOptions::new();
     on_each(|kind| {
+        if kind == BrokerKind::Highwater {
+            return on_fresh_cluster(kind, &options, &|cluster| test(cluster));
+        }
         let _turn = turn(kind);
-        let cluster = shared(kind);
+        let cluster = APACHE_KAFKA.get_or_init(|| {
+            Cluster::start(kind, &options).unwrap_or_else(|error| panic!("{error:#}"))
+        });
         let result = catch_unwind(AssertUnwindSafe(|| test(cluster)));
         report(kind, &cluster.ends_of_logs(25), result)
     });
-}
-
-fn shared(kind: BrokerKind) -> &'static Cluster {
-    static HIGHWATER: OnceLock<Cluster> = OnceLock::new();
-    static APACHE_KAFKA: OnceLock<Cluster> = OnceLock::new();
-    let cell = match kind {
-        BrokerKind::Highwater => &HIGHWATER,
-        BrokerKind::ApacheKafka => &APACHE_KAFKA,
-    };
-    cell.get_or_init(|| {
-        Cluster::start(kind, &ClusterOptions::new()).unwrap_or_else(|error| panic!("{error:#}"))
-    })
 }

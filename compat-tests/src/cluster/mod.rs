@@ -336,7 +336,7 @@ impl Cluster {
         self.kind
     }
 
-    /// Whether this is Highwater: only for what is listed under the README's known differences.
+    /// Whether this is Highwater: only for the known differences of `docs/compatibility.md`.
     #[must_use]
     pub fn is_highwater(&self) -> bool {
         self.kind == BrokerKind::Highwater

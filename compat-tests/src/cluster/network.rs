@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::socket_owner::owner_of_local_port;
+use super::socket_owner::owner_of;
 
 /// What one direction between two nodes does to the bytes on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -178,12 +178,12 @@ fn accept(listener: &TcpListener, node: i32, target: u16, shared: &Arc<Shared>) 
 
 /// Serves one connection to `node`.
 fn connect(incoming: TcpStream, node: i32, target: u16, shared: &Arc<Shared>) {
-    let Ok(peer) = incoming.peer_addr() else {
+    let (Ok(peer), Ok(proxy)) = (incoming.peer_addr(), incoming.local_addr()) else {
         return;
     };
     let processes = shared.lock().processes.clone();
     // A connection of nobody we know, as one of the tests themselves, is never cut.
-    let source = owner_of_local_port(peer.port(), &processes).unwrap_or(node);
+    let source = owner_of((peer.port(), proxy.port()), &processes).unwrap_or(node);
     if shared
         .wait_until_whole(&[(source, node), (node, source)])
         .is_none()

@@ -2,10 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{self, Read as _, Write as _};
+use std::net::Ipv4Addr;
 
-/// The node whose process has a TCP socket bound to this local port.
-pub(super) fn owner_of_local_port(port: u16, processes: &BTreeMap<i32, u32>) -> Option<i32> {
-    let inode = inode_of_local_port(port)?;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, netlink, socket_with};
+
+/// The local and the remote port of a connection on 127.0.0.1. The local one alone does not identify it: the kernel
+/// reuses a port for connections to different destinations.
+type Ports = (u16, u16);
+
+/// The node whose process has the TCP socket with these ports.
+pub(super) fn owner_of(ports: Ports, processes: &BTreeMap<i32, u32>) -> Option<i32> {
+    let inode =
+        inode_of(ports).unwrap_or_else(|error| panic!("sock_diag(7) is not available: {error}"))?;
     let socket = format!("socket:[{inode}]");
     let owns = |process: u32| {
         fs::read_dir(format!("/proc/{process}/fd")).is_ok_and(|descriptors| {
@@ -20,25 +29,47 @@ pub(super) fn owner_of_local_port(port: u16, processes: &BTreeMap<i32, u32>) -> 
         .map(|(&node, _)| node)
 }
 
-/// The socket of the connection from this port; a JVM's sockets are of IPv6 also where they carry IPv4.
-fn inode_of_local_port(port: u16) -> Option<u64> {
-    ["/proc/net/tcp", "/proc/net/tcp6"]
-        .iter()
-        .filter_map(|table| fs::read_to_string(table).ok())
-        .find_map(|table| inode_in(&table, port))
-}
-
-/// The inode in the line of the kernel's table whose local port this is and which is not a listening socket.
-fn inode_in(table: &str, port: u16) -> Option<u64> {
-    const LISTENING: &str = "0A";
-    table.lines().skip(1).find_map(|line| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let (_, local_port) = words.get(1)?.rsplit_once(':')?;
-        let inode: u64 = words.get(9)?.parse().ok()?;
-        let found = u16::from_str_radix(local_port, 16) == Ok(port);
-        // What nobody holds any longer, as in TIME_WAIT, has inode 0.
-        (found && words[3] != LISTENING && inode != 0).then_some(inode)
-    })
+/// Asks the kernel for one socket, as described in sock_diag(7). `/proc/net/tcp` has the same, but grows by a line for
+/// each connection that any test has closed in the last minute, and a reader misses lines while it changes.
+fn inode_of((local, remote): Ports) -> io::Result<Option<u32>> {
+    const REQUEST_BYTES: u32 = 72;
+    const SOCK_DIAG_BY_FAMILY: [u8; 2] = 20_u16.to_ne_bytes();
+    const NLM_F_REQUEST: u16 = 1;
+    const AF_INET: u8 = 2;
+    const IPPROTO_TCP: u8 = 6;
+    const INODE_POSITION: usize = 84;
+    let address = [&Ipv4Addr::LOCALHOST.octets()[..], &[0; 12]].concat();
+    let request = [
+        &REQUEST_BYTES.to_ne_bytes()[..],
+        &SOCK_DIAG_BY_FAMILY,
+        &NLM_F_REQUEST.to_ne_bytes(),
+        &[0; 8], // sequence number and sender
+        &[AF_INET, IPPROTO_TCP, 0, 0],
+        &[0xff; 4], // in any state
+        &local.to_be_bytes(),
+        &remote.to_be_bytes(),
+        &address,
+        &address,
+        &[0; 4],    // on any interface
+        &[0xff; 8], // without a cookie
+    ];
+    let mut kernel = fs::File::from(socket_with(
+        AddressFamily::NETLINK,
+        SocketType::DGRAM,
+        SocketFlags::CLOEXEC,
+        Some(netlink::SOCK_DIAG),
+    )?);
+    kernel.write_all(&request.concat())?;
+    let mut reply = [0; 512];
+    let length = kernel.read(&mut reply)?;
+    // A reply of another type says that there is no such socket.
+    if reply[4..6] != SOCK_DIAG_BY_FAMILY {
+        return Ok(None);
+    }
+    let inode = reply
+        .get(INODE_POSITION..length)
+        .and_then(<[u8]>::first_chunk);
+    Ok(inode.copied().map(u32::from_ne_bytes))
 }
 
 #[cfg(test)]
@@ -50,23 +81,19 @@ mod tests {
     #[test]
     fn our_own_connection_is_found_and_a_stranger_is_not() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let port = client.local_addr().unwrap().port();
+        let server = listener.local_addr().unwrap();
+        let client = TcpStream::connect(server).unwrap();
+        let ports = (client.local_addr().unwrap().port(), server.port());
         let us = BTreeMap::from([(7, std::process::id())]);
-        assert_eq!(owner_of_local_port(port, &us), Some(7));
-        assert_eq!(owner_of_local_port(port, &BTreeMap::from([(7, 1)])), None);
+        assert_eq!(owner_of(ports, &us), Some(7));
+        assert_eq!(owner_of(ports, &BTreeMap::from([(7, 1)])), None);
+        assert_eq!(owner_of((ports.0, 1), &us), None, "another destination");
+        assert_eq!(
+            owner_of((ports.1, ports.0), &us),
+            None,
+            "the end that nobody has accepted"
+        );
         drop(client);
-        assert_eq!(owner_of_local_port(port, &us), None);
-    }
-
-    #[test]
-    fn the_local_side_counts_and_listening_sockets_do_not() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
-            0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 11 1 0\n\
-            1: 0100007F:2000 0100007F:1F90 01 00000000:00000000 00:00000000 00000000     0        0 22 1 0\n\
-            2: 0100007F:1F90 0100007F:2000 01 00000000:00000000 00:00000000 00000000     0        0 33 1 0\n";
-        assert_eq!(inode_in(table, 0x2000), Some(22));
-        assert_eq!(inode_in(table, 0x1F90), Some(33));
-        assert_eq!(inode_in(table, 1), None);
+        assert_eq!(owner_of(ports, &us), None);
     }
 }

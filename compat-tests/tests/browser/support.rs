@@ -4,17 +4,18 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use compat_tests::cache::{digest, get_or_install, run};
+use compat_tests::cache::{digest, get_or_install, run, workspace_root};
 use compat_tests::highwater;
 use compat_tests::process::{ManagedProcess, eventually};
 use tempfile::TempDir;
 
 /// Time for the cluster to come to serve, on a busy machine.
 const START: Duration = Duration::from_secs(60);
-/// Where to put screenshots; without it there are none.
+/// Where to put screenshots, relative to the project's root; without it there are none.
 const SCREENSHOTS: &str = "HIGHWATER_SCREENSHOTS";
 
 /// A running playground.
@@ -31,6 +32,9 @@ pub(crate) struct Playground {
 impl Playground {
     /// Starts one on free ports.
     pub(crate) fn start() -> Self {
+        // One start at a time: a playground picks its ports before its brokers bind them.
+        static STARTING: Mutex<()> = Mutex::new(());
+        let _starting = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
         let temporary = tempfile::tempdir().expect("a folder");
         let log = temporary.path().join("output");
         let folder = temporary.path().join("tmp");
@@ -125,7 +129,10 @@ pub(crate) fn processes_with(text: &str) -> Vec<i32> {
 /// Runs a scenario of `drive.js` against the playground.
 pub(crate) fn drive(scenario: &str, playground: &Playground) -> Result<()> {
     let program = install()?.join("drive.js");
-    let screenshots = std::env::var_os(SCREENSHOTS).unwrap_or_default();
+    let screenshots = std::env::var_os(SCREENSHOTS)
+        .filter(|folder| !folder.is_empty())
+        .map(|folder| workspace_root().join(folder))
+        .unwrap_or_default();
     let output = Command::new("node")
         .arg(program)
         .args([scenario, &playground.url, &playground.console(1)])

@@ -1,4 +1,4 @@
-//! What any client writes with any codec, small and large, every client reads (cases.md C06).
+//! What any client writes with any codec, small and large, every client reads.
 
 use compat_tests::clients::Client;
 use compat_tests::each_broker::for_each_broker;

@@ -226,12 +226,12 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Only Highwater: Apache Kafka takes the directory offline and ends (see the README's known differences).
+/// Only Highwater: Apache Kafka takes the directory offline and ends (see `docs/compatibility.md`).
 /// Needs root, for the mount; elsewhere than in CI it passes over a machine where that is not given.
 #[test]
 fn full_disk_refuses_writes_keeps_reads_and_recovers_without_a_restart() {
     if !rustix::process::geteuid().is_root() && std::env::var_os("CI").is_none() {
-        eprintln!("not tried: mounting a small file system needs root");
+        compat_tests::report_skipped("mounting a small file system needs root");
         return;
     }
     let disk = SmallDisk::mount(48);

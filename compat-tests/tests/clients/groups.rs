@@ -1,4 +1,4 @@
-//! Groups of one to four members that come, go, and are killed (cases.md F02).
+//! Groups of one to four members that come, go, and are killed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -43,7 +43,7 @@ impl TwoDirectories {
     /// With the second one on a small disk; `None` where the tests may not mount one.
     fn with_small_disk() -> Option<Self> {
         if !SmallDisk::may_be_mounted() && std::env::var_os("CI").is_none() {
-            eprintln!("skipped: only root may mount a small disk");
+            compat_tests::report_skipped("only root may mount a small disk");
             return None;
         }
         let mut directories = Self::new();

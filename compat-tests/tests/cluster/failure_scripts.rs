@@ -14,7 +14,7 @@ use crate::support::{
     produce, produce_all, sizes_on_disk,
 };
 
-const TOPIC: &str = "learn.09.orders";
+const TOPIC: &str = "orders";
 const MIN_ISR: &[(&str, &str)] = &[("min.insync.replicas", "2")];
 
 fn healthy(cluster: &Cluster) {

@@ -39,11 +39,11 @@ fn nothing_is_found(settings: &Settings) {
 fn no_acknowledged_value_is_lost_doubled_or_moved_under_faults() {
     let mut kinds = Vec::from(Kind::ALL);
     if !SmallDisk::may_be_mounted() {
-        eprintln!("without {}, which needs root", Kind::DiskFull);
+        compat_tests::report_skipped("the fault disk-full needs root");
         kinds.retain(|&kind| kind != Kind::DiskFull);
     }
     if !Cluster::may_have_clocks() && std::env::var_os("CI").is_none() {
-        eprintln!("without {}, which needs libfaketime", Kind::Clock);
+        compat_tests::report_skipped("the fault clock needs libfaketime");
         kinds.retain(|&kind| kind != Kind::Clock);
     }
     nothing_is_found(&Settings::new(Program::Faults {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use compat_tests::broker::BrokerKind;
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape};
-use compat_tests::each_broker::selected_brokers;
+use compat_tests::each_broker::turn;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code, s};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -49,9 +49,7 @@ fn produce_when_ready(leader: &mut Connection, topic: &str, value: &str) -> i64 
 
 #[test]
 fn a_broker_of_highwater_is_in_the_isr_of_a_leader_of_apache_kafka() {
-    if selected_brokers().len() < 2 {
-        return;
-    }
+    let _turn = turn(BrokerKind::ApacheKafka);
     let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &mixed())
         .unwrap_or_else(|error| panic!("{error:#}"));
     let topic = "mixed";
@@ -136,9 +134,7 @@ fn set_what_only_apache_kafka_acts_on(connection: &mut Connection) {
 
 #[test]
 fn quotas_passwords_and_access_control_of_apache_kafka_do_not_stop_a_broker_of_highwater() {
-    if selected_brokers().len() < 2 {
-        return;
-    }
+    let _turn = turn(BrokerKind::ApacheKafka);
     let mut options = mixed();
     for node in [APACHE, 3001] {
         options = options

@@ -37,7 +37,7 @@ pub(crate) fn docker() -> Option<&'static Docker> {
     start_once(&DOCKER)
 }
 
-/// A second one, on whose ports and names nobody else runs a cluster.
+/// A second one, so that two compose files with the same ports can run side by side.
 pub(crate) fn second_docker() -> Option<&'static Docker> {
     static DOCKER: OnceLock<Option<Docker>> = OnceLock::new();
     start_once(&DOCKER)
@@ -52,7 +52,7 @@ fn start_once(docker: &'static OnceLock<Option<Docker>>) -> Option<&'static Dock
         Some(Docker::start().unwrap_or_else(|error| panic!("{error:#}")))
     });
     if docker.is_none() {
-        eprintln!("skipped: only root can run a Docker daemon");
+        compat_tests::report_skipped("only root can run a Docker daemon");
     }
     docker.as_ref()
 }

@@ -1,4 +1,4 @@
-//! Three brokers of `compose.yaml`: our demonstrations, and the programs of the texts where there are texts.
+//! Three brokers of `compose.yaml`: our demonstrations, and third-party example programs.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use compat_tests::process::eventually;
 use regex::Regex;
 
 use crate::daemon::{Docker, LIMIT, Project, docker, second_docker};
-use crate::texts;
+use crate::examples;
 
 const NODES: [&str; 6] = [
     "controller1",
@@ -48,14 +48,16 @@ fn our_demonstrations_show_what_they_say_and_leave_nothing() {
 }
 
 #[test]
-fn the_programs_of_the_texts_run_as_they_stand() {
-    let Some(texts) = texts::folder() else {
-        eprintln!("skipped: HIGHWATER_SEEDS names no folder of texts");
-        return;
-    };
+#[cfg_attr(
+    not(has_examples),
+    ignore = "HIGHWATER_EXAMPLES names no folder of example programs"
+)]
+fn example_programs_run_unchanged() {
+    let examples = examples::folder();
     let Some(docker) = second_docker() else {
         return;
     };
+    let _ports = docker.ports();
     on_three_brokers(docker, |project, python| {
         // The programs make them if they are not there, but then ask some broker for them at once, which may not have
         // heard of them yet: on a busy machine that is told as a topic without partitions.
@@ -64,8 +66,8 @@ fn the_programs_of_the_texts_run_as_they_stand() {
         let programs = Programs {
             docker,
             python,
-            folder: docker.folder_of_root("texts"),
-            texts,
+            folder: docker.folder_of_root("examples"),
+            examples,
         };
         programs.kill_leader();
         programs.min_isr();
@@ -160,6 +162,16 @@ fn by_hand(project: &Project) {
         let listed = topics("kafka2", "--describe --under-replicated-partitions");
         listed.trim().is_empty().then_some(())
     });
+
+    let elect = "exec -T kafka2 /opt/kafka/bin/kafka-leader-election.sh --bootstrap-server kafka1:19092 \
+                 --election-type preferred --all-topic-partitions";
+    project
+        .compose(&elect.split(' ').collect::<Vec<_>>())
+        .unwrap();
+    eventually(LIMIT, "the preferred replicas lead", || {
+        let described = topics("kafka2", "--describe --topic orders");
+        (leaders(&described) == [(1, 3), (2, 3), (3, 3)]).then_some(())
+    });
 }
 
 /// Each ends with another exit code than 0 if it shows something else than it should.
@@ -185,17 +197,17 @@ fn our_demonstrations(docker: &Docker, python: &Path) {
     assert!(line.unwrap().is_match(&told), "{told}");
 }
 
-/// The programs of the texts, as they stand.
+/// The example programs.
 struct Programs<'a> {
     docker: &'a Docker,
     python: &'a Path,
-    texts: PathBuf,
+    examples: PathBuf,
     folder: PathBuf,
 }
 
 impl Programs<'_> {
     fn command(&self, program: &str, arguments: &[&str]) -> Command {
-        let program = texts::extract(&self.texts, program, &self.folder);
+        let program = examples::extract(&self.examples, program, &self.folder);
         let mut command = self.docker.command(self.python);
         command.arg("-u").arg(program).args(arguments);
         command

@@ -6,6 +6,6 @@
 mod bad_input;
 mod daemon;
 mod demonstrations;
+mod examples;
 mod images;
 mod single;
-mod texts;

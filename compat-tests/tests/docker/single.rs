@@ -5,11 +5,13 @@ use std::fs;
 use compat_tests::cache::run;
 use compat_tests::clients::Client;
 
-use crate::daemon::{MINIMAL, Project, docker};
+use crate::daemon::{MINIMAL, Project, second_docker};
 
 #[test]
 fn one_node_is_reached_from_the_host_and_from_containers_and_leaves_nothing() {
-    let Some(docker) = docker() else { return };
+    let Some(docker) = second_docker() else {
+        return;
+    };
     let _ports = docker.ports();
     let project = Project::up(docker, "compose.single.yaml");
     docker.until_healthy("kafka");

@@ -1,4 +1,4 @@
-//! Bytes that are no requests, and requests that claim more than they hold (A12, A13).
+//! Bytes that are no requests, and requests that claim more than they hold.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};

@@ -1,18 +1,22 @@
-//! The same requests to both brokers, compared field by field.
+//! The same requests to both brokers, compared field by field. Apache Kafka's answers are in `golden/responses.txt`.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
-use compat_tests::each_broker::selected_brokers;
+use compat_tests::golden::Golden;
 use kafka_protocol::messages::ApiKey;
 use regex::Regex;
 
 use crate::requests::{Subject, variants};
 use crate::support::{
-    batch, connect, create_topic, new_producer, produce_ok, wait_for_coordinator, wait_until_served,
+    NOW_MS, batch, connect, create_topic, new_producer, produce_ok, wait_for_coordinator,
+    wait_until_served,
 };
 use crate::versions::SERVED;
+
+/// Records have the same time in every run, so that fetched bytes can be compared with recorded ones.
+const TIMESTAMP: i64 = 1_700_000_000_000;
 
 /// Where the two may differ: API, name of the request (or a `*`), field (or a `*`), and why.
 const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
@@ -68,6 +72,10 @@ const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
 
 /// Makes what the requests are about.
 pub(crate) fn subject(broker: &Broker, name: &str) -> Subject {
+    subject_at(broker, name, *NOW_MS)
+}
+
+fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject {
     let topic = format!("{name}-topic");
     let topic_id = create_topic(broker, &topic, 2);
     for (empty, partitions) in [("compare-empty", 1), ("compare-grows", 1)] {
@@ -75,7 +83,12 @@ pub(crate) fn subject(broker: &Broker, name: &str) -> Subject {
     }
     let mut connection = connect(broker);
     for _ in 0..3 {
-        produce_ok(&mut connection, &topic, 0, batch(2).encode());
+        produce_ok(
+            &mut connection,
+            &topic,
+            0,
+            batch(2).at(timestamp, &[]).encode(),
+        );
     }
     let group = format!("{name}-group");
     wait_for_coordinator(broker, &group);
@@ -85,11 +98,12 @@ pub(crate) fn subject(broker: &Broker, name: &str) -> Subject {
         topic,
         topic_id,
         group,
+        timestamp,
     }
 }
 
-/// Puts a fixed word in place of what differs from run to run; one field a piece.
-fn normalised(reply: &str) -> Vec<String> {
+/// Puts a fixed word in place of what differs from run to run.
+fn normalised(reply: &str) -> String {
     static REPLACED: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
         [
             // No text of an error is compared, only whether there is one.
@@ -122,16 +136,22 @@ fn normalised(reply: &str) -> Vec<String> {
     for (pattern, with) in REPLACED.iter() {
         text = pattern.replace_all(&text, *with).into_owned();
     }
-    text.replace(", ", ",\n")
+    text
+}
+
+/// One field a piece.
+fn fields(reply: &str) -> Vec<String> {
+    reply
+        .replace(", ", ",\n")
         .replace("[", "[\n")
         .lines()
         .map(str::to_owned)
         .collect()
 }
 
-/// The answers of one broker: API, version, request, fields.
-fn answers(broker: &Broker) -> Vec<(ApiKey, i16, &'static str, Vec<String>)> {
-    let on = subject(broker, "compare");
+/// The answers of one broker: API, version, request, reply.
+fn answers(broker: &Broker) -> Vec<(ApiKey, i16, &'static str, String)> {
+    let on = subject_at(broker, "compare", TIMESTAMP);
     let mut connection = connect(broker);
     let mut out = Vec::new();
     for (key, min, max) in SERVED {
@@ -175,29 +195,31 @@ fn is_known(key: ApiKey, name: &str, line: &str) -> bool {
 
 #[test]
 fn both_brokers_answer_the_same_field_by_field() {
-    if selected_brokers().len() < 2 {
-        eprintln!("one broker alone was selected: nothing to compare");
-        return;
-    }
-    let options = BrokerOptions::new();
+    // Retention would delete records that old.
+    let options = BrokerOptions::new().set("log.initial.task.delay.ms", 3_600_000);
     let start = |kind: BrokerKind| Broker::start(kind, options.clone()).expect("the broker starts");
-    let (ours, theirs) = std::thread::scope(|scope| {
-        let theirs = scope.spawn(|| answers(&start(BrokerKind::ApacheKafka)));
-        let ours = scope.spawn(|| answers(&start(BrokerKind::Highwater)));
-        (
-            ours.join().expect("our answers"),
-            theirs.join().expect("their answers"),
-        )
+    let question = |key: ApiKey, version: i16, name: &str| format!("{key:?} v{version}, {name}");
+    let theirs = Golden::new("responses").answers(|| {
+        let answers = answers(&start(BrokerKind::ApacheKafka)).into_iter();
+        answers
+            .map(|(key, version, name, reply)| (question(key, version, name), reply))
+            .collect()
     });
-    assert_eq!(ours.len(), theirs.len());
+    let theirs = theirs.unwrap_or_else(|error| panic!("{error:#}"));
+    let ours = answers(&start(BrokerKind::Highwater));
+    assert_eq!(ours.len(), theirs.len(), "new requests must be recorded");
     let mut found = Vec::new();
-    for ((key, version, name, ours), (.., theirs)) in ours.iter().zip(&theirs) {
-        let lines: Vec<String> = difference(ours, theirs)
+    for (key, version, name, ours) in &ours {
+        let question = question(*key, *version, name);
+        let theirs = theirs
+            .get(&question)
+            .unwrap_or_else(|| panic!("{question} is not recorded"));
+        let lines: Vec<String> = difference(&fields(ours), &fields(theirs))
             .into_iter()
             .filter(|line| !is_known(*key, name, line))
             .collect();
         if !lines.is_empty() {
-            found.push(format!("{key:?} v{version}, {name}:\n{}", lines.join("\n")));
+            found.push(format!("{question}:\n{}", lines.join("\n")));
         }
     }
     assert!(

@@ -1,4 +1,4 @@
-//! Connections that come, go, stay idle or do not read (A16, A18, I13).
+//! Connections that come, go, stay idle or do not read.
 
 use std::io::Read;
 use std::net::TcpStream;

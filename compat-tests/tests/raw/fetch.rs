@@ -134,7 +134,7 @@ fn min_bytes_waits_for_that_many() {
         }
         let reply = connection.receive::<FetchRequest>(FETCH).unwrap();
         assert_eq!(bytes_of(&reply.responses[0].partitions[0]), 3000);
-        // A limit below min_bytes caps what the partition counts for: the wait lasts (D04).
+        // A limit below min_bytes caps what the partition counts for: the wait lasts.
         let part = fetch_partition(0, 0).with_partition_max_bytes(1000);
         let request = fetch_request(topic, vec![part])
             .with_max_wait_ms(300)

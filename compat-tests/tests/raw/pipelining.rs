@@ -1,4 +1,4 @@
-//! Many requests of one connection in flight: replies keep their order (A11, C01).
+//! Many requests of one connection in flight: replies keep their order.
 
 use compat_tests::each_broker::for_each_broker;
 use compat_tests::raw::{Connection, encode_frame};

@@ -20,6 +20,8 @@ pub(crate) struct Subject {
     pub(crate) topic_id: Uuid,
     /// A group that only commits offsets.
     pub(crate) group: String,
+    /// Of the topic's records, in milliseconds.
+    pub(crate) timestamp: i64,
 }
 
 /// A named request.
@@ -96,7 +98,7 @@ fn produce(version: i16, on: &Subject) -> Vec<Variant> {
             .with_topic_data(vec![topic]);
         RequestKind::Produce(request)
     };
-    let good = batch(2).encode();
+    let good = batch(2).at(on.timestamp, &[]).encode();
     let mut corrupt = good.to_vec();
     *corrupt.last_mut().expect("not empty") ^= 1;
     let two = [good.as_ref(), good.as_ref()].concat();
@@ -233,7 +235,7 @@ fn list_offsets(version: i16, on: &Subject) -> Vec<Variant> {
             .with_topics(vec![topic]);
         RequestKind::ListOffsets(request)
     };
-    let stamp = *crate::support::NOW_MS;
+    let stamp = on.timestamp;
     let mut out = vec![
         ("latest", request(&on.topic, 0, -1, -1)),
         ("earliest", request(&on.topic, 0, -2, -1)),

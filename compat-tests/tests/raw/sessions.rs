@@ -1,4 +1,4 @@
-//! Fetch sessions as a state machine (D05, D06).
+//! Fetch sessions as a state machine.
 
 use compat_tests::each_broker::for_each_broker;
 use compat_tests::raw::Connection;

@@ -82,7 +82,7 @@ fn api_versions_lists_what_is_served() {
                 .iter()
                 .find(|range| range.api_key == *key as i16)
                 .unwrap_or_else(|| panic!("{key:?} is not listed"));
-            // librdkafka turns compression off when Produce does not start at 0 (A05).
+            // librdkafka turns compression off when Produce does not start at 0.
             let first = if *key == ApiKey::Produce { 0 } else { *min };
             assert_eq!(range.min_version, first, "{key:?}");
             if broker.is_highwater() {
@@ -219,7 +219,7 @@ fn requests_that_nobody_serves_close_the_connection() {
             closes(broker, 0, version, &[0, 1, 0, 0, 0, 10, 0, 0, 0, 0]);
         }
         for version in 0..4 {
-            closes(broker, 1, version, &[0xff; 16]); // Fetch (D18)
+            closes(broker, 1, version, &[0xff; 16]); // Fetch
         }
         closes(broker, 2, 0, &[0xff; 8]); // ListOffsets v0
         closes(broker, 3, 99, &[0; 8]); // Metadata of the future

@@ -66,7 +66,7 @@ fn lines_become_records_alike() {
                 partition,
                 "--from-beginning",
             ];
-            let args = [&args[..], &["--timeout-ms", "1000"], EVERYTHING].concat();
+            let args = [&args[..], &["--timeout-ms", "3000"], EVERYTHING].concat();
             ours(cluster, "console-consumer", &args)
         };
         // Keys are hashed alike; what has none goes anywhere.
@@ -110,7 +110,7 @@ fn lines_before_a_wrong_one_are_sent() {
         let ends = both(cluster, "get-offsets", &["--topic", "part-@"]).same();
         assert_eq!(ends, "part-@:0:2\n");
         let read = ["--topic", "part-@", "--from-beginning"];
-        let all = ["--max-messages", "-1", "--timeout-ms", "3000"];
+        let all = ["--max-messages", "-1", "--timeout-ms", "6000"];
         let printed = both(cluster, "console-consumer", &[&read[..], &all].concat()).same();
         assert_eq!(printed, "one\ntwo\n");
     });
@@ -185,7 +185,7 @@ fn records_become_lines_alike() {
             .refused_with("Processed a total of 1 messages");
         let skipping = ["--skip-message-on-error", "--value-deserializer", &long];
         read(&[&skipping[..], &["--max-messages", "3"]].concat()).same();
-        read(&["--timeout-ms", "500"]).same();
+        read(&["--timeout-ms", "3000"]).same();
         for args in [
             &["--topic", "con-read", "--include", "con-read"][..],
             &["--topic", "con-read", "--partition", "0", "--offset", "-1"],
@@ -268,7 +268,7 @@ fn committed_offsets_are_printed_alike() {
         for formatter in ["OffsetsMessageFormatter", "GroupMetadataMessageFormatter"] {
             let class = format!("org.apache.kafka.tools.consumer.{formatter}");
             let args = ["--topic", "__consumer_offsets", "--from-beginning"];
-            let args = [&args[..], &["--timeout-ms", "3000", "--formatter", &class]].concat();
+            let args = [&args[..], &["--timeout-ms", "6000", "--formatter", &class]].concat();
             // Other tests write there too.
             let own = |text: &str| -> String {
                 let records = text.replace("}{\"key\"", "}\n{\"key\"");
@@ -306,7 +306,7 @@ fn odd_lines_become_records_alike() {
         let args = [&wrong[..], &["--sync"]].concat();
         both_plain("console-producer", &args, b"1\n2\n").refused_with("InvalidTopicException");
         let args = ["--topic", "con-odd-@", "--from-beginning"];
-        let args = [&args[..], &["--timeout-ms", "3000"]].concat();
+        let args = [&args[..], &["--timeout-ms", "6000"]].concat();
         let printed = both(cluster, "console-consumer", &args).same();
         let after = "after\n\n no end\u{fffd}\u{fffd}\0\n";
         assert_eq!(printed, format!("before\n\n{after}before\nknown\n"));

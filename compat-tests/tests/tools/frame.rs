@@ -6,8 +6,11 @@
 use std::io::Write as _;
 
 use compat_tests::cluster::Cluster;
+use compat_tests::golden::Golden;
 use compat_tests::java_tools::{self, ToolRun};
 use compat_tests::own_tools;
+
+use super::recorded::recorded;
 
 /// Who runs, as `@` in a name.
 const WHO: [&str; 2] = ["viajava", "viaours"];
@@ -45,17 +48,44 @@ pub(crate) fn both_in_turn(
 ) -> Both {
     let bootstrap = cluster.bootstrap();
     let args = [&["--bootstrap-server", bootstrap.as_str()], args].concat();
-    run_both(tool, &args, b"", between)
+    run_both(None, tool, &args, b"", between)
 }
 
 /// Runs both tools with these arguments alone.
 #[track_caller]
 pub(crate) fn both_plain(tool: &str, args: &[&str], input: &[u8]) -> Both {
-    run_both(tool, args, input, || {})
+    run_both(None, tool, args, input, || {})
+}
+
+/// As [`both_plain`], with the run of Apache Kafka's tool taken from a golden file.
+#[track_caller]
+pub(crate) fn both_recorded(golden: &Golden, tool: &str, args: &[&str]) -> Both {
+    run_both(Some(golden), tool, args, b"", || {})
+}
+
+/// As [`both_recorded`], with `--bootstrap-server`.
+#[track_caller]
+pub(crate) fn both_recorded_via(
+    golden: &Golden,
+    bootstrap: &str,
+    tool: &str,
+    args: &[&str],
+) -> Both {
+    both_recorded(
+        golden,
+        tool,
+        &[&["--bootstrap-server", bootstrap], args].concat(),
+    )
 }
 
 #[track_caller]
-fn run_both(tool: &str, args: &[&str], input: &[u8], between: impl Fn()) -> Both {
+fn run_both(
+    golden: Option<&Golden>,
+    tool: &str,
+    args: &[&str],
+    input: &[u8],
+    between: impl Fn(),
+) -> Both {
     let has_names = args.iter().any(|arg| arg.contains('@'));
     let run = |index: usize| {
         let args: Vec<_> = args
@@ -78,7 +108,10 @@ fn run_both(tool: &str, args: &[&str], input: &[u8], between: impl Fn()) -> Both
             err: back(&run.err),
         }
     };
-    let java = run(0);
+    let java = match golden {
+        Some(golden) => recorded(golden, tool, args, input, || run(0)),
+        None => run(0),
+    };
     between();
     Both {
         what: format!("{tool} {args:?}"),

@@ -4,10 +4,11 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use compat_tests::cluster::{Cluster, for_each_shared_cluster};
+use compat_tests::golden::Golden;
 use compat_tests::own_tools;
 use compat_tests::process::poll;
 
-use super::frame::{both, both_plain, file_of, ours, path};
+use super::frame::{both, both_recorded, file_of, ours, path};
 
 /// Produces records with these keys, one line each.
 fn produce(cluster: &Cluster, topic: &str, keys: &[&str]) {
@@ -250,9 +251,10 @@ fn what_cannot_be_is_refused_alike() {
 
 #[test]
 fn expressions_are_judged_alike() {
+    let golden = Golden::new("validate-regex");
     for regex in [
         "a.*", "a.*(", "a(?=b)", "[z-a]", "a**", "x{2,1}", "\\1", "a{", "[a", "*",
     ] {
-        both_plain("consumer-groups", &["--validate-regex", regex], b"").same();
+        both_recorded(&golden, "consumer-groups", &["--validate-regex", regex]).same();
     }
 }

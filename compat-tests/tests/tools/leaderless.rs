@@ -2,9 +2,10 @@
 //! longer than Kafka's.
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
+use compat_tests::golden::Golden;
 use compat_tests::own_tools;
 
-use super::frame::{both_via, without_numbers};
+use super::frame::{both_recorded_via, both_via, without_numbers};
 
 /// With this patience a tool that waits for a leader does not end within a test.
 const PATIENCE_MS: &str = "600000";
@@ -69,23 +70,32 @@ fn the_other_partitions_are_read() {
         let healthy = ours_without_waiting(&bootstrap, tool, &healthy);
         let count = healthy.lines().count();
         assert!((1..60).contains(&count), "{healthy}");
-        for of_group in [&[][..], &["--group", "@"]] {
-            let args = [&read[..], of_group].concat();
-            let read = both_via(&bootstrap, cluster, tool, &args).same();
-            assert_eq!(read, healthy);
-        }
-        assert_eq!(ours_without_waiting(&bootstrap, tool, &read), healthy);
-        for partition in ["1", "2"] {
-            let args = [&read[..], &["--partition", partition]].concat();
-            assert_eq!(ours_without_waiting(&bootstrap, tool, &args), "");
-        }
-        let args = ["--topic", "parts", "--num-records", "60", "--timeout"];
-        let args = [&args[..], &[TIMEOUT_MS, "--group", "perf-@"]].concat();
-        let tool = "consumer-perf-test";
-        both_via(&bootstrap, cluster, tool, &args).same_after(without_numbers);
-        let args = ["--topic", "parts", "--num-records", "60", "--timeout"];
-        let args = [&args[..], &[TIMEOUT_MS, "--hide-header"]].concat();
-        let measured = ours_without_waiting(&bootstrap, tool, &args);
+        let golden = Golden::new("leaderless-partitions");
+        let both = |tool, args: &[&str]| both_recorded_via(&golden, &bootstrap, tool, args);
+        // Each call waits for its timeout, so they run side by side.
+        let measured = std::thread::scope(|scope| {
+            let (bootstrap, healthy) = (bootstrap.as_str(), healthy.as_str());
+            for of_group in [&[][..], &["--group", "@"]] {
+                let args = [&read[..], of_group].concat();
+                scope.spawn(move || assert_eq!(both(tool, &args).same(), healthy));
+            }
+            for (partition, expected) in [
+                (&[][..], healthy),
+                (&["--partition", "1"], ""),
+                (&["--partition", "2"], ""),
+            ] {
+                let args = [&read[..], partition].concat();
+                scope.spawn(move || {
+                    assert_eq!(ours_without_waiting(bootstrap, tool, &args), expected)
+                });
+            }
+            let tool = "consumer-perf-test";
+            let measure = ["--topic", "parts", "--num-records", "60", "--timeout"];
+            let args = [&measure[..], &[TIMEOUT_MS, "--group", "perf-@"]].concat();
+            scope.spawn(move || both(tool, &args).same_after(without_numbers));
+            let args = [&measure[..], &[TIMEOUT_MS, "--hide-header"]].concat();
+            ours_without_waiting(bootstrap, tool, &args)
+        });
         let row = measured.lines().last().unwrap();
         assert_eq!(
             row.split(", ").nth(4),
@@ -103,7 +113,8 @@ fn a_group_without_a_coordinator_is_not_waited_for_any_longer() {
         let bootstrap = cluster.bootstrap_of(&[1, 2]);
         let read = ["--topic", "parts", "--from-beginning", "--group", "g"];
         let read = [&read[..], &["--timeout-ms", TIMEOUT_MS]].concat();
-        let nothing = both_via(&bootstrap, cluster, "console-consumer", &read).same();
+        let golden = Golden::new("leaderless-coordinator");
+        let nothing = both_recorded_via(&golden, &bootstrap, "console-consumer", &read).same();
         assert_eq!(nothing, "");
         assert_eq!(
             ours_without_waiting(&bootstrap, "console-consumer", &read),

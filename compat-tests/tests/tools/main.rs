@@ -1,8 +1,8 @@
-//! Highwater's command-line tools print what Apache Kafka's print: every call is made with both, against both brokers.
+//! Highwater's command-line tools print what Apache Kafka's print: every call is made with both ([`frame`]), or compared
+//! with a recording of Apache Kafka's tool ([`recorded`]).
 //!
-//! `BROKER=highwater|kafka|both` selects the brokers. A file per tool or two; they share the cluster of three nodes of
-//! each implementation and one JVM for Apache Kafka's tools ([`frame`]), and take names of their own for what they
-//! create.
+//! `BROKER=highwater|kafka|both` selects the brokers. A file per tool or two. Tests take names of their own for what they
+//! create, since on Apache Kafka they share a cluster.
 
 mod cluster;
 mod configs;
@@ -17,5 +17,6 @@ mod log_dirs;
 mod measure;
 mod offsets;
 mod reassign;
+mod recorded;
 mod topics;
 mod undelivered;

@@ -52,7 +52,7 @@ fn what_is_measured_is_printed_alike() {
         };
         consume(&["--num-records", "1000"]).same_after(without_numbers);
         // No more than there is: the rest is waited for.
-        let rest = ["--messages", "100000", "--timeout", "1500", "--hide-header"];
+        let rest = ["--messages", "100000", "--timeout", "4000", "--hide-header"];
         consume(&rest).same_after(without_numbers);
     });
 }

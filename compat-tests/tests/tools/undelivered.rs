@@ -1,23 +1,28 @@
 //! Records for a partition that nobody can write to: they are given up in time, with Kafka's words.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
+use compat_tests::golden::Golden;
 use compat_tests::java_tools::{self, ToolRun, blank};
 use compat_tests::own_tools;
 
-use super::frame::{both, both_plain, both_via, ours};
+use super::frame::{both, both_plain, both_recorded_via, ours};
+use super::recorded::recorded;
 
 /// As in a tool that has a JVM of its own: then what it logs is on its standard error.
-fn console_producers(args: &[&str], input: &[u8]) -> [ToolRun; 2] {
+fn console_producers(golden: &Golden, args: &[&str], input: &[u8]) -> [ToolRun; 2] {
     let name = "console-producer";
-    let commands = [java_tools::command(name), own_tools::command(name)];
-    commands.map(|command| {
-        let mut command = command.unwrap();
+    let run = |mut command: Command| {
         command.args(args);
         own_tools::output(command, input).unwrap()
-    })
+    };
+    let java = || run(java_tools::command(name).unwrap());
+    [
+        recorded(golden, name, args, input, java),
+        run(own_tools::command(name).unwrap()),
+    ]
 }
 
 /// The failures that a run told, each in one line and without times: Apache Kafka's tool logs them with the exception
@@ -70,19 +75,21 @@ fn options() -> ClusterOptions {
 fn what_finds_no_leader_is_given_up_alike() {
     for_each_cluster(&options(), |cluster| {
         let bootstrap = with_lost_leaders(cluster);
+        let golden = Golden::new("undelivered-records");
         let quick = ["--request-timeout-ms", "1000", "--timeout", "500"];
         let in_time = ["--command-property", "delivery.timeout.ms=4000"];
-        for topic in ["lost", "dead"] {
+        let give_up = |topic: &str| {
             let to = ["--bootstrap-server", &bootstrap, "--topic", topic];
             let to = [&to[..], &quick, &in_time].concat();
-            let [java, own] = console_producers(&to, b"1\n22\n");
+            let [java, own] = console_producers(&golden, &to, b"1\n22\n");
             assert_eq!((java.status, own.status), (0, 0), "{java:?} {own:?}");
             let expiring = format!("{TIMEOUT} Expiring 2 record(s) for {topic}{EXPIRED}");
             let expected = [1, 2].map(|size| failed(topic, size, &expiring));
             assert_eq!(failures(&java), expected, "{java:?}");
             assert_eq!(failures(&own), expected, "{own:?}");
 
-            let [java, own] = console_producers(&[&to[..], &["--sync"]].concat(), b"1\n22\n");
+            let [java, own] =
+                console_producers(&golden, &[&to[..], &["--sync"]].concat(), b"1\n22\n");
             assert_eq!((java.status, own.status), (1, 1), "{java:?} {own:?}");
             let expected = format!("{TIMEOUT} Expiring 1 record(s) for {topic}{EXPIRED}");
             assert_eq!(failures(&java)[0], expected, "{java:?}");
@@ -91,13 +98,17 @@ fn what_finds_no_leader_is_given_up_alike() {
             let tight = ["--max-memory-bytes", "1000", "--batch-size", "100"];
             let tight = [&to[..], &tight, &["--max-block-ms", "1000"]].concat();
             let line = "x".repeat(800) + "\n";
-            let [java, own] = console_producers(&tight, line.repeat(3).as_bytes());
+            let [java, own] = console_producers(&golden, &tight, line.repeat(3).as_bytes());
             assert_eq!((java.status, own.status), (0, 0), "{java:?} {own:?}");
             let expiring = format!("{TIMEOUT} Expiring 1 record(s) for {topic}{EXPIRED}");
             let expected = [NO_ROOM, NO_ROOM, &expiring].map(|error| failed(topic, 800, error));
             assert_eq!(failures(&java), expected, "{java:?}");
             assert_eq!(failures(&own), expected, "{own:?}");
-        }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| give_up("lost"));
+            give_up("dead");
+        });
         let args = [
             "--topic",
             "lost",
@@ -111,7 +122,7 @@ fn what_finds_no_leader_is_given_up_alike() {
         let tight = ["buffer.memory=1000", "batch.size=100", "max.block.ms=1000"];
         for properties in [&hasty[..], &[&hasty[..], &tight].concat()] {
             let args = [&args[..], properties].concat();
-            let both = both_via(&bootstrap, cluster, "producer-perf-test", &args);
+            let both = both_recorded_via(&golden, &bootstrap, "producer-perf-test", &args);
             assert_eq!(both.same_failures(failures).len(), 3);
         }
     });

@@ -89,7 +89,10 @@ fn kafkas_offsets_formatters_read_consumer_offsets() {
                 "__consumer_offsets",
                 "--from-beginning",
                 "--timeout-ms",
-                "3000",
+                "10000",
+                // It would read its own commits and never time out.
+                "--command-property",
+                "enable.auto.commit=false",
             ];
             let own = ["--group", &group, "--formatter", &class];
             // The tool ends with its time-out: there is no count of records to wait for.

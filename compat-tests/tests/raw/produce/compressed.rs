@@ -87,7 +87,7 @@ fn size_limit_is_on_the_stored_batch() {
 
 #[test]
 fn decompression_bomb_costs_no_memory() {
-    // Apache Kafka streams records and has no cap (A14).
+    // Apache Kafka streams records and has no cap.
     on_highwater(&BrokerOptions::new(), |broker| {
         // Looking at the records is forced by compaction's key check.
         create_topic_with(broker, "bomb", 1, &[("cleanup.policy", "compact")]);

@@ -1,20 +1,22 @@
-//! A broker that speaks Apache Kafka's wire protocol: sockets, API handlers, coordinators, controller, configuration
-//! and command line. The map of the code is in `ARCHITECTURE.md`.
+//! A broker that speaks Apache Kafka's wire protocol. This crate has the command line and re-exports the layers below
+//! it; `ARCHITECTURE.md` is the map.
 
-pub mod api;
-pub mod broker;
 pub mod cli;
-pub mod config;
-pub mod console;
-pub mod controller;
-pub mod coordinator;
-pub mod fetch_session;
-mod kafka_names;
-pub mod log_dirs;
-pub mod metadata;
-pub mod metrics;
-pub mod network;
-pub mod peer;
-pub mod refusals;
-mod tools;
-pub mod web;
+
+pub use highwater_broker::{api, broker, console, fetch_session, log_dirs, metrics, refusals};
+pub use highwater_config as config;
+pub use highwater_controller as controller;
+pub use highwater_metadata as metadata;
+pub use highwater_peer as peer;
+pub use highwater_web as web;
+
+/// The coordinators that a broker runs.
+pub mod coordinator {
+    pub use highwater_groups as group;
+}
+
+/// Sockets: those that a node accepts, and under `client` those that it opens.
+pub mod network {
+    pub use highwater_client as client;
+    pub use highwater_network::*;
+}

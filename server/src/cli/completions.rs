@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap_complete::Shell;
+use highwater_tools as tools;
 
 use super::{definition, definition_of_tool};
-use crate::tools;
 
 /// The script for a shell: for `highwater`, and for every name under which it is one of Kafka's scripts.
 pub(super) fn script(shell: Shell) -> String {

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use highwater_client::{Client, ClientConfig};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
 use super::settings::SettingsArguments;
 use super::{failed, print};
-use crate::network::client::{Client, ClientConfig};
 
 /// Most that is read of what the node answers.
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;

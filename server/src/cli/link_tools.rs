@@ -7,9 +7,9 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use highwater_tools as tools;
 
 use super::failed;
-use crate::tools;
 
 /// Where the links go, and what they point to.
 #[derive(Debug, Args)]

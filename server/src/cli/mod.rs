@@ -21,9 +21,9 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-
-use crate::config;
-use crate::tools::{self, Tool};
+use highwater_config as config;
+use highwater_tools as tools;
+use highwater_tools::Tool;
 
 /// Exit code when the broker cannot start or ends by an error.
 const FAILURE: u8 = 1;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::network::{Listener, ListenerKind};
+use highwater_network::{Listener, ListenerKind};
 
 /// What the message tells.
 pub(super) struct Ready<'a> {

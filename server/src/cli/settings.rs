@@ -4,8 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-
-use crate::config::{
+use highwater_config::{
     ConfigError, ConfigNotice, DynamicConfig, StaticConfig, VARIABLE_PREFIX, container_file,
     environment_properties,
 };
@@ -109,8 +108,9 @@ mod tests {
     use std::os::unix::ffi::OsStringExt as _;
     use std::sync::Arc;
 
+    use highwater_config::BrokerConfig;
+
     use super::*;
-    use crate::config::BrokerConfig;
 
     fn load(
         arguments: &SettingsArguments,

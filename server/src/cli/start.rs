@@ -4,13 +4,14 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker};
+use highwater_broker::log_dirs;
+use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
+use highwater_web::{BrokerSite, WebServer, WebSockets};
+
 use super::ready::Ready;
 use super::signals::StopSignals;
 use super::{StartArguments, failed, logging, print, runtime};
-use crate::broker::{BoundListeners, BrokerPages, RunningBroker};
-use crate::config::{BrokerConfig, ConfigNotice, DynamicConfig};
-use crate::log_dirs;
-use crate::web::{BrokerSite, WebServer, WebSockets};
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
 const CLUSTER_ID_VARIABLE: &str = "CLUSTER_ID";

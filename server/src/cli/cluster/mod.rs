@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use highwater_broker::log_dirs;
 use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
@@ -18,7 +19,6 @@ use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::signals::StopSignals;
 use super::{FAILURE, failed, print, runtime};
-use crate::log_dirs;
 
 /// How long the nodes may take to stop; longer than a controlled shutdown with its retries.
 const STOP_PATIENCE: Duration = Duration::from_secs(30);

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use highwater_broker::console::offsets::error_name;
+use highwater_client::Client;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
@@ -20,8 +22,6 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::timeout;
 
 use super::view::Belief;
-use crate::console::offsets::error_name;
-use crate::network::client::Client;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 8000;
@@ -53,7 +53,7 @@ fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
 }
 
 async fn within<T>(
-    answer: impl Future<Output = Result<T, crate::network::client::ClientError>>,
+    answer: impl Future<Output = Result<T, highwater_client::ClientError>>,
 ) -> Result<T, String> {
     match timeout(PATIENCE, answer).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),

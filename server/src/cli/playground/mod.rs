@@ -26,6 +26,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
+use highwater_broker::log_dirs;
+use highwater_web::WebServer;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -40,8 +42,6 @@ use self::world::{LAG_MS, World};
 use super::cluster::children::{NodeEvent, print_line};
 use super::signals::StopSignals;
 use super::{failed, print, runtime};
-use crate::log_dirs;
-use crate::web::WebServer;
 
 /// How long the nodes may take to stop; then they are killed.
 const STOP_PATIENCE: Duration = Duration::from_secs(8);

@@ -5,15 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use highwater_broker::console::offsets;
 use tokio::time::{sleep, timeout};
 
-use super::admin;
-use super::log_tail;
-use super::narrator;
 use super::plan::{BROKERS, CONTROLLER};
 use super::view::{BrokerView, Process, View};
 use super::world::World;
-use crate::console::offsets;
+use super::{admin, log_tail, narrator};
 
 /// How often the cluster is looked at.
 const INTERVAL: Duration = Duration::from_millis(200);

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use highwater_broker::console::offsets::error_name;
+use highwater_client::{Client, ClientConfig, ClientError, Connection};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -10,9 +12,6 @@ use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::console::offsets::error_name;
-use crate::network::client::{Client, ClientConfig, ClientError, Connection};
 
 /// How long an append may wait for its in-sync replicas.
 pub(super) const PRODUCE_TIMEOUT: Duration = Duration::from_secs(6);

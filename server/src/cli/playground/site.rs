@@ -7,6 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use highwater_web::host::requested_host;
+use highwater_web::page::{html, query_pairs};
+use highwater_web::{Body, Handler, events, text};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::header::{HeaderMap, ORIGIN};
@@ -15,9 +18,6 @@ use hyper::{Method, Request, Response, StatusCode};
 use super::action::Action;
 use super::page;
 use super::world::World;
-use crate::web::host::requested_host;
-use crate::web::page::{html, query_pairs};
-use crate::web::{Body, Handler, events, text};
 
 /// The header with the token.
 const TOKEN_HEADER: &str = "x-playground-token";

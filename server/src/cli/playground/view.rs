@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use highwater_web::rows::Rows;
 use serde_json::{Value, json};
 
 use super::network::Links;
 use super::plan::{BROKERS, NODES};
-use crate::web::rows::Rows;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

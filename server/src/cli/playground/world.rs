@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
+use highwater_client::Client;
+use highwater_web::rows::Rows;
 use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde_json::json;
@@ -22,8 +24,6 @@ use super::producer::{self, Produced};
 use super::view::{Process, View};
 use crate::cli::cluster::children::{Node, NodeEvent, print_line};
 use crate::cli::cluster::write_properties;
-use crate::network::client::Client;
-use crate::web::rows::Rows;
 
 /// Pages that may be open at the same time.
 const MAX_WATCHERS: usize = 6;

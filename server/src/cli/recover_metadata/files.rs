@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use highwater_controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
+use highwater_host::clock::now_ms;
+use highwater_metadata::{
+    MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
+};
 use highwater_storage::{Log, LogManager, LogManagerSettings, MetaProperties, StorageError};
 
 use super::plan::Metadata;
-use crate::broker::now_ms;
-use crate::controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
-use crate::metadata::{
-    MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
-};
 
 /// Settings for one data directory.
 pub(super) fn settings(dir: &Path) -> LogManagerSettings {

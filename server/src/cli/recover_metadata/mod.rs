@@ -9,12 +9,12 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use highwater_broker::log_dirs;
 use highwater_storage::log_manager::is_in_use;
 use highwater_storage::{BrokerId, MetaProperties};
 
 use self::plan::Metadata;
 use super::{failed, in_full, print};
-use crate::log_dirs;
 
 /// What is rebuilt, and from what.
 #[derive(Debug, Args)]

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
+use highwater_metadata::History;
 use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
-
-use crate::metadata::History;
 
 /// Epochs that are skipped: metadata that no copy has may have used them, and partitions may hold records of them.
 const EPOCH_GAP: i32 = 1000;

@@ -1,0 +1,247 @@
+//! A broker as a member of its cluster: it registers, sends heartbeats, follows those who lead, and leaves in order.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_config::BrokerConfig;
+use highwater_controller::Controller;
+use highwater_peer::alter_partition::PeerAlterPartition;
+use highwater_peer::directory_assignments::{send_assignments, tell_directories};
+use highwater_peer::leader_endpoint::PeerEndpoints;
+use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
+use highwater_replication::cluster::ClusterImage;
+use highwater_replication::runtime::replica_manager::Peers;
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
+
+use super::Broker;
+use super::start::StartError;
+use super::wiring::BrokerRegistration;
+
+/// How long a broker that stops waits for others to take over what it leads.
+const CONTROLLED_SHUTDOWN_PATIENCE: Duration = Duration::from_secs(30);
+/// How long it waits while no controller is active: the others may be stopping too.
+const NO_CONTROLLER_PATIENCE: Duration = Duration::from_secs(3);
+
+/// What a membership is made from.
+pub(super) struct MembershipParts<'a> {
+    pub(super) broker: &'a Arc<Broker>,
+    pub(super) config: &'a BrokerConfig,
+    pub(super) registration: BrokerRegistration,
+}
+
+/// The broker's place in the cluster.
+pub(super) struct Membership {
+    lifecycle: Arc<BrokerLifecycle>,
+    incarnation_id: Uuid,
+    controlled_shutdown: bool,
+    tasks: JoinSet<()>,
+}
+
+impl Membership {
+    /// Begins to register, fenced. `controller` is that of this process, if there is one.
+    pub(super) async fn enter(
+        parts: MembershipParts<'_>,
+        controller: Option<&Controller>,
+    ) -> Result<Self, StartError> {
+        let MembershipParts {
+            broker,
+            config,
+            registration,
+        } = parts;
+        let incarnation_id = registration.request.incarnation_id;
+        let handle = broker.controller.clone();
+        let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
+        if let Some(controller) = controller
+            && config.quorum.is_quorum_of_one()
+            && is_alone(broker)
+        {
+            // Nobody else is there to be asked, or to be told first of the end of the run before.
+            let BrokerRegistration {
+                request,
+                last_stop_was_clean,
+            } = &registration;
+            let epoch = controller
+                .register(request.clone(), *last_stop_was_clean)
+                .await?;
+            lifecycle.set_registered(epoch);
+            // It is unfenced already; its first heartbeat must not ask for the opposite.
+            lifecycle.set_ready_to_unfence();
+        }
+        let mut tasks = JoinSet::new();
+        tasks.spawn(tell_broker_epoch(Arc::clone(broker)));
+        tasks.spawn(watch_session(Arc::clone(broker), Arc::clone(&lifecycle)));
+        let channel = broker
+            .controllers
+            .channel("heartbeat", session_timeout(config) / 2);
+        tasks.spawn(Arc::clone(&lifecycle).run(registration.request, channel, handle));
+        Ok(Self {
+            lifecycle,
+            incarnation_id,
+            controlled_shutdown: config.controlled_shutdown_enable,
+            tasks,
+        })
+    }
+
+    /// Waits for metadata that holds the registration of this run, and so everything that earlier runs acted on.
+    pub(super) async fn until_caught_up(
+        &self,
+        broker: &Broker,
+    ) -> Result<Arc<ClusterImage>, LifecycleEnded> {
+        let id = broker.controller.broker_id();
+        let caught_up = broker.controller.publisher().wait_for(|image| {
+            image
+                .broker(id)
+                .is_some_and(|own| own.incarnation_id == self.incarnation_id)
+        });
+        tokio::select! {
+            image = caught_up => Ok(image),
+            Err(ended) = self.lifecycle.until_running() => Err(ended),
+        }
+    }
+
+    /// Begins to replicate, and waits until the controllers have unfenced the broker.
+    pub(super) async fn serve(
+        &mut self,
+        broker: &Arc<Broker>,
+        config: &BrokerConfig,
+    ) -> Result<(), LifecycleEnded> {
+        let (replicas, controller) = (Arc::clone(&broker.replicas), broker.controller.clone());
+        let channel = broker
+            .controllers
+            .channel("directories", session_timeout(config));
+        let lifecycle = Arc::clone(&self.lifecycle);
+        replicas.start(peers(broker, config), &Handle::current());
+        self.tasks.spawn(async move {
+            // Before it is unfenced: a replica without a usable log must not be elected.
+            send_assignments(&replicas, &controller, &channel).await;
+            lifecycle.set_ready_to_unfence();
+            replicas.context().places_changed().await;
+            tell_directories(replicas, controller, channel).await;
+        });
+        self.lifecycle.until_running().await
+    }
+
+    /// Has others take over what this broker leads, as far as there are any, and waits for it.
+    pub(super) async fn leave(&self, broker: &Arc<Broker>) {
+        let is_registered = broker.controller.broker_epoch().0 >= 0;
+        if !self.controlled_shutdown || !is_registered || is_alone(broker) {
+            return;
+        }
+        let let_go = self
+            .lifecycle
+            .controlled_shutdown(CONTROLLED_SHUTDOWN_PATIENCE);
+        let was_let_go = tokio::select! {
+            was_let_go = let_go => was_let_go,
+            () = no_controller(broker) => false,
+        };
+        match was_let_go {
+            true => tracing::info!("other brokers lead what this one led"),
+            false => tracing::warn!(
+                "stopping although no controller has moved away what this broker leads"
+            ),
+        }
+    }
+
+    /// Sends no more heartbeats.
+    pub(super) async fn end(mut self) {
+        self.tasks.shutdown().await;
+    }
+}
+
+fn session_timeout(config: &BrokerConfig) -> Duration {
+    Duration::from_millis(config.broker_session_timeout_ms.unsigned_abs().into())
+}
+
+/// Whether no other broker is registered.
+fn is_alone(broker: &Broker) -> bool {
+    let image = broker.image();
+    let own = broker.controller.broker_id();
+    image.brokers().keys().all(|id| *id == own)
+}
+
+/// The ways to other brokers and to the active controller.
+fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
+    let controller = broker.controller.clone();
+    let image = {
+        let controller = controller.clone();
+        move || controller.image()
+    };
+    let endpoints = PeerEndpoints::new(
+        controller.broker_id(),
+        config.inter_broker_listener_name.clone(),
+        config.replica_client(),
+        image,
+    );
+    let patience = Duration::from_millis(u64::from(
+        config.controller_socket_timeout_ms.unsigned_abs(),
+    ));
+    let channel = broker.controllers.channel("alter-partition", patience);
+    Peers {
+        endpoints: Arc::new(endpoints),
+        controller: Arc::new(PeerAlterPartition::new(channel, controller)),
+    }
+}
+
+/// Tells those who replicate in which run this broker is registered.
+async fn tell_broker_epoch(broker: Arc<Broker>) {
+    let mut epochs = broker.controller.watch_broker_epoch();
+    loop {
+        let epoch = *epochs.borrow_and_update();
+        if epoch.0 >= 0 {
+            broker.replicas.context().set_broker_epoch(epoch);
+        }
+        if epochs.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Tells partitions until when the controllers cannot have fenced this broker without its knowing.
+async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
+    if lifecycle.until_running().await.is_err() {
+        return;
+    }
+    let mut session_end = lifecycle.session_end();
+    let mut was_expired = false;
+    loop {
+        let now = Instant::now();
+        let end = session_end.borrow_and_update().unwrap_or(now);
+        broker.replicas.context().set_session_end(end);
+        let is_expired = end <= now;
+        if is_expired != was_expired {
+            was_expired = is_expired;
+            match is_expired {
+                true => tracing::warn!(
+                    "this broker is fenced, or no heartbeat was answered for a session: others may lead what this broker led, it stops serving it"
+                ),
+                false => tracing::info!("heartbeats are answered again"),
+            }
+        }
+        tokio::select! {
+            changed = session_end.changed() => if changed.is_err() {
+                return;
+            },
+            () = sleep_until(end), if !is_expired => {}
+        }
+    }
+}
+
+/// Ends when no controller has been active for a while.
+async fn no_controller(broker: &Broker) {
+    let mut active = broker.controller.active_controller();
+    loop {
+        let is_back = active.wait_for(Option::is_some);
+        if tokio::time::timeout(NO_CONTROLLER_PATIENCE, is_back)
+            .await
+            .is_err()
+        {
+            return;
+        }
+        if active.wait_for(Option::is_none).await.is_err() {
+            return;
+        }
+    }
+}

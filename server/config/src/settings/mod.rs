@@ -1,0 +1,13 @@
+//! The settings that each part of a node takes, as plain values. [`BrokerConfig`](crate::BrokerConfig) has a method for each.
+
+mod backoff;
+mod client;
+mod cluster;
+mod groups;
+mod network;
+
+pub use backoff::Backoff;
+pub use client::ClientConfig;
+pub use cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
+pub use groups::GroupConfig;
+pub use network::{ListenerConfig, ListenerKind, NetworkConfig};

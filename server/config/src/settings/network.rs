@@ -1,0 +1,68 @@
+//! Listeners and the connections that they accept.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// Whom a listener is for; it decides which APIs are served on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum ListenerKind {
+    /// Clients, and other brokers.
+    Broker,
+    /// Brokers that talk to the controller, and the other controllers: one of `controller.listener.names`.
+    Controller,
+}
+
+/// A listener as configured by `listeners` and `advertised.listeners`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListenerConfig {
+    /// The listener's name, in upper case.
+    pub name: String,
+    /// Whom it is for.
+    pub kind: ListenerKind,
+    /// The host to bind to; empty for every address of the machine.
+    pub host: String,
+    /// The port to bind to; 0 for a free one.
+    pub port: u16,
+    /// The host that clients are told.
+    pub advertised_host: String,
+    /// The port that clients are told; 0 for the one that is bound.
+    pub advertised_port: u16,
+}
+
+/// The bounds and socket options of the network layer, under Kafka's names.
+#[derive(Debug, Clone)]
+pub struct NetworkConfig {
+    /// The largest request, without its length prefix.
+    pub socket_request_max_bytes: usize,
+    /// `None` leaves the size to the operating system (-1 in the configuration).
+    pub socket_receive_buffer_bytes: Option<usize>,
+    /// `None` leaves the size to the operating system (-1 in the configuration).
+    pub socket_send_buffer_bytes: Option<usize>,
+    /// Connections that the kernel queues for us.
+    pub socket_listen_backlog_size: u32,
+    /// How long a connection may be silent with nothing outstanding; `None` for ever.
+    pub connections_max_idle: Option<Duration>,
+    /// At so many connections the broker accepts no other until one ends.
+    pub max_connections: usize,
+    /// At so many connections from one address a further one is closed.
+    pub max_connections_per_ip: usize,
+    /// Exceptions from `max_connections_per_ip`.
+    pub max_connections_per_ip_overrides: HashMap<IpAddr, usize>,
+}
+
+impl Default for NetworkConfig {
+    /// Kafka's defaults, but with socket buffers that the operating system sizes.
+    fn default() -> Self {
+        NetworkConfig {
+            socket_request_max_bytes: 100 * 1024 * 1024,
+            socket_receive_buffer_bytes: None,
+            socket_send_buffer_bytes: None,
+            socket_listen_backlog_size: 50,
+            connections_max_idle: Some(Duration::from_secs(600)),
+            max_connections: usize::MAX,
+            max_connections_per_ip: usize::MAX,
+            max_connections_per_ip_overrides: HashMap::new(),
+        }
+    }
+}

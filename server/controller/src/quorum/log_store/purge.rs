@@ -1,0 +1,108 @@
+//! Purging: entries leave the file only when a snapshot on disk covers them.
+//!
+//! openraft purges as soon as it has handed a received snapshot to the state machine. Such a purge takes effect in
+//! memory at once and is written when the snapshot is durable, so a crash in between leaves the log as it was.
+
+use openraft::LogIdOptionExt as _;
+
+use super::{AppliedState, Durability, Entry, Inner, LogId, LogStore, MetadataError, Record};
+
+/// The file is rewritten when purged entries take more than this and more than half of it.
+const MIN_GARBAGE_BYTES: u64 = 1 << 20;
+
+impl LogStore {
+    /// At a start, makes the log agree with the snapshot on disk, whose last entry is `snapshot`. From then on a purge
+    /// beyond it is written by [`Self::on_snapshot_durable`]. `first` is the entry that every log begins with.
+    pub(in crate::quorum) fn recover(
+        &self,
+        snapshot: Option<LogId>,
+        first: Entry,
+    ) -> Result<(), MetadataError> {
+        let mut inner = self.inner.lock();
+        inner.snapshot_end = Some(snapshot.next_index());
+        // A quorum of one receives no snapshots.
+        if inner.durability == Durability::WithRequests {
+            return Ok(());
+        }
+        if inner.purged > snapshot.max(inner.applied.last_applied) {
+            return inner.reset(snapshot, first);
+        }
+        if let Some(last) = snapshot
+            && snapshot > inner.purged
+            && inner.slot(last.index).map(|slot| slot.log_id) != snapshot
+        {
+            // The snapshot was installed, and the log that it replaces is still there.
+            inner.truncate(last.index)?;
+            inner.purge(last)?;
+        }
+        Ok(())
+    }
+
+    /// Records that a snapshot up to the entry `last` is on disk, and writes the purge that waited for it.
+    pub(in crate::quorum) fn on_snapshot_durable(
+        &self,
+        last: Option<LogId>,
+    ) -> Result<(), MetadataError> {
+        let mut inner = self.inner.lock();
+        inner.snapshot_end = inner.snapshot_end.max(Some(last.next_index()));
+        inner.write_purge_if_covered()
+    }
+}
+
+impl Inner {
+    pub(super) fn purge(&mut self, upto: LogId) -> Result<(), MetadataError> {
+        self.slots.retain(|slot| slot.log_id.index > upto.index);
+        self.purged = Some(upto);
+        self.pending_purge = Some(upto);
+        self.tell();
+        self.reset_cache();
+        self.live_bytes = self.slots.iter().map(|slot| slot.place.size_bytes()).sum();
+        self.write_purge_if_covered()
+    }
+
+    pub(super) fn write_pending_purge(&mut self) -> Result<(), MetadataError> {
+        if let Some(upto) = self.pending_purge {
+            self.append_records(&[Record::Purge(upto)])?;
+            self.pending_purge = None;
+        }
+        Ok(())
+    }
+
+    fn write_purge_if_covered(&mut self) -> Result<(), MetadataError> {
+        let is_covered = |upto: LogId| self.snapshot_end.is_none_or(|end| upto.index < end);
+        if !self.pending_purge.is_some_and(is_covered) {
+            return Ok(());
+        }
+        self.write_pending_purge()?;
+        let garbage = self.file.end().saturating_sub(self.live_bytes);
+        if garbage <= MIN_GARBAGE_BYTES.max(self.live_bytes) {
+            return Ok(());
+        }
+        match self.rewrite(None) {
+            Err(error) if error.is_storage_full() => {
+                tracing::warn!(%error, "no space to write the quorum's log anew, it stays as it is");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Repairs a log that was purged for a snapshot that never reached the disk, as earlier releases left it: it ends at
+    /// the snapshot that exists. The vote is kept. Acknowledged entries are gone, so the node must not vote for now.
+    fn reset(&mut self, snapshot: Option<LogId>, first: Entry) -> Result<(), MetadataError> {
+        let backup = self.file.back_up()?;
+        tracing::warn!(
+            backup = %backup.display(),
+            "the quorum's log was purged for a snapshot that is not on disk; this controller votes again when it has caught up with the active one"
+        );
+        self.slots.clear();
+        self.reset_cache();
+        self.live_bytes = 0;
+        self.purged = snapshot;
+        self.applied = AppliedState::default();
+        self.may_lack_entries = true;
+        self.rewrite(snapshot.is_none().then_some(&first))?;
+        self.tell();
+        Ok(())
+    }
+}

@@ -1,0 +1,73 @@
+//! The quorum's files in a recovery: reading what the old ones hold, and starting new ones from a snapshot.
+
+use std::path::Path;
+
+use highwater_metadata::{MetadataError, MetadataReplica, SnapshotId, batches_from};
+use openraft::CommittedLeaderId;
+
+use super::log_store::{Durability, LogStore};
+use super::snapshot_meta::SnapshotMetaFile;
+use super::start::LOG_FILE;
+use super::types::{LogId, Membership, StoredMembership, records_of};
+use crate::writer::now_ms;
+
+/// Appends what only the quorum's log beside `replica` has: that log is synced with every entry, the metadata log is not.
+/// The last entries may never have been committed, so `replica` must be a scratch copy.
+pub fn replay_quorum_log(replica: &mut MetadataReplica) -> Result<(), MetadataError> {
+    let store = LogStore::open(&replica.dir().join(LOG_FILE), Durability::WithRequests)?;
+    let mut index = store.purged().map_or(0, |purged| purged.index + 1);
+    while let Some(entry) = store.entry_at(index)? {
+        let image = replica.image();
+        if let Some(records) = records_of(&entry)
+            && records.epoch >= image.epoch()
+            && let Some(missing) = batches_from(&records.batches, image.offset() + 1)?
+        {
+            replica.append(&missing, records.epoch, now_ms())?;
+        }
+        index += 1;
+    }
+    Ok(())
+}
+
+/// The entry that a rebuilt snapshot stands for. Its index is above those of the quorum before, so a controller that
+/// still has an old log installs the snapshot.
+fn rebuilt_log_id(epoch: i32) -> LogId {
+    let term = u64::from(epoch.unsigned_abs());
+    LogId::new(CommittedLeaderId::new(term, 0), term << 32)
+}
+
+/// Marks the snapshot `id` in `dir` as the start of a new quorum.
+pub fn mark_rebuilt(dir: &Path, id: &SnapshotId) -> Result<(), MetadataError> {
+    let meta = SnapshotMetaFile {
+        end_offset: id.end_offset,
+        epoch: id.epoch,
+        last_log_id: Some(rebuilt_log_id(id.epoch)),
+        membership: StoredMembership::default(),
+    };
+    meta.write(dir)
+}
+
+/// Whether `replica` holds a rebuilt snapshot and nothing after it.
+pub fn is_rebuilt(replica: &MetadataReplica) -> Result<bool, MetadataError> {
+    Ok(rebuilt_meta(replica)?.is_some())
+}
+
+fn rebuilt_meta(replica: &MetadataReplica) -> Result<Option<SnapshotMetaFile>, MetadataError> {
+    Ok(SnapshotMetaFile::read(replica.dir())?.filter(|meta| {
+        meta.last_log_id == Some(rebuilt_log_id(meta.epoch))
+            && meta.end_offset == replica.image().offset() + 1
+    }))
+}
+
+/// If `replica` is rebuilt, gives its snapshot the voters and returns true.
+pub(super) fn adopt_rebuilt(
+    replica: &MetadataReplica,
+    voters: &Membership,
+) -> Result<bool, MetadataError> {
+    let Some(mut meta) = rebuilt_meta(replica)? else {
+        return Ok(false);
+    };
+    meta.membership = StoredMembership::new(meta.last_log_id, voters.clone());
+    meta.write(replica.dir())?;
+    Ok(true)
+}

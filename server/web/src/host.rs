@@ -1,0 +1,83 @@
+//! The `Host` header, checked against DNS rebinding: a web site can make its own name resolve to 127.0.0.1, and its
+//! scripts can then read whatever answers there under that name.
+
+use std::net::IpAddr;
+
+use hyper::header::{HOST, HeaderMap};
+use hyper::http::uri::Authority;
+
+/// The host and port that a request names, if it names valid ones.
+pub fn requested_host(headers: &HeaderMap) -> Option<Authority> {
+    let host = Authority::try_from(headers.get(HOST)?.as_bytes()).ok()?;
+    (!host.as_str().contains('@')).then_some(host)
+}
+
+/// The hosts that requests to a listener may name. The port is not checked: tunnels change it.
+#[derive(Debug, Clone)]
+pub(super) enum AllowedHosts {
+    /// The listener is on the network, under names that are not known here.
+    Any,
+    /// The host as it is configured, and those that no web site can own.
+    Local(String),
+}
+
+impl AllowedHosts {
+    pub(super) fn of_listener(configured: &str, bound: IpAddr) -> Self {
+        match bound.to_canonical().is_loopback() {
+            true => Self::Local(configured.to_ascii_lowercase()),
+            false => Self::Any,
+        }
+    }
+
+    pub(super) fn allows(&self, headers: &HeaderMap) -> bool {
+        let Self::Local(configured) = self else {
+            return true;
+        };
+        let Some(requested) = requested_host(headers) else {
+            // Browsers always send one.
+            return !headers.contains_key(HOST);
+        };
+        let name = requested.host().to_ascii_lowercase();
+        name == *configured
+            || !name.contains('.')
+            || name.ends_with(".localhost")
+            || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn allows(bound: &str, host: &str) -> bool {
+        let headers = HeaderMap::from_iter([(HOST, host.parse().unwrap())]);
+        AllowedHosts::of_listener("Broker.test", bound.parse().unwrap()).allows(&headers)
+    }
+
+    #[test]
+    fn only_a_loopback_listener_refuses_domain_names_other_than_its_own() {
+        for bound in ["127.0.0.1", "127.0.1.1", "::1", "::ffff:127.0.0.1"] {
+            for host in [
+                "LOCALHOST:80",
+                "127.0.0.1:1",
+                "[::1]:9644",
+                "a.localhost",
+                "laptop",
+                "broker.test:1",
+            ] {
+                assert!(allows(bound, host), "{host} on {bound}");
+            }
+            for host in [
+                "a.example:9644",
+                "localhost.example",
+                "127.0.0.1.example",
+                "example.",
+                "a.example@localhost",
+                "a b",
+            ] {
+                assert!(!allows(bound, host), "{host} on {bound}");
+                assert!(allows("0.0.0.0", host), "{host}");
+            }
+        }
+    }
+}

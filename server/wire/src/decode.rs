@@ -1,0 +1,23 @@
+//! From the bytes of a request body to its message.
+
+use bytes::Bytes;
+use kafka_protocol::protocol::Request;
+
+use super::request_shape::{self, ShapeError};
+
+/// A request body that does not parse.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    /// A count or length exceeds what the request holds.
+    #[error("request body does not parse: {0}")]
+    Shape(#[from] ShapeError),
+    /// Anything else.
+    #[error("request body does not parse: {0}")]
+    Body(String),
+}
+
+/// Decodes a request body of a version. Bytes behind it are ignored, as Kafka does.
+pub fn decode<R: Request>(api_version: i16, body: Bytes) -> Result<R, DecodeError> {
+    let mut body = request_shape::checked(R::KEY, api_version, body)?;
+    R::decode(&mut body, api_version).map_err(|error| DecodeError::Body(error.to_string()))
+}

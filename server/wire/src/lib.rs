@@ -1,0 +1,15 @@
+//! Kafka's wire protocol without sockets: bounded decoding of requests, encoding of responses, and error codes.
+
+mod decode;
+pub mod error_code;
+pub mod java;
+pub mod kafka_names;
+pub mod reply;
+pub mod request_shape;
+pub mod topic_id_requests;
+
+pub use decode::{DecodeError, decode};
+pub use reply::{CloseReason, Dispatched, Reply, ResponseBody, ResponseWriter};
+
+/// One more than the highest api key that a table may hold.
+pub const API_KEYS: usize = 128;

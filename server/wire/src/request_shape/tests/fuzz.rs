@@ -1,0 +1,208 @@
+//! Random requests of every API and version, valid and damaged, through the walk and the real decoders.
+//!
+//! It runs in a child process with a memory limit, which a reservation by an unchecked count aborts.
+//! `HIGHWATER_SHAPE_SEEDS` sets the number of seeds, `HIGHWATER_SHAPE_SEED` the first one.
+
+use std::io::Write as _;
+use std::process::Command;
+
+use rustix::process::{Resource, Rlimit, setrlimit};
+
+use super::*;
+
+const MEMORY_LIMIT_BYTES: u64 = 256 << 20;
+const IS_CHILD: &str = "HIGHWATER_SHAPE_CHILD";
+/// Lengths and counts at the limits, as varints and as integers.
+const EXTREMES: [&[u8]; 6] = [
+    b"\xff\xff\xff\xff\x0f",
+    b"\xff\xff\xff\xff\x07",
+    b"\0\xff\xff\xff\xff\x07",
+    b"\x80\x80\x80\x80\x80",
+    b"\x7f\xff\xff\xff",
+    b"\xff\xff\xff\xfe",
+];
+
+struct Generator {
+    state: u64,
+    version: i16,
+    is_flexible: bool,
+    /// Whether the request is to be invalid in places.
+    is_faulty: bool,
+}
+
+impl Generator {
+    fn below(&mut self, bound: usize) -> usize {
+        self.state = self
+            .state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        (self.state >> 33) as usize % bound
+    }
+
+    fn bytes(&mut self, count: usize) -> Vec<u8> {
+        (0..count).map(|_| self.below(256) as u8).collect()
+    }
+
+    fn length(&self, length: usize, classic_bytes: usize) -> Vec<u8> {
+        match self.is_flexible {
+            true => encode_varint(length + 1),
+            false => (length as u32).to_be_bytes()[4 - classic_bytes..].to_vec(),
+        }
+    }
+
+    fn value(&mut self, shape: &Shape) -> Vec<u8> {
+        // 100 random bytes need a longer varint once they are valid UTF-8.
+        let size = [0, 1, 2, 3, 5, 100][self.below(6)];
+        match shape {
+            Shape::Fixed(size) => self.bytes(*size),
+            Shape::Text => [self.length(size, 2), self.bytes(size)].concat(),
+            Shape::Binary => [self.length(size, 4), self.bytes(size)].concat(),
+            Shape::Array(element) => {
+                let count = self.below(3);
+                let mut out = self.length(count, 4);
+                out.extend((0..count).flat_map(|_| self.value(element)));
+                out
+            }
+            Shape::Struct(fields) => self.fields(fields),
+            Shape::Nullable(_) if size == 0 => vec![0xff],
+            Shape::Nullable(fields) => [vec![size as u8], self.fields(fields)].concat(),
+        }
+    }
+
+    fn fields(&mut self, fields: &[Field]) -> Vec<u8> {
+        let mut out = Vec::new();
+        for field in fields.iter().filter(|field| field.tag.is_none()) {
+            if (field.versions.0..=field.versions.1).contains(&self.version) {
+                out.extend(self.value(&field.shape));
+            }
+        }
+        if !self.is_flexible {
+            return out;
+        }
+        let count = self.below(3);
+        out.push(count as u8);
+        for _ in 0..count {
+            let tag = self.below(4) as u32;
+            let known = fields.iter().find(|field| field.tag == Some(tag));
+            let mut value = self.value(known.map_or(&Shape::Binary, |field| &field.shape));
+            if self.is_faulty && self.below(3) == 0 {
+                self.damage(&mut value);
+            }
+            out.push(tag as u8);
+            out.extend(encode_varint(value.len()));
+            out.extend(value);
+        }
+        out
+    }
+
+    fn damage(&mut self, bytes: &mut Vec<u8>) {
+        let start = self.below(bytes.len() + 1);
+        let end = (start + self.below(6)).min(bytes.len());
+        let extreme = EXTREMES[self.below(EXTREMES.len())].to_vec();
+        let (range, new) = match self.below(4) {
+            0 => (bytes.len()..bytes.len(), extreme),
+            1 => (start..end, extreme),
+            2 => (start..end, Vec::new()),
+            _ => (start..end, self.bytes(end - start)),
+        };
+        bytes.splice(range, new);
+    }
+}
+
+/// A request, and whether it was damaged.
+fn generate(seed: u64, shape: &RequestShape, version: i16) -> (Bytes, bool) {
+    let mut generator = Generator {
+        state: (seed << 16) | ((shape.api_key as u64) << 8) | version as u64,
+        version,
+        is_flexible: version >= shape.flexible_from,
+        is_faulty: !seed.is_multiple_of(4),
+    };
+    let mut body = generator.fields(shape.fields);
+    for _ in 1..seed % 4 {
+        generator.damage(&mut body);
+    }
+    (body.into(), generator.is_faulty)
+}
+
+/// After the walk a decoder may only object to a null, or to a tag of a later version.
+fn assert_not_a_matter_of_shape(error: &str, case: &str) {
+    let allowed = ["is negative (-1)", "is null", "is not valid for version"];
+    assert!(
+        allowed.iter().any(|text| error.contains(text)),
+        "{case}: {error}"
+    );
+}
+
+fn run_seed(seed: u64) {
+    for (shape, key, version) in requests() {
+        let case = format!("seed {seed}, {key:?} v{version}");
+        let (body, is_faulty) = generate(seed, shape, version);
+        let Ok(body) = checked(shape.api_key, version, body) else {
+            assert!(is_faulty, "{case}: a valid request is refused");
+            continue;
+        };
+        let mut rest = body.clone();
+        if let Err(error) = RequestKind::decode(key, &mut rest, version) {
+            assert_not_a_matter_of_shape(&format!("{error:#}"), &case);
+            continue;
+        }
+        // Both stop at the same byte, and nothing is left to rewrite.
+        let end = body.len() - rest.len();
+        let walk_to = |end| walk(shape.api_key, version, &body[..end]);
+        assert_eq!(walk_to(end), Ok(Vec::new()), "{case}");
+        assert!(end == 0 || walk_to(end - 1).is_err(), "{case}");
+    }
+    // Some versions have decoders of our own.
+    for entry in served() {
+        let Served {
+            shape,
+            key,
+            version,
+        } = entry;
+        if let Err(DecodeError::Body(error)) = entry.decode(generate(seed, shape, version).0) {
+            assert_not_a_matter_of_shape(&error, &format!("seed {seed}, {key:?} v{version}"));
+        }
+    }
+}
+
+#[test]
+fn the_walk_and_the_decoders_agree_within_a_memory_limit() {
+    if std::env::var_os(IS_CHILD).is_some() {
+        let limit = Some(MEMORY_LIMIT_BYTES);
+        setrlimit(
+            Resource::Data,
+            Rlimit {
+                current: limit,
+                maximum: limit,
+            },
+        )
+        .unwrap();
+        let number = |name, default: u64| {
+            std::env::var(name).map_or(default, |text| text.parse().expect("a number"))
+        };
+        let first = number("HIGHWATER_SHAPE_SEED", 0);
+        for seed in first..first + number("HIGHWATER_SHAPE_SEEDS", 200) {
+            // An abort does not say which seed it was.
+            writeln!(std::io::stdout().lock(), "\nseed {seed}").unwrap();
+            run_seed(seed);
+        }
+        return;
+    }
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args([
+            "--nocapture",
+            "the_walk_and_the_decoders_agree_within_a_memory_limit",
+        ])
+        .env(IS_CHILD, "1")
+        .env("RUST_BACKTRACE", "0")
+        .output()
+        .unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let last = stdout.lines().rfind(|line| line.starts_with("seed "));
+    assert!(
+        output.status.success() && last.is_some(),
+        "{} at {last:?}: {}",
+        output.status,
+        String::from_utf8_lossy(&output.stderr)
+    );
+}

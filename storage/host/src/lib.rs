@@ -1,0 +1,16 @@
+//! What a node takes from its machine. The other crates read the time, draw random numbers, start work and open files
+//! and sockets only through this one; `clippy.toml` refuses the direct calls.
+//!
+//! Each function asks the [`Host`] of the current thread, which is the operating system unless whoever starts the node
+//! has called [`enter`]. Threads, runtimes and blocking work that are started through this crate inherit it.
+
+#![allow(clippy::disallowed_methods, reason = "this is the one place for them")]
+
+pub mod clock;
+pub mod fs;
+mod host;
+pub mod random;
+#[cfg(feature = "tokio")]
+pub mod task;
+
+pub use host::{Entered, Host, enter, inherit};

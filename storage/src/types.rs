@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use highwater_host::random;
 use uuid::Uuid;
 
 /// One partition of one topic, by name. Cheap to clone.
@@ -52,7 +53,7 @@ impl TopicId {
     /// A new random id.
     pub fn random() -> Self {
         loop {
-            let id = Self(Uuid::new_v4());
+            let id = Self(random::uuid());
             // Kafka's tools take a leading dash for an option; its own generator avoids it too.
             if !id.to_string().starts_with('-') {
                 return id;

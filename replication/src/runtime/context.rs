@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
+use highwater_host::clock;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -45,7 +46,7 @@ impl ReplicaContext {
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
             broker_epoch: watch::Sender::new(None),
-            started: Instant::now(),
+            started: clock::now(),
             proposals: AlterPartitionQueue::default(),
             metrics: ReplicationMetrics::default(),
             leader_throttle: Throttle::default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
-use highwater_host::random;
+use highwater_host::{clock, random};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Request, StrBytes};
 use socket2::SockRef;
@@ -183,7 +183,7 @@ impl Client {
         }
         // Also for an attempt that is cancelled, or whose connection is closed at its first request.
         attempts.not_before =
-            Some(Instant::now() + self.config.reconnect_backoff.after(1, random::u32()));
+            Some(clock::now() + self.config.reconnect_backoff.after(1, random::u32()));
         match self.connect_and_negotiate().await {
             Ok(negotiated) => {
                 attempts.failures = 0;
@@ -197,7 +197,7 @@ impl Client {
                     .config
                     .reconnect_backoff
                     .after(attempts.failures, random::u32());
-                attempts.not_before = Some(Instant::now() + rest);
+                attempts.not_before = Some(clock::now() + rest);
                 Err(error)
             }
         }

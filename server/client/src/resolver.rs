@@ -8,11 +8,12 @@ use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use highwater_host::clock;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// How long a lookup may run before the previous result is used in its place.
 const FRESH_RESULT_WAIT: Duration = Duration::from_millis(50);
@@ -90,7 +91,7 @@ impl Host {
         name: &str,
         lookup: impl FnOnce(&str) -> io::Result<Vec<SocketAddr>> + Send + 'static,
     ) {
-        let start = Instant::now();
+        let start = clock::now();
         let was_idle = self.0.send_if_modified(|lookups| {
             let was_idle = lookups.running_since.is_none();
             lookups.running_since.get_or_insert(start);
@@ -123,7 +124,7 @@ impl Host {
             lookups.was_slow = was_slow;
             lookups.error = None;
             match result {
-                Ok(addresses) => lookups.found = Some((addresses, Instant::now())),
+                Ok(addresses) => lookups.found = Some((addresses, clock::now())),
                 Err(error) => lookups.error = Some(Arc::new(error)),
             }
         });
@@ -131,7 +132,7 @@ impl Host {
 
     async fn addresses(&self, fallback: Fallback) -> io::Result<Vec<SocketAddr>> {
         let mut updates = self.0.subscribe();
-        let now = Instant::now();
+        let now = clock::now();
         let (running_since, previous) = {
             let lookups = updates.borrow_and_update();
             (

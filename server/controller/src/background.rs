@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::DynamicConfig;
+use highwater_host::clock;
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
@@ -74,7 +75,7 @@ impl Work {
         let interval = millis(config.check_interval_ms());
         // One millisecond more, as only what is longer than the grace counts.
         let grace = config.disconnect_grace_ms.map(|grace| millis(grace + 1));
-        let mut ticks = interval_at(Instant::now() + interval, interval);
+        let mut ticks = interval_at(clock::now() + interval, interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut gone = self.controller.quorum().gone();
         let mut active = self.controller.active_controller();
@@ -100,7 +101,7 @@ impl Work {
             let ids = gone.borrow_and_update().clone();
             self.suspect(&ids);
             if is_suspected {
-                early = early.or_else(|| Some(Instant::now() + grace?));
+                early = early.or_else(|| Some(clock::now() + grace?));
                 self.look_for_suspects().await;
             }
             self.fence_silent_brokers().await;
@@ -220,7 +221,7 @@ fn log_failure(what: &str, error: &ControllerError) {
 
 /// Runs `work` every `interval`; a run that takes longer delays the next.
 async fn every<W: Future<Output = ()>>(interval: Duration, work: impl Fn() -> W) {
-    let mut ticks = interval_at(Instant::now() + interval, interval);
+    let mut ticks = interval_at(clock::now() + interval, interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;

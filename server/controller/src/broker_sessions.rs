@@ -1,13 +1,14 @@
 //! The sessions of brokers, which only the active controller keeps: what it knew is forgotten with its epoch.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
+use highwater_host::clock;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::{BrokerLiveness, LivenessConfig};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 /// Sessions of all brokers, under the clock of this process. Every use names the epoch that this node leads in; the
 /// first one of an epoch begins afresh.
@@ -26,7 +27,7 @@ impl BrokerSessions {
     /// No session yet.
     pub fn new(config: LivenessConfig) -> Self {
         Self {
-            started: Instant::now(),
+            started: clock::now(),
             config,
             sessions: Mutex::new(None),
             connections: Mutex::default(),

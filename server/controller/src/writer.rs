@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::{Bytes, BytesMut};
+use highwater_host::clock;
 use highwater_metadata::{MetadataError, MetadataPublisher, data_batch, leader_change_batch};
 use highwater_replication::cluster::records::AbortTransactionRecord;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
@@ -158,7 +159,7 @@ impl Writer {
         mut requests: mpsc::Receiver<Judge>,
         mut events: mpsc::UnboundedReceiver<QuorumEvent>,
     ) {
-        let mut reserve_due = Instant::now() + RESERVE_PAUSE;
+        let mut reserve_due = clock::now() + RESERVE_PAUSE;
         let mut judges = Vec::with_capacity(MAX_GROUP);
         loop {
             let is_waiting = self.state.in_flight.is_some();
@@ -194,7 +195,7 @@ impl Writer {
                 }
                 () = tokio::time::sleep_until(reserve_due), if !self.quorum.holds_reserve() => {
                     self.quorum.hold_reserve();
-                    reserve_due = Instant::now() + RESERVE_PAUSE;
+                    reserve_due = clock::now() + RESERVE_PAUSE;
                 }
                 () = tokio::time::sleep(STOP_PATIENCE), if is_waiting && self.state.is_stopping => {
                     tracing::warn!("stopping without the agreement of the other controllers");
@@ -379,7 +380,7 @@ impl Writer {
             // Alone, a start says so at once.
             Err(error) if error.is_storage_full() && self.view.voters().len() > 1 => {
                 tracing::error!(%error, epoch, "no space to begin to act as the active controller, waiting for some");
-                self.state.begin_due = Some(Instant::now() + FULL_DISK_PAUSE);
+                self.state.begin_due = Some(clock::now() + FULL_DISK_PAUSE);
             }
             // Others may have what this node lacks.
             Err(error) => self.on_failed(&error.to_string()),

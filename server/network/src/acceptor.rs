@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::task;
 use highwater_wire::CloseReason;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
@@ -79,7 +80,7 @@ fn open<H: RequestHandler>(
         metrics: Arc::clone(&shared.metrics),
         not_controller: None,
     };
-    tokio::spawn(Connection::new(stream, ctx, Arc::clone(handler), open).run());
+    task::spawn(Connection::new(stream, ctx, Arc::clone(handler), open).run());
 }
 
 fn set_options(stream: &TcpStream) -> io::Result<()> {

@@ -10,13 +10,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use highwater_host::clock;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 
 use super::frame::FrameReader;
 use super::response_queue::{Place, RequestStamp, ResponseFailed, ResponseQueue};
@@ -88,7 +89,7 @@ impl<H: RequestHandler> Connection<H> {
             open,
             idle_timer: Box::pin(sleep(idle_limit.unwrap_or(Duration::from_secs(3600)))),
             idle_limit,
-            last_active: Instant::now(),
+            last_active: clock::now(),
             client_closed: false,
             closing: false,
         }
@@ -178,7 +179,7 @@ impl<H: RequestHandler> Connection<H> {
         };
         self.client_closed = read == 0;
         self.ctx.metrics.bytes_in.fetch_add(read as u64, Relaxed);
-        self.last_active = Instant::now();
+        self.last_active = clock::now();
         Ok(Poll::Ready(()))
     }
 
@@ -191,7 +192,7 @@ impl<H: RequestHandler> Connection<H> {
         let bytes = before - self.queue.queued_bytes();
         if bytes > 0 {
             self.ctx.metrics.bytes_out.fetch_add(bytes as u64, Relaxed);
-            self.last_active = Instant::now();
+            self.last_active = clock::now();
         }
         Ok(written)
     }
@@ -295,7 +296,7 @@ impl<H: RequestHandler> Connection<H> {
                 self.ctx.metrics.count_refused(CloseReason::Idle);
                 return Poll::Ready(End::ByBroker);
             }
-            let next = tokio::time::Instant::now() + (limit - idle_for);
+            let next = clock::now() + (limit - idle_for);
             self.idle_timer.as_mut().reset(next);
         }
         Poll::Pending
@@ -314,9 +315,7 @@ impl<H: RequestHandler> Connection<H> {
             tracing::debug!(%error, "shutting down a socket failed");
             return;
         }
-        idle_timer
-            .as_mut()
-            .reset(tokio::time::Instant::now() + LINGER);
+        idle_timer.as_mut().reset(clock::now() + LINGER);
         let mut left = LINGER_BYTES;
         poll_fn(|cx| {
             if idle_timer.as_mut().poll(cx).is_ready() {

@@ -5,12 +5,12 @@ use std::io::{self, IoSlice};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::Instant;
 
 use bytes::{Buf, Bytes};
 use futures_util::future::BoxFuture;
 use highwater_wire::ResponseBody;
 use tokio::io::AsyncWrite;
+use tokio::time::Instant;
 
 use super::metrics::NetworkMetrics;
 

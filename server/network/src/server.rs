@@ -11,6 +11,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use futures_util::task::AtomicWaker;
 pub use highwater_config::settings::NetworkConfig;
+use highwater_host::task;
 use highwater_wire::Dispatched;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
@@ -256,7 +257,7 @@ impl SocketServer {
                 Arc::clone(handler),
                 Arc::clone(&self.shared),
             );
-            self.acceptors.push(tokio::spawn(accepting));
+            self.acceptors.push(task::spawn(accepting));
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_host::task;
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use kafka_protocol::ResponseError;
@@ -105,7 +106,7 @@ impl AutoTopicCreation {
             return;
         }
         let creation = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             let created = creation.create(&new).await;
             {
                 let mut in_flight = creation.in_flight.lock();

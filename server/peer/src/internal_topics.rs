@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use highwater_config::DynamicConfig;
+use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
@@ -33,7 +34,7 @@ impl ClusterSize {
     pub(super) fn new(metadata: Arc<MetadataPublisher>) -> Self {
         Self {
             metadata,
-            started: Instant::now(),
+            started: clock::now(),
         }
     }
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use highwater_host::task;
 use hyper::body::Incoming;
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::rows::Rows;
@@ -142,7 +142,7 @@ impl Handler for BrokerSite {
 
 /// Writes the metrics on a thread that may block: with many partitions it takes a while.
 async fn metrics(pages: Arc<dyn Pages>) -> Response<Body> {
-    match spawn_blocking(move || pages.metrics()).await {
+    match task::spawn_blocking(move || pages.metrics()).await {
         Ok(Ok(body)) => {
             let mut response = text(StatusCode::OK, body);
             response

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{Stream, StreamExt as _, unfold};
+use highwater_host::clock;
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::Response;
 use hyper::body::Frame;
@@ -57,7 +58,7 @@ where
         end: Instant,
         last_sent: Instant,
     }
-    let now = Instant::now();
+    let now = clock::now();
     let state = State {
         look,
         shown: None,
@@ -68,12 +69,12 @@ where
     unfold(state, move |mut state| async move {
         loop {
             sleep_until(state.next_look).await;
-            let now = Instant::now();
+            let now = clock::now();
             if now >= state.end {
                 return None;
             }
             let rows = (state.look)().await;
-            state.next_look = Instant::now() + interval;
+            state.next_look = clock::now() + interval;
             let event = match &state.shown {
                 None => Some(rows::all(&rows)),
                 Some(shown) => rows::changes(shown, &rows),

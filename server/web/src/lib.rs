@@ -21,6 +21,7 @@ pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use highwater_config::HttpAddress;
+use highwater_host::task;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -149,7 +150,7 @@ impl WebServer {
         let hosts = AllowedHosts::of_listener(host, address.ip());
         self.addresses.push(address);
         self.acceptors
-            .push(tokio::spawn(accept(socket, hosts, handler, permits)));
+            .push(task::spawn(accept(socket, hosts, handler, permits)));
         Ok(())
     }
 
@@ -224,7 +225,7 @@ async fn accept(
         match socket.accept().await {
             Ok((stream, peer)) => {
                 let (hosts, handler) = (hosts.clone(), Arc::clone(&handler));
-                tokio::spawn(async move {
+                task::spawn(async move {
                     if serve(stream, hosts, handler).await.is_none() {
                         tracing::debug!(%peer, "http connection took too long");
                     }

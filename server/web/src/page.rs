@@ -1,8 +1,8 @@
 //! The pages as one file each, with style and script in them, and the little that a page's request needs.
 
+use highwater_host::random;
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
 use hyper::{Response, StatusCode};
-use uuid::Uuid;
 
 use super::{Body, response, text};
 
@@ -19,7 +19,7 @@ pub const CONSOLE: &str = concat!(
 
 /// A page, whose `{nonce}` is filled in: nothing but its own style and script is used, and no other site may frame it.
 pub fn html(page: &'static str) -> Response<Body> {
-    let nonce = Uuid::new_v4().simple().to_string();
+    let nonce = random::uuid().simple().to_string();
     let policy = format!(
         "default-src 'none'; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; connect-src 'self'; \
          img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

@@ -7,8 +7,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use highwater_host::clock;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::time::{Sleep, sleep_until};
 
 /// A stream whose writes fail once one of them has waited for `patience`.
 pub(super) struct WriteDeadline<S> {
@@ -40,7 +41,7 @@ impl<S> WriteDeadline<S> {
         let patience = self.patience;
         let timer = self
             .timer
-            .get_or_insert_with(|| Box::pin(sleep_until(Instant::now() + patience)));
+            .get_or_insert_with(|| Box::pin(sleep_until(clock::now() + patience)));
         ready!(timer.as_mut().poll(cx));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
@@ -104,7 +105,7 @@ mod tests {
     async fn a_write_that_nobody_takes_fails_in_time() {
         let (near, _far) = duplex(4);
         let mut stream = WriteDeadline::new(near, PATIENCE);
-        let began = Instant::now();
+        let began = clock::now();
         let error = stream.write_all(b"more than fits").await.expect_err("full");
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         assert!(began.elapsed() >= PATIENCE);

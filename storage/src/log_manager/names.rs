@@ -1,6 +1,6 @@
 //! Kafka's names of partitions' directories.
 
-use uuid::Uuid;
+use highwater_host::random;
 
 use crate::types::TopicPartition;
 
@@ -53,7 +53,7 @@ pub(super) fn unique_dir_name(topic_partition: &TopicPartition, fate: Fate) -> S
     let suffix = format!(
         "-{}.{}-{}",
         topic_partition.partition,
-        Uuid::new_v4().simple(),
+        random::uuid().simple(),
         match fate {
             Fate::Deleted => "delete",
             Fate::Stray => "stray",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::task;
 use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::StorageErrorHandler;
@@ -226,7 +227,7 @@ impl Fetcher {
                 let handler = Arc::clone(&self.on_storage_error);
                 let partition = Arc::clone(partition);
                 // It may block, and need not be waited for.
-                drop(tokio::task::spawn_blocking(move || {
+                drop(task::spawn_blocking(move || {
                     handler(partition, error);
                 }));
             }
@@ -245,7 +246,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&Partition) -> Result<T, FollowError> + Send + 'static,
 ) -> Result<T, FollowError> {
     let partition = Arc::clone(partition);
-    let done = tokio::task::spawn_blocking(move || work(&partition)).await;
+    let done = task::spawn_blocking(move || work(&partition)).await;
     done.unwrap_or_else(|error| {
         // The panic hook has told where; the log is in an unknown state.
         Err(FollowError::Corrupt(error.to_string()))

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
+use highwater_host::task;
 use highwater_storage::{BrokerId, StorageError, TopicId, TopicPartition};
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -203,8 +204,7 @@ impl ReplicaManager {
                 let Some(replicas) = replicas.upgrade() else {
                     return;
                 };
-                let retired =
-                    tokio::task::spawn_blocking(move || replicas.retire(&topic_partition));
+                let retired = task::spawn_blocking(move || replicas.retire(&topic_partition));
                 if let Err(error) = retired.await {
                     tracing::error!(%error, "cannot retire a replica whose log has failed");
                 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::low_watermark_wait::LowWatermarkWait;
@@ -27,10 +28,10 @@ pub(super) async fn handle(
     request: DeleteRecordsRequest,
 ) -> Reply {
     let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
-    let deadline = Instant::now() + timeout;
+    let deadline = clock::now() + timeout;
     // The new log start is on disk before it is answered.
     let context = ctx.clone();
-    let deleted = tokio::task::spawn_blocking(move || delete_all(&broker, &context, request));
+    let deleted = task::spawn_blocking(move || delete_all(&broker, &context, request));
     match deleted.await {
         Ok((response, waits)) if waits.is_empty() => Reply::Ready(ctx.encode(&response)),
         Ok((response, waits)) => {

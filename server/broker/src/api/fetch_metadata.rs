@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::{clock, task};
 use highwater_metadata as metadata;
 use highwater_metadata::{ControllerHistory, HISTORY_TAG, MetadataLog};
 use highwater_network::RequestContext;
@@ -71,7 +72,7 @@ pub(crate) fn handle(broker: &Arc<Broker>, ctx: &RequestContext, request: FetchR
             .into();
     }
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let deadline = Instant::now() + wait;
+    let deadline = clock::now() + wait;
     Reply::Parked(Box::pin(async move { fetch.run(deadline).await }))
 }
 
@@ -115,7 +116,7 @@ impl MetadataFetch {
             let is_empty = matches!(&evaluated, Evaluated::Records(records) if records.is_empty());
             // Told from version 18 on; before, it is the highest there can be.
             let knows_high_watermark = self.partition.high_watermark >= log.log().high_watermark();
-            if !is_empty || !knows_high_watermark || Instant::now() >= deadline {
+            if !is_empty || !knows_high_watermark || clock::now() >= deadline {
                 return self.answer(evaluated);
             }
             let wake = async {
@@ -135,9 +136,8 @@ impl MetadataFetch {
     async fn evaluate_off_thread(&self) -> Evaluated {
         let (broker, partition) = (Arc::clone(&self.broker), self.partition.clone());
         let (replica_id, max_bytes) = (self.replica_id, self.max_bytes);
-        let evaluated = tokio::task::spawn_blocking(move || {
-            evaluate(&broker, replica_id, max_bytes, &partition)
-        });
+        let evaluated =
+            task::spawn_blocking(move || evaluate(&broker, replica_id, max_bytes, &partition));
         evaluated.await.unwrap_or_else(|error| {
             tracing::error!(%error, "reading the metadata log failed");
             Evaluated::Refused(ResponseError::UnknownServerError)

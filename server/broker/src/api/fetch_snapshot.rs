@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use highwater_host::task;
 use highwater_metadata as metadata;
 use highwater_metadata::SnapshotSlice;
 use highwater_network::RequestContext;
@@ -101,7 +102,7 @@ async fn read(
         .unwrap_or(0)
         .min(MAX_RESPONSE_BYTES);
     let log = Arc::clone(broker.controller.metadata_log());
-    let read = tokio::task::spawn_blocking(move || log.read_snapshot(&id, position, max_bytes));
+    let read = task::spawn_blocking(move || log.read_snapshot(&id, position, max_bytes));
     let slice = match read.await {
         Ok(Ok(Some(slice))) => slice,
         Ok(Ok(None)) => return Err(ResponseError::SnapshotNotFound),

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use highwater_host::task;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
 use highwater_storage::LeaderEpoch;
@@ -54,9 +55,8 @@ pub(super) fn handle(
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     Reply::Parked(Box::pin(async move {
         let context = ctx.clone();
-        let looked_up = tokio::task::spawn_blocking(move || {
-            context.encode(&answer(&broker, &context, &request))
-        });
+        let looked_up =
+            task::spawn_blocking(move || context.encode(&answer(&broker, &context, &request)));
         looked_up.await.unwrap_or_else(|error| {
             tracing::error!(%error, "offset look-up failed");
             super::ResponseBody::unencodable()

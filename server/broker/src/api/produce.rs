@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, topic_name};
 use highwater_replication::runtime::commit_wait::CommitWait;
@@ -113,7 +114,7 @@ fn produce(broker: &Arc<Broker>, ctx: &RequestContext, request: ProduceRequest) 
         return Reply::Ready(encode(broker, ctx, response));
     }
     let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
-    let deadline = Instant::now() + timeout;
+    let deadline = clock::now() + timeout;
     Reply::Parked(Box::pin(answer_when_committed(
         Arc::clone(broker),
         ctx.clone(),

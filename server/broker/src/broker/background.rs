@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
+use highwater_host::{clock, task};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::LogManager;
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout};
 
 use super::now_ms;
@@ -138,7 +139,7 @@ impl Background {
         let mut stop = self.stop.subscribe();
         let work = Arc::new(work);
         self.tasks.spawn(async move {
-            let start = tokio::time::Instant::now() + first;
+            let start = clock::now() + first;
             let mut ticks = interval_at(start, interval.max(Duration::from_millis(1)));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             loop {
@@ -148,7 +149,7 @@ impl Background {
                     _ = stop.wait_for(|stop| *stop) => return,
                 }
                 let work = Arc::clone(&work);
-                let run: JoinHandle<()> = spawn_blocking(move || work());
+                let run: JoinHandle<()> = task::spawn_blocking(move || work());
                 if let Err(error) = run.await {
                     // The panic hook has logged the place; the next run tries again.
                     tracing::error!(name, %error, "periodic work failed");

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use highwater_config::BrokerConfig;
 use highwater_controller::Controller;
+use highwater_host::clock;
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
@@ -13,7 +14,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 use uuid::Uuid;
 
 use super::Broker;
@@ -207,7 +208,7 @@ async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
     let mut session_end = lifecycle.session_end();
     let mut was_expired = false;
     loop {
-        let now = Instant::now();
+        let now = clock::now();
         let end = session_end.borrow_and_update().unwrap_or(now);
         broker.replicas.context().set_session_end(end);
         let is_expired = end <= now;

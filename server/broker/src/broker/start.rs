@@ -10,6 +10,7 @@ use std::time::Duration;
 use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::{BrokerSessions, ControllerError, ControllerHandle};
 use highwater_host::clock::now_ms;
+use highwater_host::task;
 use highwater_metadata::MetadataError;
 use highwater_network::{BindError, Listener, ListenerKind, NetworkMetrics, SocketServer};
 use highwater_peer::auto_topics::AutoTopicCreation;
@@ -275,7 +276,7 @@ impl RunningBroker {
         let logs = Arc::clone(broker.replicas.logs());
         let broker_epoch = broker.controller.broker_epoch();
         let publisher = Arc::clone(broker.controller.publisher());
-        let closed = tokio::task::spawn_blocking(move || {
+        let closed = task::spawn_blocking(move || {
             metadata.stop();
             publisher.close();
             match is_catching_up {

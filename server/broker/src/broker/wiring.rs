@@ -7,6 +7,7 @@ use highwater_controller::supported_features;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
+use highwater_host::random;
 use highwater_metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition, refuse_inert,
@@ -20,7 +21,6 @@ use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
-use uuid::Uuid;
 
 use super::start::StartError;
 
@@ -102,7 +102,7 @@ pub(super) fn registration(
         request: BrokerRegistrationRequest {
             id: BrokerId(config.node_id),
             cluster_id: cluster_id.to_owned(),
-            incarnation_id: Uuid::new_v4(),
+            incarnation_id: random::uuid(),
             end_points: end_points(listeners, ListenerKind::Broker, config),
             features: supported_features(),
             rack: config.broker_rack.clone(),
@@ -120,7 +120,7 @@ pub(super) fn controller_registration(
 ) -> ControllerRegistrationRequest {
     ControllerRegistrationRequest {
         id: config.node_id,
-        incarnation_id: Uuid::new_v4(),
+        incarnation_id: random::uuid(),
         end_points: end_points(listeners, ListenerKind::Controller, config),
         features: supported_features(),
     }

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_client::ClientConfig;
+use highwater_host::clock;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use highwater_web::ConsoleQuery;
@@ -120,7 +121,7 @@ impl Console {
             group.set_ends(&ends);
         }
         let groups = Arc::new(found);
-        *known = Some((Instant::now(), Arc::clone(&groups)));
+        *known = Some((clock::now(), Arc::clone(&groups)));
         groups
     }
 

@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::{clock, random};
 use highwater_metadata::RECOVERY_HINT;
 use openraft::ServerState;
 use openraft::network::RaftNetworkFactory;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use uuid::Uuid;
 
 use super::lease::Lease;
 use super::log_store::LogStore;
@@ -38,12 +38,12 @@ pub(super) struct Contact(Mutex<Option<Instant>>);
 impl Contact {
     /// As of a start: if there was a leader before it, there may be one now.
     pub(super) fn new(knows_a_leader: bool) -> Self {
-        Self(Mutex::new(knows_a_leader.then(Instant::now)))
+        Self(Mutex::new(knows_a_leader.then(clock::now)))
     }
 
     /// Notes that it was heard from now.
     pub(super) fn touch(&self) {
-        *self.0.lock() = Some(Instant::now());
+        *self.0.lock() = Some(clock::now());
     }
 
     /// Whether it was heard from after `instant`.
@@ -53,7 +53,7 @@ impl Contact {
 
     /// Until when nobody else is to lead.
     fn until(&self, lease: Duration) -> Instant {
-        self.0.lock().map_or_else(Instant::now, |last| last + lease)
+        self.0.lock().map_or_else(clock::now, |last| last + lease)
     }
 }
 
@@ -100,7 +100,7 @@ impl Electorate {
         }
         let is_leader = raft.metrics().borrow().state == ServerState::Leader;
         let leads = is_leader && self.lease.is_valid();
-        let hears_a_leader = self.contact.until(self.leader_lease) > Instant::now();
+        let hears_a_leader = self.contact.until(self.leader_lease) > clock::now();
         !leads && !hears_a_leader && last_log_id >= self.store.last_log_id()
     }
 }
@@ -124,13 +124,13 @@ impl ElectionTimer {
     /// Runs until the consensus ends on this node.
     pub(super) async fn run(mut self) {
         let mut clients = BTreeMap::new();
-        let started = Instant::now();
+        let started = clock::now();
         // A veto holds until the log changes, also if its sender stops.
         let mut vetoed = None;
         let mut due = self.next_due();
         loop {
             sleep_until(due).await;
-            if self.lease_end() > Instant::now() {
+            if self.lease_end() > clock::now() {
                 due = self.next_due();
                 continue;
             }
@@ -154,7 +154,7 @@ impl ElectionTimer {
                 }
             }
             if outcome == PreVote::Granted
-                && self.lease_end() <= Instant::now()
+                && self.lease_end() <= clock::now()
                 && self.may_ask(last_log_id)
                 && let Err(error) = self.raft.trigger().elect().await
             {
@@ -162,7 +162,7 @@ impl ElectionTimer {
                 return;
             }
             let quarter = self.election_timeout / 4;
-            due = Instant::now() + quarter + random_up_to(self.election_timeout - quarter);
+            due = clock::now() + quarter + random_up_to(self.election_timeout - quarter);
         }
     }
 
@@ -182,7 +182,7 @@ impl ElectionTimer {
     fn lease_end(&self) -> Instant {
         let lease = self.electorate.leader_lease;
         match self.raft.metrics().borrow().state {
-            ServerState::Leader => Instant::now() + lease,
+            ServerState::Leader => clock::now() + lease,
             _ => self.electorate.contact.until(lease),
         }
     }
@@ -269,7 +269,7 @@ pub(super) async fn send_heartbeats(raft: Raft, interval: Duration) {
 /// Any time from nothing to `longest`.
 fn random_up_to(longest: Duration) -> Duration {
     let micros = u64::try_from(longest.as_micros()).unwrap_or(u64::MAX);
-    let random = Uuid::new_v4().as_u64_pair().1 & 0xffff_ffff;
+    let random = random::uuid().as_u64_pair().1 & 0xffff_ffff;
     Duration::from_micros(((u128::from(micros) * u128::from(random)) >> 32) as u64)
 }
 

@@ -1,9 +1,10 @@
 //! How long ago a majority answered: a leader that others may have replaced must not decide any more.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// The time in which a leader may act on the last word from a majority: as long as a follower that answered votes for
 /// nobody else, counted from when the leader sent what was answered.

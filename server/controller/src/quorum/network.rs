@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_client::resolver::{Fallback, prefetch, resolve};
 use highwater_config::QuorumVoter;
+use highwater_host::clock;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
@@ -17,6 +18,7 @@ use openraft::raft::{
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::Instant;
 
 use super::election::PreVote;
 use super::history_check::Trailer;
@@ -129,7 +131,7 @@ impl QuorumClient {
         let result = self.try_call(message).await;
         let failure = match &result {
             Ok(_) => {
-                self.answered = Some(Instant::now());
+                self.answered = Some(clock::now());
                 None
             }
             Err(CallError(error)) => Some(error),
@@ -276,7 +278,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         let matching = last.or(request.prev_log_id).map(|log_id| log_id.index);
         let term = request.vote.leader_id().term;
         self.ask_for_an_answer().await?;
-        let sent = Instant::now();
+        let sent = clock::now();
         match self.call(Message::AppendEntries(request)).await? {
             // An election that this node won before it lost its disk does not make it the leader now.
             Answer::AppendEntries(AppendEntriesResponse::HigherVote(mut vote))

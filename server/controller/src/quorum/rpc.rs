@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use highwater_host::task;
 use highwater_metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::{
@@ -268,7 +269,7 @@ impl QuorumServer {
         work: impl FnOnce(&Room, &LogStore) -> Result<T, MetadataError> + Send + 'static,
     ) -> Result<T, String> {
         let (room, store) = (Arc::clone(&self.room), self.electorate.store.clone());
-        let done = tokio::task::spawn_blocking(move || work(&room, &store)).await;
+        let done = task::spawn_blocking(move || work(&room, &store)).await;
         match done {
             Ok(result) => result.map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::{BoxFuture, FutureExt};
+use highwater_host::{clock, random};
 use kafka_protocol::ResponseError;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
@@ -107,7 +108,7 @@ impl GroupCoordinator {
             config: Arc::new(config),
             log,
             clock: Clock {
-                start: Instant::now(),
+                start: clock::now(),
             },
             tasks: Handle::current(),
             partitions: AtomicI32::new(partitions),
@@ -134,7 +135,7 @@ impl GroupCoordinator {
 
     /// A member id that nobody has: the client's id or instance id and a random part.
     pub fn new_member_id(prefix: &str) -> Arc<str> {
-        Arc::from(format!("{prefix}-{}", Uuid::new_v4()))
+        Arc::from(format!("{prefix}-{}", random::uuid()))
     }
 
     /// This broker has become leader of a partition: its groups are loaded, in the background if there are any.
@@ -352,7 +353,7 @@ impl GroupCoordinator {
             Ok((Ok(results), waiting)) => (results, waiting),
         };
         let timeout_ms = u64::try_from(self.config.offset_commit_timeout_ms).unwrap_or(0);
-        let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+        let deadline = clock::now() + Duration::from_millis(timeout_ms);
         let finish = move |reply| match reply {
             Some(GroupReply::Written(Ok(()))) => Ok(outcome),
             Some(GroupReply::Written(Err(error))) => Err(error),

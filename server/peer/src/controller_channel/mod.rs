@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_controller::ControllerNode;
+use highwater_host::clock;
 pub use local::{LocalController, LocalError};
 use parking_lot::Mutex;
 pub use request::ControllerRequest;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 /// The rest before a request is sent again, unless word of another controller comes first.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -135,7 +136,7 @@ impl ControllerChannel {
         request: &R,
         patience: Duration,
     ) -> Result<R::Response, ChannelError> {
-        let deadline = Instant::now() + patience;
+        let deadline = clock::now() + patience;
         let mut active = self.channels.active.clone();
         let mut last: Arc<str> = "no controller is active".into();
         let timed_out = |last| ChannelError::TimedOut {
@@ -170,7 +171,7 @@ impl ControllerChannel {
                 );
             }
             let rest = match active.borrow().is_some() {
-                true => deadline.min(Instant::now() + RETRY_BACKOFF),
+                true => deadline.min(clock::now() + RETRY_BACKOFF),
                 false => deadline,
             };
             match timeout_at(rest, active.changed()).await {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
+use highwater_host::clock;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_storage::BrokerEpoch;
 use kafka_protocol::ResponseError;
@@ -65,7 +66,7 @@ impl BrokerLifecycle {
             lifecycle: Mutex::new(lifecycle),
             told: Notify::new(),
             refusal: Mutex::new("no controller answered".into()),
-            started: Instant::now(),
+            started: clock::now(),
         })
     }
 
@@ -93,7 +94,7 @@ impl BrokerLifecycle {
         let mut session_end = self.session_end();
         loop {
             let end = *session_end.borrow_and_update();
-            let Some(end) = end.filter(|end| *end > Instant::now()) else {
+            let Some(end) = end.filter(|end| *end > clock::now()) else {
                 return;
             };
             tokio::select! {

@@ -15,6 +15,7 @@ use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use uuid::Uuid;
 
 use self::fake_controller::Controllers;
 use super::*;

@@ -11,6 +11,7 @@ mod splice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::{clock, task};
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
@@ -43,7 +44,7 @@ pub(super) fn handle(broker: &Arc<Broker>, ctx: &RequestContext, request: FetchR
         ctx: ctx.clone(),
         reader: reader(&request, ctx.api_version),
         limits: limits(broker, &request),
-        deadline: Instant::now()
+        deadline: clock::now()
             + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into()),
     };
     let wait = request.max_wait_ms > 0;
@@ -100,7 +101,7 @@ impl Fetch {
 
     /// Reads on a thread that may wait for the disk, so that no other connection waits.
     async fn answer_from_disk(self, context: FetchContext) -> ResponseBody {
-        let read = tokio::task::spawn_blocking(move || {
+        let read = task::spawn_blocking(move || {
             let mut evaluation = self.evaluate(&context, Look::Again { may_wait: true });
             evaluation.prefault();
             self.answer(context, evaluation)

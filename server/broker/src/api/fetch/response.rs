@@ -1,6 +1,7 @@
 //! The answer to a fetch.
 
 use bytes::Bytes;
+use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::PartitionRead;
 use highwater_wire::ResponseBody;
@@ -11,7 +12,6 @@ use kafka_protocol::messages::fetch_response::{
 };
 use kafka_protocol::messages::{FetchResponse, ProducerId, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use uuid::Uuid;
 
 use super::evaluate::{Entry, Evaluation};
 use super::splice::encode_spliced;
@@ -169,6 +169,6 @@ fn filled(ctx: &RequestContext, data: PartitionData, read: PartitionRead) -> Par
 
 /// A random number for a session's id; the cache asks again for one that is not positive or taken.
 pub(super) fn random_session_id() -> i32 {
-    let [a, b, c, d, ..] = *Uuid::new_v4().as_bytes();
+    let [a, b, c, d, ..] = *random::uuid().as_bytes();
     i32::from_be_bytes([a & 0x7f, b, c, d])
 }

@@ -1,4 +1,7 @@
 //! A node: the handlers of the Kafka APIs, the start and stop of its parts, its metrics and its console.
+//!
+//! Imports run one way: [`broker`] (start and stop) → [`api`], [`console`], [`metrics`] → `node` (the state of a running
+//! node) → [`fetch_session`], [`refusals`]. [`log_dirs`] opens the data directories before the start.
 
 pub mod api;
 pub mod broker;
@@ -6,4 +9,5 @@ pub mod console;
 pub mod fetch_session;
 pub mod log_dirs;
 pub mod metrics;
+mod node;
 pub mod refusals;

@@ -3,6 +3,7 @@
 //! reason at most one a second is logged for the operator; the others are there for those who look closely.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 
@@ -129,16 +130,16 @@ impl RefusalReason {
     }
 }
 
-/// The refusals of this node.
-#[derive(Debug, Default)]
+/// The refusals of this node. Clones share the counts.
+#[derive(Debug, Clone, Default)]
 pub struct Refusals {
-    counts: [AtomicU64; RefusalReason::ALL.len()],
+    counts: Arc<[AtomicU64; RefusalReason::ALL.len()]>,
     /// When a line about each was logged for the operator last.
-    logged_ms: [AtomicI64; RefusalReason::ALL.len()],
+    logged_ms: Arc<[AtomicI64; RefusalReason::ALL.len()]>,
 }
 
 impl Refusals {
-    /// Takes note of what a partition refuses to `who`.
+    /// Counts and logs what a partition refuses to `who`.
     pub fn on_partition_error(
         &self,
         error: &PartitionError,
@@ -151,7 +152,7 @@ impl Refusals {
         }
     }
 
-    /// Takes note of what the controller refuses to `who` about `what`.
+    /// Counts and logs what the controller refuses to `who` about `what`.
     pub fn on_cluster_error(
         &self,
         error: &ClusterError,
@@ -207,7 +208,7 @@ mod tests {
         }
     }
 
-    /// A client cannot bring this about by itself: the ISR would have to shrink between the commit and its judgement.
+    /// A client cannot bring this about by itself: the ISR would have to shrink between the commit and the check after it.
     #[test]
     fn too_few_replicas_after_the_append_are_counted() {
         let refusals = Refusals::default();

@@ -1,8 +1,6 @@
 //! ApiVersions (key 18): the APIs and versions that have a handler on the listener.
 
-use std::sync::Arc;
-
-use highwater_controller::{finalized_features, supported_features};
+use highwater_controller::{ControllerHandle, finalized_features, supported_features};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::records::FeatureRange;
 use highwater_wire::{Reply, ResponseBody};
@@ -13,13 +11,11 @@ use kafka_protocol::messages::api_versions_response::{
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::apis;
 use crate::api::table::ApiEntry;
-use crate::broker::Broker;
 
 /// The version from which the client names its software.
 const CLIENT_SOFTWARE_VERSION: i16 = 3;
-/// The version from which the features of broker and cluster are told.
+/// The version from which the features of broker and cluster are reported.
 const FEATURES_VERSION: i16 = 3;
 /// The version from which a feature's lowest level may be 0.
 const FEATURES_FROM_ZERO_VERSION: i16 = 4;
@@ -27,7 +23,8 @@ const FEATURES_FROM_ZERO_VERSION: i16 = 4;
 /// Answers with every API that the table has for the listener. A client software name or version that Kafka would not take (KIP-511) gets
 /// INVALID_REQUEST; the connection goes on.
 pub(crate) fn handle(
-    broker: &Arc<Broker>,
+    controller: &ControllerHandle,
+    served: impl Iterator<Item = &'static ApiEntry>,
     ctx: &RequestContext,
     request: ApiVersionsRequest,
 ) -> Reply {
@@ -37,11 +34,10 @@ pub(crate) fn handle(
         return ctx.encode(&response).into();
     }
     let response = with_features(
-        ApiVersionsResponse::default()
-            .with_api_keys(apis(ctx.listener.kind).map(api_version).collect()),
+        ApiVersionsResponse::default().with_api_keys(served.map(api_version).collect()),
         ctx.api_version,
         supported_features(),
-        finalized_features(&broker.image()),
+        finalized_features(&controller.image()),
     );
     ctx.encode(&response).into()
 }
@@ -149,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_from_zero_are_told_from_version_4_and_features_from_version_3() {
+    fn ranges_from_zero_are_sent_from_version_4_and_features_from_version_3() {
         let supported = || {
             [("from.one", 1), ("from.zero", 0)]
                 .map(|(name, min_supported_version)| FeatureRange {
@@ -165,19 +161,19 @@ mod tests {
             (4, vec!["from.one", "from.zero"]),
         ] {
             let finalized = (7, vec![("from.one".to_owned(), 2)]);
-            let told = with_features(
+            let sent = with_features(
                 ApiVersionsResponse::default(),
                 version,
                 supported(),
                 finalized,
             );
-            let told_names: Vec<_> = told
+            let sent_names: Vec<_> = sent
                 .supported_features
                 .iter()
                 .map(|f| f.name.as_str())
                 .collect();
-            assert_eq!(told_names, names, "version {version}");
-            assert_eq!(told.finalized_features.len(), usize::from(version >= 3));
+            assert_eq!(sent_names, names, "version {version}");
+            assert_eq!(sent.finalized_features.len(), usize::from(version >= 3));
         }
     }
 }

@@ -3,13 +3,12 @@
 
 use std::collections::HashSet;
 
+use highwater_controller::ControllerHandle;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use kafka_protocol::messages;
 use kafka_protocol::protocol::StrBytes;
-
-use crate::broker::Broker;
 
 /// Operations that a client may do on a topic, as a bit field, when nothing restricts it: read, write, create, delete,
 /// alter, describe, describe and alter configurations.
@@ -28,7 +27,7 @@ pub(super) struct Node {
 
 /// The brokers that a client of `ctx`'s listener can reach, fenced ones only if asked for.
 pub(super) fn nodes(
-    broker: &Broker,
+    controller: &ControllerHandle,
     ctx: &RequestContext,
     image: &ClusterImage,
     with_fenced: bool,
@@ -38,17 +37,17 @@ pub(super) fn nodes(
         .values()
         .filter(|registration| with_fenced || !registration.fenced);
     brokers
-        .filter_map(|registration| node(broker, ctx, registration))
+        .filter_map(|registration| node(controller, ctx, registration))
         .collect()
 }
 
 /// Where a client of `ctx`'s listener reaches a broker; `None` when it cannot.
 pub(super) fn node(
-    broker: &Broker,
+    controller: &ControllerHandle,
     ctx: &RequestContext,
     registration: &BrokerRegistration,
 ) -> Option<Node> {
-    let (host, port) = if registration.id == broker.controller.broker_id() {
+    let (host, port) = if registration.id == controller.broker_id() {
         // What this listener advertises; known before the registration is, also with port 0.
         (
             ctx.listener.advertised_host.clone(),

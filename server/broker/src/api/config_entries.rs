@@ -1,5 +1,5 @@
 //! Configurations of topics as clients see them: every key with its value, where that comes from, and the broker's
-//! keys that give it.
+//! keys that set it.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use highwater_replication::cluster::{ClusterImage, ConfigMap, ConfigResource};
 use highwater_storage::TOPIC_CONFIG_KEYS;
 use highwater_storage::log_config::ConfigType;
 
-use crate::broker::Broker;
+use crate::node::ClusterPart;
 
 /// Kafka's id of the kind of resource that stands for the log levels of a broker.
 pub(super) const BROKER_LOGGER: i8 = 8;
@@ -17,7 +17,7 @@ const TOPIC_CONFIG_SOURCE: i8 = 1;
 /// The source of a value that nobody set.
 const DEFAULT_CONFIG_SOURCE: i8 = 5;
 
-/// A key that gives a value.
+/// A key that sets a value.
 pub(super) struct Synonym {
     pub(super) name: String,
     pub(super) value: Option<String>,
@@ -38,31 +38,31 @@ pub(super) struct TopicConfigEntry {
 
 /// What is set at run time on all brokers and on this one.
 pub(super) fn dynamic_broker_configs(
-    broker: &Broker,
+    part: &ClusterPart,
     image: &ClusterImage,
 ) -> (Arc<ConfigMap>, Arc<ConfigMap>) {
     let of = |resource: &ConfigResource| image.configs(resource).cloned().unwrap_or_default();
     (
         of(&ConfigResource::default_broker()),
-        of(&ConfigResource::broker(broker.controller.broker_id())),
+        of(&ConfigResource::broker(part.controller.broker_id())),
     )
 }
 
 /// Every key of a topic on which `overrides` are set, by name.
 pub(super) fn topic_config_entries(
-    broker: &Broker,
+    part: &ClusterPart,
     image: &ClusterImage,
     overrides: &ConfigMap,
 ) -> Vec<TopicConfigEntry> {
-    let (all_brokers, this_broker) = dynamic_broker_configs(broker, image);
-    let defaults = &broker.config.current().topic_defaults;
+    let (all_brokers, this_broker) = dynamic_broker_configs(part, image);
+    let defaults = &part.config.current().topic_defaults;
     let keys = TOPIC_CONFIG_KEYS.iter().filter(|key| !key.internal);
     let mut entries: Vec<TopicConfigEntry> = keys
         .map(|key| {
-            let synonyms = broker
+            let synonyms = part
                 .config
                 .topic_synonyms(key.name, &all_brokers, &this_broker);
-            // As in Kafka, a weaker synonym alone (hours of retention) is not told.
+            // As in Kafka, a weaker synonym alone (hours of retention) is not reported.
             let strongest = key.synonyms.first().map(|synonym| synonym.name);
             let mut synonyms: Vec<Synonym> = synonyms
                 .into_iter()

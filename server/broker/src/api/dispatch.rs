@@ -12,18 +12,15 @@ use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
 use highwater_wire::request_shape::take_client_id;
 use kafka_protocol::messages::ApiKey;
 
-use crate::api::{api, api_versions};
-use crate::broker::Broker;
+use super::api_versions;
+use super::registry::api;
+use crate::node::Broker;
 
 /// Bytes of the api key, the api version and the correlation id.
 const FIXED_HEADER_BYTES: usize = 8;
 
 /// Decodes the request in `frame` (without its length prefix) into `ctx` and runs its handler.
-pub(crate) fn dispatch(
-    broker: &Arc<Broker>,
-    ctx: &mut RequestContext,
-    mut frame: Bytes,
-) -> Dispatched {
+fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) -> Dispatched {
     let Some(header) = frame.get(..FIXED_HEADER_BYTES) else {
         return close(
             ctx,

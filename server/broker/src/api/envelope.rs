@@ -1,32 +1,38 @@
-//! Envelope (KIP-590): a broker hands on a client's request that only the active controller can answer.
+//! Envelope (KIP-590): a broker forwards a client's request that only the active controller can answer.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Buf, Bytes};
-use highwater_network::{ListenerKind, RequestContext};
+use highwater_controller::ControllerHandle;
+use highwater_network::{RequestContext, RequestHandler};
 use highwater_wire::{Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
-use crate::api::api;
-use crate::api::dispatch::dispatch;
 use crate::api::metadata_change::active_epoch;
-use crate::broker::Broker;
 
 /// Bytes of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 /// Bytes of an api key.
 const API_KEY_BYTES: usize = 2;
 
+/// What runs the request inside an envelope.
+pub(super) struct Dispatcher<'a, H> {
+    pub(super) handler: &'a Arc<H>,
+    pub(super) controller: &'a ControllerHandle,
+    /// Whether requests with this api key may come in an envelope.
+    pub(super) is_forwarded: fn(i16) -> bool,
+}
+
 /// Handles an Envelope request.
-pub(crate) async fn handle(
-    broker: Arc<Broker>,
+pub(super) async fn handle<H: RequestHandler>(
+    dispatcher: Dispatcher<'_, H>,
     ctx: RequestContext,
     request: EnvelopeRequest,
 ) -> Reply {
-    let response = match serve(&broker, &ctx, request).await {
+    let response = match serve(dispatcher, &ctx, request).await {
         Ok(data) => EnvelopeResponse::default().with_response_data(Some(data)),
         Err(error) => {
             ctx.count_error(error);
@@ -39,21 +45,19 @@ pub(crate) async fn handle(
 }
 
 /// The response to the request inside, with its header.
-async fn serve(
-    broker: &Arc<Broker>,
+async fn serve<H: RequestHandler>(
+    dispatcher: Dispatcher<'_, H>,
     ctx: &RequestContext,
     request: EnvelopeRequest,
 ) -> Result<Bytes, ResponseError> {
-    active_epoch(broker)?;
+    active_epoch(dispatcher.controller)?;
     let client = client_address(&request.client_host_address)?;
     let mut header = request.request_data.clone();
     if header.len() < API_KEY_BYTES {
         return Err(ResponseError::InvalidRequest);
     }
     let api_key = header.get_i16();
-    let may_be_forwarded =
-        api(ListenerKind::Controller, api_key).is_some_and(|entry| entry.forward.is_some());
-    if !may_be_forwarded {
+    if !(dispatcher.is_forwarded)(api_key) {
         tracing::warn!(api_key, peer = %ctx.peer, "an envelope holds a request that is not for the controller");
         return Err(ResponseError::InvalidRequest);
     }
@@ -63,7 +67,7 @@ async fn serve(
         not_controller: Some(Arc::clone(&not_controller)),
         ..ctx.clone()
     };
-    let reply = match dispatch(broker, &mut inner, request.request_data) {
+    let reply = match dispatcher.handler.handle(&mut inner, request.request_data) {
         Dispatched::Done(reply) => reply,
         Dispatched::Running(running) => running.await,
     };
@@ -89,7 +93,7 @@ fn response_data(body: &ResponseBody) -> Result<Bytes, ResponseError> {
     Ok(frame)
 }
 
-/// The client behind the broker, of which the port is not told.
+/// The client behind the broker, of which the port is not reported.
 fn client_address(bytes: &Bytes) -> Result<SocketAddr, ResponseError> {
     let ip: IpAddr = match bytes.len() {
         4 => <[u8; 4]>::try_from(&bytes[..]).map(IpAddr::from),

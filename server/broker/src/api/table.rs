@@ -6,12 +6,12 @@ use bytes::Bytes;
 use highwater_network::ListenerKind;
 use highwater_network::context::RequestContext;
 
-use crate::broker::Broker;
+use crate::node::Broker;
 
 /// Decodes a body and runs its handler.
 pub type DispatchFn = fn(&Arc<Broker>, &RequestContext, Bytes) -> Result<Dispatched, DecodeError>;
 
-/// Decodes a body and hands the request on: whole, as it came, then its body.
+/// Decodes a body and forwards the request: whole, as it came, then its body.
 pub type ForwardFn =
     fn(&Arc<Broker>, &RequestContext, Bytes, Bytes) -> Result<Dispatched, DecodeError>;
 
@@ -50,11 +50,11 @@ pub struct ApiEntry {
     pub min_version: i16,
     /// The highest version with a handler.
     pub max_version: i16,
-    /// The lowest version that ApiVersions tells; below `min_version` where clients need it (KIP-896: Produce 0).
+    /// The lowest version that ApiVersions reports; below `min_version` where clients need it (KIP-896: Produce 0).
     pub advertised_min_version: i16,
     /// On which listeners it is served.
     pub served_on: ServedOn,
-    /// Set where only the active controller can answer: another node's broker listener hands the request on to it with
+    /// Set where only the active controller can answer: another node's broker listener forwards the request to it with
     /// this, and another node's controller listener refuses it with NOT_CONTROLLER.
     pub forward: Option<ForwardFn>,
     /// Decodes and handles.
@@ -67,20 +67,23 @@ pub struct ApiEntry {
 ///
 /// ```ignore
 /// api_table! {
-///     on Broker;
-///     sync Produce(ProduceRequest) => produce::handle, advertised_from 0;
-///     sync Fetch(FetchRequest) => fetch::handle, up_to 17;
-///     forwarded CreateTopics(CreateTopicsRequest) => create_topics::handle;
+///     on Broker {
+///         sync Produce(ProduceRequest) => produce::handle, advertised_from 0;
+///         sync Fetch(FetchRequest) => fetch::handle, up_to 17;
+///     }
+///     on Both {
+///         forwarded CreateTopics(CreateTopicsRequest) => create_topics::handle;
+///     }
 /// }
 /// ```
 ///
-/// A `sync` handler is `fn(&Arc<Broker>, &RequestContext, XRequest) -> Reply`, an `async` one is
-/// `async fn(Arc<Broker>, RequestContext, XRequest) -> Reply`. A `forwarded` one is `async`, only the active controller
+/// A `sync` handler is `fn(&Part, &RequestContext, XRequest) -> Reply`, an `async` one is
+/// `async fn(&Part, RequestContext, XRequest) -> Reply`. A `forwarded` one is `async`, only the active controller
 /// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded).
 macro_rules! api_table {
-    (on $served_on:ident; $($kind:ident $name:ident($request:ty) => $handler:path
-        $(, advertised_from $from:literal)? $(, up_to $up_to:literal)?;)*) => {
-        &[$($crate::api::table::ApiEntry {
+    ($(on $served_on:ident { $($kind:ident $name:ident($request:ty) => $handler:path
+        $(, advertised_from $from:literal)? $(, up_to $up_to:literal)?;)* })*) => {
+        &[$($($crate::api::table::ApiEntry {
             key: <$request as ::kafka_protocol::protocol::Request>::KEY,
             name: stringify!($name),
             min_version: <$request as ::kafka_protocol::protocol::Message>::VERSIONS.min,
@@ -96,20 +99,29 @@ macro_rules! api_table {
             decode: |api_version, body| {
                 $crate::api::table::decode::<$request>(api_version, body).map(|_| ())
             },
-        }),*]
+        },)*)*]
     };
-    (@forward forwarded $request:ty) => { Some($crate::api::forwarding::forward::<$request>) };
+    (@forward forwarded $request:ty) => {
+        Some(|broker, ctx, frame, body| {
+            $crate::api::forwarding::forward::<$request>(&broker.forwarding, ctx, frame, body)
+        })
+    };
     (@forward $kind:ident $request:ty) => { None };
     (@dispatch sync $request:ty, $handler:path) => {
         |broker, ctx, body| {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
-            Ok($crate::api::table::Dispatched::from($handler(broker, ctx, request)))
+            let part = $crate::api::from_broker::FromBroker::from_broker(broker);
+            Ok($crate::api::table::Dispatched::from($handler(part, ctx, request)))
         }
     };
     (@dispatch async $request:ty, $handler:path) => {
         |broker, ctx, body| {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
-            let handled = $handler(::std::sync::Arc::clone(broker), ctx.clone(), request);
+            let (broker, ctx) = (::std::sync::Arc::clone(broker), ctx.clone());
+            let handled = async move {
+                let part = $crate::api::from_broker::FromBroker::from_broker(&broker);
+                $handler(part, ctx, request).await
+            };
             Ok($crate::api::table::Dispatched::Running(Box::pin(handled)))
         }
     };

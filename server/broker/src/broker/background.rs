@@ -1,10 +1,11 @@
 //! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
-//! of a kind at a time, and the storage crate is told the time. Between two runs there is one timer and nothing else.
+//! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
+use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::LogManager;
@@ -12,12 +13,10 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout};
 
-use super::now_ms;
-
 /// How often files of closed and deleted logs are looked through, and segments that were rolled are forced to disk.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(5);
 /// How long stopping waits for work that is running; compaction of a large log is cut off safely by the next start.
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The periodic work of a broker.
 pub(super) struct Background {
@@ -163,7 +162,7 @@ impl Background {
         self.stop.send_replace(true);
         self.logs.stop_cleaner();
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(STOP_PATIENCE, all_ended).await.is_err() {
+        if timeout(STOP_TIMEOUT, all_ended).await.is_err() {
             tracing::warn!("periodic work is still running, stopping without it");
         }
     }

@@ -17,14 +17,14 @@ use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 use uuid::Uuid;
 
-use super::Broker;
-use super::start::StartError;
+use super::start_error::StartError;
 use super::wiring::BrokerRegistration;
+use crate::node::Broker;
 
 /// How long a broker that stops waits for others to take over what it leads.
-const CONTROLLED_SHUTDOWN_PATIENCE: Duration = Duration::from_secs(30);
+const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long it waits while no controller is active: the others may be stopping too.
-const NO_CONTROLLER_PATIENCE: Duration = Duration::from_secs(3);
+const NO_CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a membership is made from.
 pub(super) struct MembershipParts<'a> {
@@ -59,7 +59,7 @@ impl Membership {
             && config.quorum.is_quorum_of_one()
             && is_alone(broker)
         {
-            // Nobody else is there to be asked, or to be told first of the end of the run before.
+            // Nobody else is there to be asked, or to be notified first of the end of the run before.
             let BrokerRegistration {
                 request,
                 last_stop_was_clean,
@@ -72,7 +72,7 @@ impl Membership {
             lifecycle.set_ready_to_unfence();
         }
         let mut tasks = JoinSet::new();
-        tasks.spawn(tell_broker_epoch(Arc::clone(broker)));
+        tasks.spawn(publish_broker_epoch(Arc::clone(broker)));
         tasks.spawn(watch_session(Arc::clone(broker), Arc::clone(&lifecycle)));
         let channel = broker
             .controllers
@@ -133,7 +133,7 @@ impl Membership {
         }
         let let_go = self
             .lifecycle
-            .controlled_shutdown(CONTROLLED_SHUTDOWN_PATIENCE);
+            .controlled_shutdown(CONTROLLED_SHUTDOWN_TIMEOUT);
         let was_let_go = tokio::select! {
             was_let_go = let_go => was_let_go,
             () = no_controller(broker) => false,
@@ -176,18 +176,20 @@ fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
         config.replica_client(),
         image,
     );
-    let patience = Duration::from_millis(u64::from(
+    let request_timeout = Duration::from_millis(u64::from(
         config.controller_socket_timeout_ms.unsigned_abs(),
     ));
-    let channel = broker.controllers.channel("alter-partition", patience);
+    let channel = broker
+        .controllers
+        .channel("alter-partition", request_timeout);
     Peers {
         endpoints: Arc::new(endpoints),
         controller: Arc::new(PeerAlterPartition::new(channel, controller)),
     }
 }
 
-/// Tells those who replicate in which run this broker is registered.
-async fn tell_broker_epoch(broker: Arc<Broker>) {
+/// Passes each new broker epoch to replication.
+async fn publish_broker_epoch(broker: Arc<Broker>) {
     let mut epochs = broker.controller.watch_broker_epoch();
     loop {
         let epoch = *epochs.borrow_and_update();
@@ -200,7 +202,7 @@ async fn tell_broker_epoch(broker: Arc<Broker>) {
     }
 }
 
-/// Tells partitions until when the controllers cannot have fenced this broker without its knowing.
+/// Reports to partitions until when the controllers cannot have fenced this broker without its knowing.
 async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
     if lifecycle.until_running().await.is_err() {
         return;
@@ -235,7 +237,7 @@ async fn no_controller(broker: &Broker) {
     let mut active = broker.controller.active_controller();
     loop {
         let is_back = active.wait_for(Option::is_some);
-        if tokio::time::timeout(NO_CONTROLLER_PATIENCE, is_back)
+        if tokio::time::timeout(NO_CONTROLLER_TIMEOUT, is_back)
             .await
             .is_err()
         {

@@ -16,12 +16,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use super::Broker;
-use super::start::StartError;
+use super::start_error::StartError;
 use super::wiring::min_insync_replicas;
+use crate::node::Broker;
 
 /// How long one registration of a controller is tried.
-const REGISTRATION_PATIENCE: Duration = Duration::from_secs(60);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The part of a node that writes its copy of the metadata.
 pub(super) struct MetadataSource {
@@ -132,7 +132,7 @@ impl MetadataSource {
             if controller.handle().quorum().voters().len() > 1 {
                 let channel = broker
                     .controllers
-                    .channel("registration", REGISTRATION_PATIENCE);
+                    .channel("registration", REGISTRATION_TIMEOUT);
                 let handle = controller.handle().clone();
                 self.registering
                     .spawn(keep_registered(registration, channel, handle));

@@ -10,9 +10,9 @@ use highwater_web::{ConsoleQuery, Pages};
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 
-use super::Broker;
 use crate::console::Console;
 use crate::metrics;
+use crate::node::Broker;
 
 /// The pages of the HTTP port, over a running broker.
 pub struct BrokerPages {

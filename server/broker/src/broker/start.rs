@@ -4,19 +4,16 @@
 //! sends heartbeats. A node with one of them only lacks the other's parts, but is built the same way.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig};
-use highwater_controller::{BrokerSessions, ControllerError, ControllerHandle};
+use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
-use highwater_metadata::MetadataError;
 use highwater_network::{BindError, Listener, ListenerKind, NetworkMetrics, SocketServer};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
-use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
@@ -24,24 +21,25 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, LogManager, StorageError};
 use uuid::Uuid;
 
-use super::Broker;
 use super::background::Background;
 use super::membership::{Membership, MembershipParts};
 use super::metadata_source::MetadataSource;
+use super::start_error::StartError;
 use super::wiring::{
     apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
     group_coordinator, own_voter, recover_metadata, registration,
 };
 use crate::fetch_session::FetchSessionCache;
 use crate::log_dirs::LogDirs;
+use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag};
 use crate::refusals::Refusals;
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
-/// How long a request that is handed on to the controller may take, as in Kafka.
-const FORWARDING_PATIENCE: Duration = Duration::from_secs(60);
-/// How long a producer waits for a block of ids; then it is told to ask again.
-const PRODUCER_ID_PATIENCE: Duration = Duration::from_secs(5);
+/// How long a request that is forwarded to the controller may take, as in Kafka.
+const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a producer waits for a block of ids; then it has to retry.
+const PRODUCER_ID_TIMEOUT: Duration = Duration::from_secs(5);
 /// After so long a fetch session may be evicted by another, as in Kafka.
 const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
 
@@ -66,23 +64,6 @@ impl BoundListeners {
         )?;
         Ok(BoundListeners { server, metrics })
     }
-}
-
-/// Why a broker does not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The metadata cannot be read or written.
-    #[error(transparent)]
-    Metadata(#[from] MetadataError),
-    /// The controller cannot start.
-    #[error(transparent)]
-    Controller(#[from] ControllerError),
-    /// The data directories cannot be read or written.
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    /// The controllers do not take this broker.
-    #[error(transparent)]
-    Lifecycle(#[from] LifecycleEnded),
 }
 
 /// A node that serves, with what is needed to stop it.
@@ -129,7 +110,7 @@ impl RunningBroker {
         logs.set_cleaner_io_max_bytes_per_second(current.log_cleaner_io_max_bytes_per_second);
 
         let own = own_voter(id, server.listeners());
-        // The metadata log lies in the first of them.
+        // The metadata log is in the first of them.
         let directory_id = directory_ids.first().map_or_else(Uuid::nil, |id| id.0);
         let metadata = MetadataSource::start(replica, &current, own, directory_id)?;
         let controller = metadata.handle().clone();
@@ -186,10 +167,10 @@ impl RunningBroker {
             let failed = running.metadata.until_failed();
             let entered = tokio::select! {
                 entered = running.enter(&current, &image, registration) => entered,
-                reason = failed => Err(ControllerError::Failed(reason).into()),
+                reason = failed => Err(StartError::metadata_failure(reason, current.quorum.roles.controller)),
             };
             if let Err(error) = entered {
-                // As if it had been told to stop: the next start finds closed logs.
+                // As if it had been asked to stop: the next start finds closed logs.
                 running.stop().await?;
                 return Err(error);
             }
@@ -198,7 +179,7 @@ impl RunningBroker {
     }
 
     /// Registers, catches up with the metadata, hosts what it assigns to this broker, and serves clients. `stored` is
-    /// the metadata that was on the disk: it may be older than the partitions there, so nothing is done on its word.
+    /// the metadata that was on the disk: it may be older than the partitions there, so nothing is done on its basis.
     async fn enter(
         &mut self,
         current: &BrokerConfig,
@@ -229,7 +210,7 @@ impl RunningBroker {
         Ok(())
     }
 
-    /// What handlers reach everything through.
+    /// The components of the node.
     pub fn broker(&self) -> &Arc<Broker> {
         &self.broker
     }
@@ -262,7 +243,7 @@ impl RunningBroker {
         if let Some(membership) = &membership {
             membership.leave(&broker).await;
         }
-        broker.stopping.store(true, Ordering::Release);
+        broker.stop.set();
         broker.replicas.wake_all();
         broker.groups.shutdown();
         server.stop(CONNECTION_GRACE).await;
@@ -294,7 +275,7 @@ impl RunningBroker {
     }
 }
 
-/// What handlers reach everything through; a node without the broker role hosts nothing and coordinates nothing.
+/// The components of the node; a node without the broker role hosts nothing and coordinates nothing.
 fn broker(
     network_metrics: Arc<NetworkMetrics>,
     replicas: Arc<ReplicaManager>,
@@ -304,30 +285,63 @@ fn broker(
 ) -> Arc<Broker> {
     let current = config.current();
     let session_timeout_ms = current.broker_session_timeout_ms.into();
-    let sessions = BrokerSessions::new(LivenessConfig::new(session_timeout_ms));
-    let forwarding = controllers.channel("forwarding", FORWARDING_PATIENCE);
+    let broker_sessions = Arc::new(BrokerSessions::new(LivenessConfig::new(session_timeout_ms)));
+    let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
+    let fetch_sessions =
+        FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS);
+    let groups = group_coordinator(&current, &replicas);
+    let producer_ids = ProducerIdManager::new(
+        controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),
+        controller.clone(),
+    );
+    let auto_topics = AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config))
+        .in_cluster(Arc::clone(controller.publisher()));
+    let (refusals, stop) = (Refusals::default(), StopFlag::default());
+    let parts = Parts {
+        records: Arc::new(RecordsPart {
+            replicas: Arc::clone(&replicas),
+            fetch_sessions: fetch_sessions.clone(),
+            fetch_max_bytes: current.fetch_max_bytes,
+            controller: controller.clone(),
+            refusals: refusals.clone(),
+            stop: stop.clone(),
+        }),
+        groups: Arc::new(GroupsPart {
+            groups: Arc::clone(&groups),
+            auto_topics: auto_topics.clone(),
+            controller: controller.clone(),
+            stop: stop.clone(),
+        }),
+        cluster: Arc::new(ClusterPart {
+            controller: controller.clone(),
+            config: Arc::clone(&config),
+            auto_topics: auto_topics.clone(),
+            refusals: refusals.clone(),
+        }),
+        controller: Arc::new(ControllerPart {
+            controller: controller.clone(),
+            broker_sessions: Arc::clone(&broker_sessions),
+            config: Arc::clone(&config),
+            refusals: refusals.clone(),
+            stop: stop.clone(),
+        }),
+    };
     Arc::new(Broker {
         network_metrics,
-        refusals: Refusals::default(),
-        groups: group_coordinator(&current, &replicas),
+        refusals,
         replicas,
-        fetch_sessions: FetchSessionCache::new(
-            fetch_session_slots.unwrap_or(0),
-            FETCH_SESSION_EVICTION_MS,
-        ),
+        groups,
+        fetch_sessions,
         fetch_max_bytes: current.fetch_max_bytes,
-        broker_sessions: Arc::new(sessions),
-        producer_ids: ProducerIdManager::new(
-            controllers.channel("producer-ids", PRODUCER_ID_PATIENCE),
-            controller.clone(),
-        ),
-        auto_topics: AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config))
-            .in_cluster(Arc::clone(controller.publisher())),
-        forwarding,
         config,
         controller,
+        broker_sessions,
+        producer_ids,
+        auto_topics,
         controllers,
-        stopping: AtomicBool::new(false),
+        forwarding,
+        stop,
+        parts,
     })
 }

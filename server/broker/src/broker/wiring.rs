@@ -22,11 +22,11 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
 
-use super::start::StartError;
+use super::start_error::StartError;
 
 /// What this run of the broker says of itself.
 pub(super) struct BrokerRegistration {
-    /// What the controllers are told.
+    /// What the controllers are sent.
     pub(super) request: BrokerRegistrationRequest,
     /// Whether every log directory was closed cleanly by the run before.
     pub(super) last_stop_was_clean: bool,
@@ -140,7 +140,7 @@ pub(super) fn group_coordinator(
     )
 }
 
-/// The listeners of one kind as a registration tells them.
+/// The listeners of one kind as a registration reports them.
 fn end_points(
     listeners: &[Arc<Listener>],
     kind: ListenerKind,

@@ -1,4 +1,4 @@
-//! Groups as their coordinators tell of them.
+//! Groups as their coordinators describe them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -108,7 +108,7 @@ impl GroupRow {
         }
     }
 
-    /// Takes note of where the partitions end.
+    /// Counts and logs where the partitions end.
     pub(super) fn set_ends(&mut self, ends: &BTreeMap<(Arc<str>, i32), i64>) {
         let known = self.committed.keys();
         self.ends = known
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn only_so_many_partitions_are_told() {
+    fn only_so_many_partitions_are_sent() {
         let mut group = GroupRow {
             committed: (0..100).map(|partition| (key(partition), 0)).collect(),
             ..GroupRow::default()

@@ -19,7 +19,7 @@ pub(super) type Answers = BTreeMap<BrokerId, Result<Answer, String>>;
 
 /// A partition on the page.
 #[derive(Debug, Clone)]
-pub(super) struct Shown {
+pub(super) struct PagePartition {
     pub(super) topic: Arc<str>,
     pub(super) number: i32,
     pub(super) partition: Arc<PartitionImage>,
@@ -28,7 +28,7 @@ pub(super) struct Shown {
 /// The partitions that are shown of all that the query asks for.
 #[derive(Debug)]
 pub(super) struct Page {
-    pub(super) partitions: Vec<Shown>,
+    pub(super) partitions: Vec<PagePartition>,
     topics: Vec<Arc<TopicImage>>,
     skip: usize,
     /// Partitions that match in all.
@@ -58,7 +58,7 @@ impl Page {
             }
             let numbered = (0..).zip(&topic.partitions).take(to).skip(from);
             page.partitions
-                .extend(numbered.map(|(number, partition)| Shown {
+                .extend(numbered.map(|(number, partition)| PagePartition {
                     topic: Arc::clone(&topic.name),
                     number,
                     partition: Arc::clone(partition),
@@ -185,7 +185,7 @@ pub(super) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answer
     rows.collect()
 }
 
-fn partition_row(shown: &Shown, image: &ClusterImage, answers: &Answers) -> Value {
+fn partition_row(shown: &PagePartition, image: &ClusterImage, answers: &Answers) -> Value {
     let partition = &shown.partition;
     let key = (Arc::clone(&shown.topic), shown.number);
     let replica = |id: &BrokerId| {
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_tells_each_replica_and_who_did_not_answer() {
+    fn a_partition_reports_each_replica_and_who_did_not_answer() {
         let image = image(&[("t", 1)]);
         let page = Page::of(&image, &ConsoleQuery::default());
         let offsets = ReplicaOffsets {

@@ -30,10 +30,10 @@ use self::groups::GroupRow;
 use self::metadata::Page;
 use self::offsets::{Answer, TopicPartitions};
 use self::peers::Peers;
-use crate::broker::Broker;
+use crate::node::Broker;
 
 /// Time for a broker to answer.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long what is known of groups is shown before it is asked for again, by whomever.
 const GROUPS_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -48,8 +48,8 @@ impl Console {
     /// The console of `broker`, which reaches the others over the listener for brokers.
     pub fn new(broker: Arc<Broker>, listener_name: String, client: ClientConfig) -> Self {
         let client = ClientConfig {
-            request_timeout: PATIENCE,
-            connection_setup_timeout: PATIENCE,
+            request_timeout: REQUEST_TIMEOUT,
+            connection_setup_timeout: REQUEST_TIMEOUT,
             ..client
         };
         Console {
@@ -159,7 +159,7 @@ impl Console {
             .peers
             .client(image, broker)
             .ok_or("it has no address for brokers")?;
-        match timeout(PATIENCE, question(&client)).await {
+        match timeout(REQUEST_TIMEOUT, question(&client)).await {
             Ok(answer) => answer.map_err(|error| error.to_string()),
             Err(_) => Err("no answer in time".to_owned()),
         }

@@ -16,11 +16,12 @@ pub type SharedSession = Arc<Mutex<FetchSession>>;
 /// of another only when that one was idle for `min.incremental.fetch.session.eviction.ms`, or
 /// holds fewer partitions and has had its time too; a follower's session yields to no consumer's.
 /// With no place left the fetch is answered without a session, which is not an error.
-#[derive(Debug)]
+/// Clones share the sessions.
+#[derive(Debug, Clone)]
 pub struct FetchSessionCache {
     max_slots: usize,
     eviction_ms: i64,
-    slots: Mutex<Slots>,
+    slots: Arc<Mutex<Slots>>,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +46,7 @@ impl FetchSessionCache {
         Self {
             max_slots,
             eviction_ms,
-            slots: Mutex::default(),
+            slots: Arc::default(),
         }
     }
 

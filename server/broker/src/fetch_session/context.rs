@@ -43,7 +43,7 @@ pub struct SessionRequest {
     pub uses_topic_ids: bool,
     /// The partitions that it names.
     pub targets: Vec<FetchTarget>,
-    /// The partitions that it gives up.
+    /// The partitions that it drops.
     pub forgotten: Vec<PartitionKey>,
 }
 
@@ -100,7 +100,7 @@ pub struct SessionAnswer {
 impl FetchSessionCache {
     /// Finds out what a request means, and moves its session to the next epoch.
     ///
-    /// `name_of` gives the name of a topic id, for sessions that met the id before the topic.
+    /// `name_of` returns the name of a topic id, for sessions that met the id before the topic.
     ///
     /// # Errors
     /// [`SessionError`] when the request does not fit its session; the session stays as it was.

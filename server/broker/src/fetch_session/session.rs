@@ -60,7 +60,7 @@ pub struct PartitionResult {
 }
 
 #[derive(Debug)]
-struct Remembered {
+struct CachedPartition {
     target: FetchTarget,
     /// As of the last response; -1 before the first and after an error, so that the next differs.
     high_watermark: i64,
@@ -74,7 +74,7 @@ pub struct FetchSession {
     pub uses_topic_ids: bool,
     /// The epoch of the request that comes next.
     pub next_epoch: i32,
-    partitions: IndexMap<PartitionKey, Remembered>,
+    partitions: IndexMap<PartitionKey, CachedPartition>,
     /// Where the next response begins: after the last partition that gave records, so that none
     /// starves behind the response's byte limit.
     start: usize,
@@ -112,7 +112,7 @@ impl FetchSession {
         self.partitions.is_empty()
     }
 
-    /// Adds or changes the partitions that a request names and forgets those it gives up.
+    /// Adds or changes the partitions that a request names and forgets those it drops.
     pub fn update(&mut self, changed: Vec<FetchTarget>, forgotten: &[PartitionKey]) {
         for target in changed {
             match self.partitions.get_mut(&target.key) {
@@ -129,7 +129,7 @@ impl FetchSession {
                 }
                 None => {
                     let key = target.key.clone();
-                    let remembered = Remembered {
+                    let remembered = CachedPartition {
                         target,
                         high_watermark: -1,
                         log_start_offset: -1,
@@ -166,7 +166,7 @@ impl FetchSession {
         }
     }
 
-    /// Records what a response says and tells for each entry whether it has to be sent: it has
+    /// Records what a response says and returns for each entry whether it has to be sent: it has
     /// records or [must be sent](PartitionResult::must_send), or an offset moved since the last.
     pub fn record_response(&mut self, results: &[(PartitionKey, PartitionResult)]) -> Vec<bool> {
         let mut last_with_records = None;

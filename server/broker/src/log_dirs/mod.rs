@@ -24,7 +24,7 @@ pub enum LogDirError {
         /// What the operating system said.
         source: io::Error,
     },
-    /// A file lies where it should be, or on the way there.
+    /// A file is where it should be, or on the way there.
     #[error("cannot use the data directory {path}: {file} is a file, not a directory",
         path = path.display(), file = file.display())]
     File {
@@ -121,7 +121,7 @@ pub struct LogDirs {
 
 /// Takes the directories for node `node_id`. `cluster_id` is the one asked for, if any; else that of the directories
 /// counts, and a random one if there is none. A disk that fails costs its directory only (KIP-112), unless it is the first,
-/// where the metadata lie.
+/// where the metadata is.
 ///
 /// # Errors
 /// When the first directory cannot be used, or one is in use or belongs to someone else.
@@ -136,7 +136,7 @@ pub fn open(
     for path in std::mem::take(&mut settings.log_dirs) {
         match look_at(&path) {
             Ok(properties) => found.push((path, properties)),
-            // The metadata lie in the first one.
+            // The metadata is in the first one.
             Err(error) if error.is_of_the_disk() && !found.is_empty() => {
                 tracing::error!(dir = %path.display(), %error, "starting without a log directory, its replicas are offline");
                 let reason = error.to_string();
@@ -151,7 +151,7 @@ pub fn open(
     if let Some(error) = last_failure
         && !manager.has_metadata()?
     {
-        // Metadata that were begun anew would be older than what lies there.
+        // New metadata would be older than what is there.
         return Err(error);
     }
     let manager = manager.without(unusable);
@@ -184,7 +184,7 @@ pub fn open(
 
 /// Makes the directory if need be and reads whose it is; `None` when it has no identity yet.
 fn look_at(dir: &Path) -> Result<Option<MetaProperties>, LogDirError> {
-    fs::create_dir_all(dir).map_err(|source| unusable(dir, source))?;
+    highwater_host::fs::create_dir_all(dir).map_err(|source| unusable(dir, source))?;
     refuse_foreign_files(dir)?;
     LogManager::check_usable(dir)?;
     Ok(MetaProperties::read(dir)?)

@@ -116,7 +116,7 @@ fn a_node_starts_without_a_directory_whose_disk_has_failed() {
     assert_eq!(ids.len(), 2);
     std::fs::rename(&second, folder.path().join("gone")).expect("renamed");
     std::fs::write(&second, "").expect("a file in its place");
-    // Without metadata there is nothing to go on with: they may lie where nothing can be read.
+    // Without metadata there is nothing to go on with: they may be where nothing can be read.
     let error = both().expect_err("no metadata").to_string();
     assert!(error.contains("is a file, not a directory"), "{error}");
     let metadata = first.join("__cluster_metadata-0");

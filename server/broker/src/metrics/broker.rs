@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_replication::runtime::partition::{Partition, RoleView};
 
 use super::families::{Families, Labels};
-use crate::broker::Broker;
+use crate::node::Broker;
 use crate::refusals::RefusalReason;
 
 /// Kafka's numbers of a broker's states.

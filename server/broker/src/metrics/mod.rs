@@ -15,7 +15,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
 
 use self::families::Families;
-use crate::broker::Broker;
+use crate::node::Broker;
 
 /// What a broker counts; it is read when the registry is encoded.
 pub fn registry(broker: Arc<Broker>) -> Registry {

@@ -2,6 +2,8 @@
 
 use std::{fmt, fs};
 
+use highwater_host::fs::read_to_string;
+
 use super::families::Families;
 
 /// Ticks a second of the times in `/proc`: fixed in Linux' interface to programs.
@@ -17,14 +19,14 @@ pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
         "This program.",
         [("version", env!("CARGO_PKG_VERSION"))],
     )?;
-    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let stat = read_to_string("/proc/self/stat").unwrap_or_default();
     if let Some(times) = Times::parse(&stat) {
         families.real_counter(
             "process_cpu_seconds",
             "Processor time used.",
             times.cpu_seconds,
         )?;
-        if let Some(boot) = boot_time(&fs::read_to_string("/proc/stat").unwrap_or_default()) {
+        if let Some(boot) = boot_time(&read_to_string("/proc/stat").unwrap_or_default()) {
             families.real_gauge(
                 "process_start_time_seconds",
                 "When the process began, in seconds since 1970.",
@@ -32,7 +34,7 @@ pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
             )?;
         }
     }
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let status = read_to_string("/proc/self/status").unwrap_or_default();
     for (name, help, field, unit) in [
         (
             "process_resident_memory_bytes",
@@ -118,8 +120,8 @@ mod tests {
 
     #[test]
     fn this_process_has_all_of_them() {
-        assert!(Times::parse(&fs::read_to_string("/proc/self/stat").expect("read")).is_some());
-        let status = fs::read_to_string("/proc/self/status").expect("read");
+        assert!(Times::parse(&read_to_string("/proc/self/stat").expect("read")).is_some());
+        let status = read_to_string("/proc/self/status").expect("read");
         assert!(status_field(&status, "RssAnon:").is_some_and(|kib| kib > 0));
     }
 }

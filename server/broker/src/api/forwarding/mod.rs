@@ -1,24 +1,18 @@
-//! Handing a client's request on to the active controller (KIP-590): it goes in an Envelope with who the client is, and
+//! Forwarding a client's request to the active controller (KIP-590): it goes in an Envelope with who the client is, and
 //! the response inside comes back to the client as it is.
-
-mod refusal;
 
 #[cfg(test)]
 mod tests;
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use highwater_network::RequestContext;
 use highwater_peer::controller_channel::{ChannelError, ControllerChannel};
+use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse};
-use kafka_protocol::protocol::{Encodable, StrBytes};
-pub(crate) use refusal::Forwarded;
-
-use super::table::{DecodeError, Dispatched, decode};
-use super::{Reply, RequestContext, ResponseBody};
-use crate::broker::Broker;
+use kafka_protocol::protocol::{Encodable, Request, StrBytes};
 
 /// The version of the principal's encoding.
 const PRINCIPAL_VERSION: i16 = 0;
@@ -28,17 +22,23 @@ const ANONYMOUS: &str = "ANONYMOUS";
 /// Bytes of the correlation id, with which a response begins.
 const CORRELATION_ID_BYTES: usize = 4;
 
-/// Hands the request `frame` (header and body) on, if it parses.
+/// A request that only the active controller can answer.
+pub(crate) trait Forwarded: Request {
+    /// The response that says `error` of everything that the request of `version` asks for.
+    fn refused(&self, error: ResponseError, version: i16) -> Self::Response;
+}
+
+/// Forwards the request `frame` (header and body), if it parses.
 pub(super) fn forward<R: Forwarded + Send + 'static>(
-    broker: &Arc<Broker>,
+    channel: &ControllerChannel,
     ctx: &RequestContext,
     frame: Bytes,
     body: Bytes,
 ) -> Result<Dispatched, DecodeError> {
     let request = decode::<R>(ctx.api_version, body)?;
-    let (channel, ctx) = (broker.forwarding.clone(), ctx.clone());
+    let (channel, ctx) = (channel.clone(), ctx.clone());
     let forwarded = async move {
-        let answered = hand_on(&channel, &ctx, frame).await;
+        let answered = send_envelope(&channel, &ctx, frame).await;
         let reply: Reply = match answered {
             Ok(body) => body.into(),
             Err(error) => {
@@ -51,14 +51,14 @@ pub(super) fn forward<R: Forwarded + Send + 'static>(
     Ok(Dispatched::Running(Box::pin(forwarded)))
 }
 
-async fn hand_on(
+async fn send_envelope(
     channel: &ControllerChannel,
     ctx: &RequestContext,
     frame: Bytes,
 ) -> Result<ResponseBody, ResponseError> {
     let envelope = envelope(ctx.peer.ip(), frame)?;
     match channel.call(&envelope).await {
-        Ok(response) => opened(ctx, response),
+        Ok(response) => open_envelope(ctx, response),
         Err(error @ ChannelError::TimedOut { .. }) => {
             tracing::warn!(api_key = ctx.api_key, %error, "request was not handed on in time");
             Err(ResponseError::RequestTimedOut)
@@ -88,7 +88,10 @@ fn envelope(client: IpAddr, frame: Bytes) -> Result<EnvelopeRequest, ResponseErr
 }
 
 /// The response inside. An error of the envelope itself is none that the client could do anything about.
-fn opened(ctx: &RequestContext, response: EnvelopeResponse) -> Result<ResponseBody, ResponseError> {
+fn open_envelope(
+    ctx: &RequestContext,
+    response: EnvelopeResponse,
+) -> Result<ResponseBody, ResponseError> {
     let inside = response
         .response_data
         .filter(|_| response.error_code == 0)

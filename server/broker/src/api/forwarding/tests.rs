@@ -1,4 +1,4 @@
-//! Handing requests on to a controller that a test plays.
+//! Forwarding requests to a controller that a test plays.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use super::*;
 
 const CORRELATION_ID: i32 = 4711;
 
-/// Hands a DeleteTopics request on to a controller that answers with what `answer` makes of the envelope.
-async fn handed_on(
+/// Forwards a DeleteTopics request to a controller that answers with what `answer` makes of the envelope.
+async fn forwarded(
     answer: impl Fn(&Received, EnvelopeRequest) -> Option<Vec<u8>> + Send + Sync + 'static,
 ) -> Result<Vec<u8>, ResponseError> {
     let node = FakeNode::serving(&[(ApiKey::Envelope, 0, 0)], move |received| {
@@ -44,7 +44,7 @@ async fn handed_on(
         peer: "10.1.2.3:999".parse().unwrap(),
         ..LocalController::new(metrics).context()
     };
-    let body = hand_on(&channel, &ctx, request()).await?;
+    let body = send_envelope(&channel, &ctx, request()).await?;
     Ok(body.to_vec())
 }
 
@@ -79,7 +79,7 @@ fn inside(correlation_id: i32) -> Bytes {
 
 #[tokio::test]
 async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is() {
-    let answered = handed_on(|received, envelope| {
+    let answered = forwarded(|received, envelope| {
         assert_eq!(envelope.request_data, request());
         assert_eq!(&envelope.client_host_address[..], [10, 1, 2, 3]);
         let mut principal = envelope.request_principal.unwrap();
@@ -97,13 +97,13 @@ async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_the_envelope_is_not_told_to_the_client() {
+async fn what_is_wrong_with_the_envelope_is_not_sent_to_the_client() {
     // CLUSTER_AUTHORIZATION_FAILED: the controller does not trust this broker.
     let refused =
-        handed_on(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(31)))
+        forwarded(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(31)))
             .await;
     assert_eq!(refused, Err(ResponseError::UnknownServerError));
-    let mixed_up = handed_on(|received, _| {
+    let mixed_up = forwarded(|received, _| {
         let response = EnvelopeResponse::default().with_response_data(Some(inside(1)));
         received.answer(&response)
     })
@@ -114,7 +114,7 @@ async fn what_is_wrong_with_the_envelope_is_not_told_to_the_client() {
 #[tokio::test]
 async fn a_request_that_no_controller_takes_times_out() {
     let refused =
-        handed_on(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(41)))
+        forwarded(|received, _| received.answer(&EnvelopeResponse::default().with_error_code(41)))
             .await;
     assert_eq!(refused, Err(ResponseError::RequestTimedOut));
 }

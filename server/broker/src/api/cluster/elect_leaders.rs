@@ -1,0 +1,129 @@
+//! ElectLeaders (KIP-183, KIP-460): elections of preferred or, where records may be lost, of any leaders.
+
+use highwater_controller::replication_defaults;
+use highwater_host::clock;
+use highwater_network::RequestContext;
+use highwater_replication::cluster::elect_leaders::{ElectionType, TopicElections, elect_leaders};
+use highwater_wire::Reply;
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
+use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
+use kafka_protocol::protocol::StrBytes;
+
+use crate::api::forwarding::Forwarded;
+use crate::api::metadata_change::{ChangeError, Refusal, message, submit_within};
+use crate::node::ClusterPart;
+
+/// From this version on a response has an error of its own.
+const ERROR_CODE_FROM: i16 = 1;
+
+/// Handles an ElectLeaders request.
+pub(super) async fn handle(
+    part: &ClusterPart,
+    ctx: RequestContext,
+    request: ElectLeadersRequest,
+) -> Reply {
+    let response = match elect(part, &request).await {
+        Ok(topics) => {
+            let results = topics
+                .into_iter()
+                .map(|topic| response_topic(part, &ctx, topic));
+            ElectLeadersResponse::default().with_replica_election_results(results.collect())
+        }
+        Err(refusal) => refuse(&ctx, request, refusal),
+    };
+    ctx.encode(&response).into()
+}
+
+async fn elect(
+    part: &ClusterPart,
+    request: &ElectLeadersRequest,
+) -> Result<Vec<TopicElections>, Refusal> {
+    let election_type = ElectionType::from_id(request.election_type)
+        .map_err(|error| (error.error_code(), message(&error)))?;
+    let partitions = request.topic_partitions.as_ref().map(|topics| {
+        let topics = topics.iter();
+        let topics = topics.map(|topic| (topic.topic.to_string(), topic.partitions.clone()));
+        topics.collect::<Vec<_>>()
+    });
+    let defaults = replication_defaults(&part.config.current());
+    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
+        elect_leaders(image, &defaults, election_type, partitions.as_deref())
+    });
+    submitted.await.map_err(ChangeError::into_refusal)
+}
+
+fn response_topic(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    (name, partitions): TopicElections,
+) -> ReplicaElectionResult {
+    let results = partitions.into_iter().map(|(id, result)| {
+        let response = PartitionResult::default().with_partition_id(id);
+        match result {
+            Ok(()) => response.with_error_message(None),
+            Err(error) => {
+                let code = error.error_code();
+                ctx.count_error(code);
+                let (what, now_ms) = (format!("{name}-{id}"), clock::now_ms());
+                part.refusals
+                    .on_cluster_error(&error, &what, &"who asks for an election", now_ms);
+                response
+                    .with_error_code(code.code())
+                    .with_error_message(message(&error))
+            }
+        }
+    });
+    ReplicaElectionResult::default()
+        .with_topic(TopicName(StrBytes::from_string(name.clone())))
+        .with_partition_result(results.collect())
+}
+
+/// The error for the request, and for each partition that it names.
+fn refuse(
+    ctx: &RequestContext,
+    request: ElectLeadersRequest,
+    (error, text): Refusal,
+) -> ElectLeadersResponse {
+    ctx.count_error(error);
+    let topics = request.topic_partitions.unwrap_or_default().into_iter();
+    let results = topics.map(|topic| {
+        let partitions = topic.partitions.into_iter().map(|id| {
+            PartitionResult::default()
+                .with_partition_id(id)
+                .with_error_code(error.code())
+                .with_error_message(text.clone())
+        });
+        ReplicaElectionResult::default()
+            .with_topic(topic.topic)
+            .with_partition_result(partitions.collect())
+    });
+    let response = ElectLeadersResponse::default().with_replica_election_results(results.collect());
+    match ctx.api_version >= ERROR_CODE_FROM {
+        true => response.with_error_code(error.code()),
+        false => response,
+    }
+}
+
+impl Forwarded for ElectLeadersRequest {
+    fn refused(&self, error: ResponseError, version: i16) -> ElectLeadersResponse {
+        let topics = self.topic_partitions.iter().flatten().map(|topic| {
+            let partitions = topic.partitions.iter().map(|partition| {
+                PartitionResult::default()
+                    .with_partition_id(*partition)
+                    .with_error_code(error.code())
+                    .with_error_message(None)
+            });
+            ReplicaElectionResult::default()
+                .with_topic(topic.topic.clone())
+                .with_partition_result(partitions.collect())
+        });
+        let response =
+            ElectLeadersResponse::default().with_replica_election_results(topics.collect());
+        match version >= ERROR_CODE_FROM {
+            true => response.with_error_code(error.code()),
+            false => response,
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Administration of the cluster: brokers, leaders, reassignments, features and the quorum.
+
+mod alter_partition_reassignments;
+mod describe_cluster;
+mod describe_log_dirs;
+mod describe_quorum;
+mod elect_leaders;
+mod list_partition_reassignments;
+mod unregister_broker;
+mod update_features;
+
+use kafka_protocol::messages::*;
+
+use super::table::{ApiEntry, api_table};
+
+pub(super) const APIS: &[ApiEntry] = api_table! {
+    on Broker {
+        sync DescribeLogDirs(DescribeLogDirsRequest) => describe_log_dirs::handle;
+    }
+    on Both {
+        forwarded ElectLeaders(ElectLeadersRequest) => elect_leaders::handle;
+        forwarded AlterPartitionReassignments(AlterPartitionReassignmentsRequest) => alter_partition_reassignments::handle;
+        forwarded ListPartitionReassignments(ListPartitionReassignmentsRequest) => list_partition_reassignments::handle;
+        forwarded UnregisterBroker(UnregisterBrokerRequest) => unregister_broker::handle;
+        forwarded UpdateFeatures(UpdateFeaturesRequest) => update_features::handle;
+        forwarded DescribeQuorum(DescribeQuorumRequest) => describe_quorum::handle;
+        sync DescribeCluster(DescribeClusterRequest) => describe_cluster::handle;
+    }
+};

@@ -1,0 +1,22 @@
+//! Configurations of topics and brokers.
+
+mod alter_configs;
+mod config_changes;
+mod describe_configs;
+mod incremental_alter_configs;
+mod list_config_resources;
+
+use kafka_protocol::messages::*;
+
+use super::table::{ApiEntry, api_table};
+
+pub(super) const APIS: &[ApiEntry] = api_table! {
+    on Broker {
+        sync ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle;
+    }
+    on Both {
+        forwarded AlterConfigs(AlterConfigsRequest) => alter_configs::handle;
+        forwarded IncrementalAlterConfigs(IncrementalAlterConfigsRequest) => incremental_alter_configs::handle;
+        sync DescribeConfigs(DescribeConfigsRequest) => describe_configs::handle;
+    }
+};

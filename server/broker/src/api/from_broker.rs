@@ -1,0 +1,41 @@
+//! The parts of the broker that a handler can take as its first parameter. The whole `Broker` is not among them.
+
+use std::sync::Arc;
+
+use highwater_controller::ControllerHandle;
+use highwater_groups::GroupCoordinator;
+use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+
+use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart};
+
+/// Borrows a handler's part. The type of the handler's first parameter selects it at compile time.
+pub(super) trait FromBroker<'a> {
+    fn from_broker(broker: &'a Arc<Broker>) -> Self;
+}
+
+macro_rules! borrowed_from {
+    ($($part:ty => $($field:ident).+;)*) => {$(
+        impl<'a> FromBroker<'a> for &'a $part {
+            fn from_broker(broker: &'a Arc<Broker>) -> Self {
+                &broker.$($field).+
+            }
+        }
+    )*};
+}
+
+// A handler takes the `Arc` if it keeps its part in a parked reply or moves it to another thread.
+borrowed_from! {
+    RecordsPart => parts.records;
+    Arc<RecordsPart> => parts.records;
+    GroupsPart => parts.groups;
+    Arc<GroupsPart> => parts.groups;
+    ClusterPart => parts.cluster;
+    Arc<ClusterPart> => parts.cluster;
+    ControllerPart => parts.controller;
+    Arc<ControllerPart> => parts.controller;
+    ControllerHandle => controller;
+    GroupCoordinator => groups;
+    ProducerIdManager => producer_ids;
+    ReplicaManager => replicas;
+}

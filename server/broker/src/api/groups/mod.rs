@@ -1,0 +1,35 @@
+//! Consumer groups and their offsets.
+
+mod delete_groups;
+mod describe_groups;
+mod find_coordinator;
+mod group_answer;
+mod heartbeat;
+mod join_group;
+mod leave_group;
+mod list_groups;
+mod offset_commit;
+mod offset_delete;
+mod offset_fetch;
+mod sync_group;
+
+use highwater_wire::topic_id_requests;
+use kafka_protocol::messages::*;
+
+use super::table::{ApiEntry, api_table};
+
+pub(super) const APIS: &[ApiEntry] = api_table! {
+    on Broker {
+        sync OffsetCommit(topic_id_requests::OffsetCommit) => offset_commit::handle;
+        sync OffsetFetch(topic_id_requests::OffsetFetch) => offset_fetch::handle;
+        sync FindCoordinator(FindCoordinatorRequest) => find_coordinator::handle;
+        sync JoinGroup(JoinGroupRequest) => join_group::handle;
+        sync Heartbeat(HeartbeatRequest) => heartbeat::handle;
+        sync LeaveGroup(LeaveGroupRequest) => leave_group::handle;
+        sync SyncGroup(SyncGroupRequest) => sync_group::handle;
+        sync DescribeGroups(DescribeGroupsRequest) => describe_groups::handle;
+        sync ListGroups(ListGroupsRequest) => list_groups::handle;
+        sync DeleteGroups(DeleteGroupsRequest) => delete_groups::handle;
+        sync OffsetDelete(OffsetDeleteRequest) => offset_delete::handle;
+    }
+};

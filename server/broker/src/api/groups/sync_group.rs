@@ -1,0 +1,50 @@
+//! SyncGroup (key 14): the leader brings the assignment, every member fetches its part.
+
+use bytes::Bytes;
+use highwater_groups::GroupCoordinator;
+use highwater_groups::state::{SyncReply, SyncRequest};
+use highwater_network::RequestContext;
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
+
+use super::group_answer::{code, owned, owned_option, reply, text_option};
+
+/// From this version on a member must name the protocol that it was sent (KIP-559).
+const NAMES_PROTOCOL: i16 = 5;
+
+/// Sends a member its assignment. The reply is parked until the leader has brought it.
+pub(super) fn handle(
+    groups: &GroupCoordinator,
+    ctx: &RequestContext,
+    request: SyncGroupRequest,
+) -> Reply {
+    let names_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
+    if ctx.api_version >= NAMES_PROTOCOL && !names_protocol {
+        let error = ResponseError::InconsistentGroupProtocol;
+        return respond(ctx, SyncReply::error(error)).into();
+    }
+    let assignments = request.assignments.iter().map(|assigned| {
+        let assignment = Bytes::copy_from_slice(&assigned.assignment);
+        (owned(&assigned.member_id), assignment)
+    });
+    let request = SyncRequest {
+        group_id: owned(&request.group_id),
+        generation: request.generation_id,
+        member_id: owned(&request.member_id),
+        instance_id: owned_option(request.group_instance_id.as_ref()),
+        protocol_type: owned_option(request.protocol_type.as_ref()),
+        protocol_name: owned_option(request.protocol_name.as_ref()),
+        assignments: assignments.collect(),
+    };
+    reply(ctx, groups.sync(request), respond)
+}
+
+fn respond(ctx: &RequestContext, reply: SyncReply) -> ResponseBody {
+    let response = SyncGroupResponse::default()
+        .with_error_code(code(ctx, reply.error))
+        .with_protocol_type(text_option(reply.protocol_type.as_ref()))
+        .with_protocol_name(text_option(reply.protocol_name.as_ref()))
+        .with_assignment(reply.assignment);
+    ctx.encode(&response)
+}

@@ -1,0 +1,100 @@
+//! CreatePartitions: more partitions for topics that exist.
+
+use highwater_network::RequestContext;
+use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions};
+use highwater_wire::Reply;
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
+use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, TopicName};
+use kafka_protocol::protocol::StrBytes;
+
+use crate::api::forwarding::Forwarded;
+use crate::api::metadata_change::{ChangeError, message, submit_within};
+use crate::node::ClusterPart;
+
+/// Handles a CreatePartitions request.
+pub(super) async fn handle(
+    part: &ClusterPart,
+    ctx: RequestContext,
+    request: CreatePartitionsRequest,
+) -> Reply {
+    let topics: Vec<MorePartitions> = request.topics.iter().map(more_partitions).collect();
+    let validate_only = request.validate_only;
+    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
+        let (mut records, results) = create_partitions(image, &topics)?;
+        if validate_only {
+            records.clear();
+        }
+        Ok((records, results))
+    });
+    let results = match submitted.await.map_err(ChangeError::into_refusal) {
+        Ok(results) => results,
+        Err((error, text)) => return refuse(&ctx, &request, error, text),
+    };
+    let responses = results.into_iter().map(|(name, result)| {
+        let response = CreatePartitionsTopicResult::default()
+            .with_name(TopicName(StrBytes::from_string(name)))
+            .with_error_message(None);
+        match result {
+            Ok(()) => response,
+            Err(error) => {
+                let code = error.error_code();
+                ctx.count_error(code);
+                // Kafka sends no text here.
+                let text =
+                    message(&error).filter(|_| code != ResponseError::UnknownTopicOrPartition);
+                response
+                    .with_error_code(code.code())
+                    .with_error_message(text)
+            }
+        }
+    });
+    ctx.encode(&CreatePartitionsResponse::default().with_results(responses.collect()))
+        .into()
+}
+
+fn more_partitions(topic: &CreatePartitionsTopic) -> MorePartitions {
+    let assignments = topic.assignments.as_ref().map(|assignments| {
+        assignments
+            .iter()
+            .map(|assignment| assignment.broker_ids.iter().map(|id| id.0).collect())
+            .collect()
+    });
+    MorePartitions {
+        name: topic.name.to_string(),
+        count: topic.count,
+        assignments,
+    }
+}
+
+/// Answers every topic of the request with the same error.
+fn refuse(
+    ctx: &RequestContext,
+    request: &CreatePartitionsRequest,
+    error: ResponseError,
+    message: Option<StrBytes>,
+) -> Reply {
+    let results = request.topics.iter().map(|topic| {
+        ctx.count_error(error);
+        CreatePartitionsTopicResult::default()
+            .with_name(topic.name.clone())
+            .with_error_code(error.code())
+            .with_error_message(message.clone())
+    });
+    ctx.encode(&CreatePartitionsResponse::default().with_results(results.collect()))
+        .into()
+}
+
+impl Forwarded for CreatePartitionsRequest {
+    fn refused(&self, error: ResponseError, _version: i16) -> CreatePartitionsResponse {
+        let results = self.topics.iter().map(|topic| {
+            CreatePartitionsTopicResult::default()
+                .with_name(topic.name.clone())
+                .with_error_code(error.code())
+                .with_error_message(None)
+        });
+        CreatePartitionsResponse::default().with_results(results.collect())
+    }
+}

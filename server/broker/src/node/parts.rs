@@ -1,0 +1,56 @@
+//! What the handlers of each family of APIs may use. Each field shares its state with the `Broker` field of that name.
+
+use std::sync::Arc;
+
+use highwater_config::DynamicConfig;
+use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_groups::GroupCoordinator;
+use highwater_peer::auto_topics::AutoTopicCreation;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+
+use super::stop_flag::StopFlag;
+use crate::fetch_session::FetchSessionCache;
+use crate::refusals::Refusals;
+
+/// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
+pub(crate) struct Parts {
+    pub(crate) records: Arc<RecordsPart>,
+    pub(crate) groups: Arc<GroupsPart>,
+    pub(crate) cluster: Arc<ClusterPart>,
+    pub(crate) controller: Arc<ControllerPart>,
+}
+
+/// For the APIs that write and read records.
+pub(crate) struct RecordsPart {
+    pub(crate) replicas: Arc<ReplicaManager>,
+    pub(crate) fetch_sessions: FetchSessionCache,
+    pub(crate) fetch_max_bytes: i32,
+    pub(crate) controller: ControllerHandle,
+    pub(crate) refusals: Refusals,
+    pub(crate) stop: StopFlag,
+}
+
+/// For the APIs that manage consumer groups and their offsets.
+pub(crate) struct GroupsPart {
+    pub(crate) groups: Arc<GroupCoordinator>,
+    pub(crate) auto_topics: AutoTopicCreation,
+    pub(crate) controller: ControllerHandle,
+    pub(crate) stop: StopFlag,
+}
+
+/// For the APIs that describe and change topics, configurations and the cluster.
+pub(crate) struct ClusterPart {
+    pub(crate) controller: ControllerHandle,
+    pub(crate) config: Arc<DynamicConfig>,
+    pub(crate) auto_topics: AutoTopicCreation,
+    pub(crate) refusals: Refusals,
+}
+
+/// For the APIs that brokers and other controllers call on a controller.
+pub(crate) struct ControllerPart {
+    pub(crate) controller: ControllerHandle,
+    pub(crate) broker_sessions: Arc<BrokerSessions>,
+    pub(crate) config: Arc<DynamicConfig>,
+    pub(crate) refusals: Refusals,
+    pub(crate) stop: StopFlag,
+}

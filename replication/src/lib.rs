@@ -2,8 +2,10 @@
 //!
 //! * [`state`]: the rules as pure functions.
 //! * [`cluster`]: what the cluster is, as an immutable image that metadata records change.
+//! * [`primitives`]: the decoder of Kafka's primitive types.
 //! * [`runtime`]: what drives the rules against `storage`.
 
 pub mod cluster;
+pub mod primitives;
 pub mod runtime;
 pub mod state;

@@ -1,10 +1,12 @@
-//! The flexible encoding of Kafka's metadata records, written for these records alone: this crate knows no request
-//! types and therefore no protocol crate.
+//! The flexible encoding of Kafka's metadata records.
 //!
 //! Every metadata record is flexible from version 0, so strings and arrays are compact, and each struct ends with
 //! its tagged fields. A length that is read is checked against the bytes that remain before anything is reserved.
 
 use uuid::Uuid;
+
+pub use crate::primitives::write_unsigned_varint;
+use crate::primitives::{self, Prefix, ReadError};
 
 /// Why a metadata record could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -18,7 +20,7 @@ pub enum RecordError {
     /// A variable-length integer has more than 5 bytes.
     #[error("variable-length integer is too long")]
     VarintTooLong,
-    /// A length, a count or a number lies outside what the field allows.
+    /// A length, a count or a number is outside what the field allows.
     #[error("{0} is out of range")]
     OutOfRange(&'static str),
     /// A field that may not be null is null.
@@ -43,95 +45,54 @@ pub enum RecordError {
     },
 }
 
-/// Reads fields one after the other from a record's bytes.
-#[derive(Debug)]
-pub struct Reader<'a> {
-    remaining: &'a [u8],
+impl From<ReadError> for RecordError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Truncated => Self::Truncated,
+            ReadError::VarintTooLong => Self::VarintTooLong,
+            ReadError::VarintOverflow => Self::OutOfRange("variable-length integer"),
+        }
+    }
 }
+
+/// A [`primitives::Reader`] with the errors of metadata records.
+#[derive(Debug)]
+pub struct Reader<'a>(primitives::Reader<'a>);
 
 impl<'a> Reader<'a> {
     /// A reader at the first of `bytes`.
     pub fn new(bytes: &'a [u8]) -> Self {
-        Self { remaining: bytes }
+        Self(primitives::Reader::strict(bytes))
     }
 
     /// How many bytes are not read yet.
     pub fn remaining_bytes(&self) -> usize {
-        self.remaining.len()
+        self.0.remaining().len()
     }
 
     /// The next `count` bytes.
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], RecordError> {
-        let (taken, rest) = self
-            .remaining
-            .split_at_checked(count)
-            .ok_or(RecordError::Truncated)?;
-        self.remaining = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], RecordError> {
-        let (taken, rest) = self
-            .remaining
-            .split_first_chunk::<N>()
-            .ok_or(RecordError::Truncated)?;
-        self.remaining = rest;
-        Ok(*taken)
+        Ok(self.0.take(count)?)
     }
 
     /// An unsigned variable-length integer of at most 5 bytes.
     pub fn unsigned_varint(&mut self) -> Result<u32, RecordError> {
-        let mut value = 0u64;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.array::<1>()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return u32::try_from(value)
-                    .map_err(|_| RecordError::OutOfRange("variable-length integer"));
-            }
-        }
-        Err(RecordError::VarintTooLong)
+        Ok(self.0.unsigned_varint()?)
     }
 
-    /// A compact length: `None` is null; never more than the bytes that remain, as each element takes at least one.
-    fn compact_length(&mut self) -> Result<Option<usize>, RecordError> {
-        let raw = self.unsigned_varint()?;
-        let Some(length) = raw.checked_sub(1) else {
-            return Ok(None);
-        };
-        let length = length as usize;
-        if length > self.remaining.len() {
-            return Err(RecordError::Truncated);
-        }
-        Ok(Some(length))
-    }
-
-    /// Hands each tagged field to `on_field`, which returns false for a tag that it does not know (it is skipped).
+    /// Calls `on_field` for each tagged field; it returns false for an unknown tag, which is skipped.
     pub fn tagged_fields(
         &mut self,
         mut on_field: impl FnMut(u32, &mut Reader<'a>) -> Result<bool, RecordError>,
     ) -> Result<(), RecordError> {
-        let count = self.unsigned_varint()?;
-        for _ in 0..count {
-            let tag = self.unsigned_varint()?;
-            let size = self.unsigned_varint()? as usize;
-            let mut field = Reader::new(self.take(size)?);
-            let known = on_field(tag, &mut field)?;
-            if known && field.remaining_bytes() > 0 {
+        self.0.tagged_fields(|tag, field| {
+            let mut field = Reader(field);
+            if on_field(tag, &mut field)? && field.remaining_bytes() > 0 {
                 return Err(RecordError::TrailingBytes(field.remaining_bytes()));
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
-}
-
-/// Appends an unsigned variable-length integer.
-pub fn write_unsigned_varint(mut value: u32, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 fn write_compact_length(length: usize, out: &mut Vec<u8>) {
@@ -165,7 +126,7 @@ macro_rules! integer_field {
                 out.extend_from_slice(&self.to_be_bytes());
             }
             fn decode(_version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
-                Ok(Self::from_be_bytes(reader.array()?))
+                Ok(Self::from_be_bytes(reader.0.array()?))
             }
         }
     )*};
@@ -177,7 +138,7 @@ impl Field for bool {
         out.push(u8::from(*self));
     }
     fn decode(_version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
-        Ok(reader.array::<1>()?[0] != 0)
+        Ok(reader.0.array::<1>()?[0] != 0)
     }
 }
 
@@ -186,7 +147,7 @@ impl Field for Uuid {
         out.extend_from_slice(self.as_bytes());
     }
     fn decode(_version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
-        Ok(Uuid::from_bytes(reader.array()?))
+        Ok(Uuid::from_bytes(reader.0.array()?))
     }
 }
 
@@ -201,7 +162,7 @@ impl Field for Option<String> {
         }
     }
     fn decode(_version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
-        let Some(length) = reader.compact_length()? else {
+        let Some(length) = reader.0.length(Prefix::Compact)? else {
             return Ok(None);
         };
         if length > i16::MAX as usize {
@@ -231,7 +192,7 @@ impl<T: Field> Field for Option<Vec<T>> {
         }
     }
     fn decode(version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError> {
-        let Some(length) = reader.compact_length()? else {
+        let Some(length) = reader.0.length(Prefix::Compact)? else {
             return Ok(None);
         };
         let mut elements = Vec::with_capacity(length.min(1024));

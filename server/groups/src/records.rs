@@ -5,7 +5,8 @@
 //! tag 0, or in version 1 when the client gave a retention time of its own; groups are written in version 3. All
 //! versions from 0 are read.
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{BufMut, Bytes};
+use highwater_wire::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
 use thiserror::Error;
 use uuid::Uuid;
 
@@ -122,6 +123,15 @@ pub enum RecordError {
     UnknownVersion(i16),
 }
 
+impl From<ReadError> for RecordError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Truncated => Self::TooShort,
+            ReadError::VarintTooLong | ReadError::VarintOverflow => Self::InvalidVarint,
+        }
+    }
+}
+
 impl GroupRecord {
     /// The key's bytes. Fails when a name is longer than 32,767 bytes, as in Kafka.
     pub fn key(&self) -> Result<Bytes, RecordError> {
@@ -161,16 +171,16 @@ impl GroupRecord {
     /// Reads a record. `None` is a record of a kind that is not known here (groups of newer protocols), which a reader
     /// passes over.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, RecordError> {
-        let mut key = Reader(key);
-        match key.i16()? {
+        let key = &mut Reader::new(key);
+        match key.int16()? {
             OFFSET_COMMIT_KEY_LEGACY | OFFSET_COMMIT_KEY => Ok(Some(GroupRecord::OffsetCommit {
-                group: key.string()?,
-                topic: key.string()?,
-                partition: key.i32()?,
+                group: read_string(key, false)?,
+                topic: read_string(key, false)?,
+                partition: key.int32()?,
                 value: value.map(OffsetCommitValue::decode).transpose()?,
             })),
             GROUP_METADATA_KEY => Ok(Some(GroupRecord::GroupMetadata {
-                group: key.string()?,
+                group: read_string(key, false)?,
                 value: value.map(GroupMetadataValue::decode).transpose()?,
             })),
             _ => Ok(None),
@@ -194,11 +204,11 @@ impl OffsetCommitValue {
             put_compact_string(&mut out, &self.metadata)?;
             out.put_i64(self.commit_timestamp_ms);
             if self.topic_id.is_nil() {
-                put_unsigned_varint(&mut out, 0);
+                write_unsigned_varint(0, &mut out);
             } else {
-                put_unsigned_varint(&mut out, 1);
-                put_unsigned_varint(&mut out, TOPIC_ID_TAG);
-                put_unsigned_varint(&mut out, 16);
+                write_unsigned_varint(1, &mut out);
+                write_unsigned_varint(TOPIC_ID_TAG, &mut out);
+                write_unsigned_varint(16, &mut out);
                 out.put_slice(self.topic_id.as_bytes());
             }
         }
@@ -206,25 +216,21 @@ impl OffsetCommitValue {
     }
 
     fn decode(value: &[u8]) -> Result<Self, RecordError> {
-        let mut value = Reader(value);
-        let version = value.version()?;
+        let value = &mut Reader::new(value);
+        let version = read_version(value)?;
         let flexible = version >= NEWEST_VERSION;
-        let offset = value.i64()?;
-        let leader_epoch = if version >= 3 { value.i32()? } else { -1 };
-        let metadata = if flexible {
-            value.compact_string()?
-        } else {
-            value.string()?
-        };
-        let commit_timestamp_ms = value.i64()?;
+        let offset = value.int64()?;
+        let leader_epoch = if version >= 3 { value.int32()? } else { -1 };
+        let metadata = read_string(value, flexible)?;
+        let commit_timestamp_ms = value.int64()?;
         let expire_timestamp_ms = if version == 1 {
-            Some(value.i64()?).filter(|at_ms| *at_ms != -1)
+            Some(value.int64()?).filter(|at_ms| *at_ms != -1)
         } else {
             None
         };
         let mut topic_id = Uuid::nil();
         if flexible {
-            value.tagged_fields(|tag, mut field| {
+            value.tagged_fields::<ReadError>(|tag, mut field| {
                 if tag == TOPIC_ID_TAG {
                     topic_id = Uuid::from_u128(u128::from_be_bytes(field.array()?));
                 }
@@ -266,21 +272,21 @@ impl GroupMetadataValue {
     }
 
     fn decode(value: &[u8]) -> Result<Self, RecordError> {
-        let mut value = Reader(value);
-        let version = value.version()?;
+        let value = &mut Reader::new(value);
+        let version = read_version(value)?;
         let flexible = version >= NEWEST_VERSION;
-        let protocol_type = value.any_string(flexible)?;
-        let generation = value.i32()?;
-        let protocol = value.any_nullable_string(flexible)?;
-        let leader = value.any_nullable_string(flexible)?;
-        let current_state_timestamp_ms = if version >= 2 { value.i64()? } else { -1 };
-        let count = value.array_length(flexible)?;
+        let protocol_type = read_string(value, flexible)?;
+        let generation = value.int32()?;
+        let protocol = read_nullable_string(value, flexible)?;
+        let leader = read_nullable_string(value, flexible)?;
+        let current_state_timestamp_ms = if version >= 2 { value.int64()? } else { -1 };
+        let count = read_array_length(value, flexible)?;
         let mut members = Vec::new();
         for _ in 0..count {
-            members.push(MemberMetadata::decode(&mut value, version)?);
+            members.push(MemberMetadata::decode(value, version)?);
         }
         if flexible {
-            value.tagged_fields(|_, _| Ok(()))?;
+            value.skip_tagged_fields()?;
         }
         Ok(GroupMetadataValue {
             protocol_type,
@@ -297,148 +303,59 @@ impl MemberMetadata {
     fn decode(value: &mut Reader<'_>, version: i16) -> Result<Self, RecordError> {
         let flexible = version >= NEWEST_VERSION;
         let member = MemberMetadata {
-            member_id: value.any_string(flexible)?,
+            member_id: read_string(value, flexible)?,
             group_instance_id: if version >= 3 {
-                value.any_nullable_string(flexible)?
+                read_nullable_string(value, flexible)?
             } else {
                 None
             },
-            client_id: value.any_string(flexible)?,
-            client_host: value.any_string(flexible)?,
-            rebalance_timeout_ms: if version >= 1 { value.i32()? } else { -1 },
-            session_timeout_ms: value.i32()?,
-            subscription: value.any_bytes(flexible)?,
-            assignment: value.any_bytes(flexible)?,
+            client_id: read_string(value, flexible)?,
+            client_host: read_string(value, flexible)?,
+            rebalance_timeout_ms: if version >= 1 { value.int32()? } else { -1 },
+            session_timeout_ms: value.int32()?,
+            subscription: read_bytes(value, flexible)?,
+            assignment: read_bytes(value, flexible)?,
         };
         if flexible {
-            value.tagged_fields(|_, _| Ok(()))?;
+            value.skip_tagged_fields()?;
         }
         Ok(member)
     }
 }
 
-/// A cursor over bytes that may come from a damaged or foreign log.
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, length: usize) -> Result<&'a [u8], RecordError> {
-        let (taken, rest) = self
-            .0
-            .split_at_checked(length)
-            .ok_or(RecordError::TooShort)?;
-        self.0 = rest;
-        Ok(taken)
+fn read_version(reader: &mut Reader<'_>) -> Result<i16, RecordError> {
+    match reader.int16()? {
+        version @ 0..=NEWEST_VERSION => Ok(version),
+        version => Err(RecordError::UnknownVersion(version)),
     }
+}
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], RecordError> {
-        let (taken, rest) = self
-            .0
-            .split_first_chunk::<N>()
-            .ok_or(RecordError::TooShort)?;
-        self.0 = rest;
-        Ok(*taken)
-    }
+/// Of the negative lengths, only -1 is null.
+fn read_nullable_string(
+    reader: &mut Reader<'_>,
+    flexible: bool,
+) -> Result<Option<String>, RecordError> {
+    let length = match reader.raw_length(Prefix::of_string(flexible))? {
+        -1 => return Ok(None),
+        length => usize::try_from(length).map_err(|_| RecordError::NegativeLength)?,
+    };
+    let text = str::from_utf8(reader.take(length)?).map_err(|_| RecordError::InvalidUtf8)?;
+    Ok(Some(text.to_owned()))
+}
 
-    fn i16(&mut self) -> Result<i16, RecordError> {
-        Ok(i16::from_be_bytes(self.array()?))
-    }
+fn read_string(reader: &mut Reader<'_>, flexible: bool) -> Result<String, RecordError> {
+    read_nullable_string(reader, flexible)?.ok_or(RecordError::NegativeLength)
+}
 
-    fn i32(&mut self) -> Result<i32, RecordError> {
-        Ok(i32::from_be_bytes(self.array()?))
-    }
+fn read_bytes(reader: &mut Reader<'_>, flexible: bool) -> Result<Bytes, RecordError> {
+    let length = read_array_length(reader, flexible)?;
+    Ok(Bytes::copy_from_slice(reader.take(length)?))
+}
 
-    fn i64(&mut self) -> Result<i64, RecordError> {
-        Ok(i64::from_be_bytes(self.array()?))
-    }
-
-    fn version(&mut self) -> Result<i16, RecordError> {
-        match self.i16()? {
-            version @ 0..=NEWEST_VERSION => Ok(version),
-            version => Err(RecordError::UnknownVersion(version)),
-        }
-    }
-
-    fn unsigned_varint(&mut self) -> Result<u32, RecordError> {
-        let mut value = 0_u32;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.array()?;
-            value |= u32::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(RecordError::InvalidVarint)
-    }
-
-    /// A length in front of a string, an array or bytes; -1 is null.
-    fn length(&mut self, flexible: bool, short: bool) -> Result<Option<usize>, RecordError> {
-        if flexible {
-            return Ok((self.unsigned_varint()? as usize).checked_sub(1));
-        }
-        let length = if short {
-            i32::from(self.i16()?)
-        } else {
-            self.i32()?
-        };
-        match length {
-            -1 => Ok(None),
-            length => usize::try_from(length)
-                .map(Some)
-                .map_err(|_| RecordError::NegativeLength),
-        }
-    }
-
-    fn any_nullable_string(&mut self, flexible: bool) -> Result<Option<String>, RecordError> {
-        let Some(length) = self.length(flexible, true)? else {
-            return Ok(None);
-        };
-        let bytes = self.take(length)?;
-        let text = std::str::from_utf8(bytes).map_err(|_| RecordError::InvalidUtf8)?;
-        Ok(Some(text.to_owned()))
-    }
-
-    fn any_string(&mut self, flexible: bool) -> Result<String, RecordError> {
-        self.any_nullable_string(flexible)?
-            .ok_or(RecordError::NegativeLength)
-    }
-
-    fn string(&mut self) -> Result<String, RecordError> {
-        self.any_string(false)
-    }
-
-    fn compact_string(&mut self) -> Result<String, RecordError> {
-        self.any_string(true)
-    }
-
-    fn any_bytes(&mut self, flexible: bool) -> Result<Bytes, RecordError> {
-        let length = self
-            .length(flexible, false)?
-            .ok_or(RecordError::NegativeLength)?;
-        Ok(Bytes::copy_from_slice(self.take(length)?))
-    }
-
-    /// The count of an array, of which every element takes at least one byte.
-    fn array_length(&mut self, flexible: bool) -> Result<usize, RecordError> {
-        let count = self
-            .length(flexible, false)?
-            .ok_or(RecordError::NegativeLength)?;
-        if count > self.0.remaining() {
-            return Err(RecordError::TooShort);
-        }
-        Ok(count)
-    }
-
-    fn tagged_fields(
-        &mut self,
-        mut on_field: impl FnMut(u32, Reader<'a>) -> Result<(), RecordError>,
-    ) -> Result<(), RecordError> {
-        for _ in 0..self.unsigned_varint()? {
-            let tag = self.unsigned_varint()?;
-            let size = self.unsigned_varint()? as usize;
-            on_field(tag, Reader(self.take(size)?))?;
-        }
-        Ok(())
-    }
+fn read_array_length(reader: &mut Reader<'_>, flexible: bool) -> Result<usize, RecordError> {
+    reader
+        .length(Prefix::of_array(flexible))?
+        .ok_or(RecordError::NegativeLength)
 }
 
 fn put_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
@@ -460,7 +377,7 @@ fn put_nullable_string(out: &mut Vec<u8>, text: Option<&str>) -> Result<(), Reco
 fn put_compact_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
     // Kafka refuses longer ones too: its string length is an i16 in every encoding it checks.
     let length = i16::try_from(text.len()).map_err(|_| RecordError::TooLong)?;
-    put_unsigned_varint(out, length as u32 + 1);
+    write_unsigned_varint(length as u32 + 1, out);
     out.put_slice(text.as_bytes());
     Ok(())
 }
@@ -469,14 +386,6 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Result<(), RecordError> {
     out.put_i32(i32::try_from(bytes.len()).map_err(|_| RecordError::TooLong)?);
     out.put_slice(bytes);
     Ok(())
-}
-
-fn put_unsigned_varint(out: &mut Vec<u8>, mut value: u32) {
-    while value >= 0x80 {
-        out.put_u8(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.put_u8(value as u8);
 }
 
 #[cfg(test)]

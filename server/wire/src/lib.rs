@@ -9,6 +9,7 @@ pub mod request_shape;
 pub mod topic_id_requests;
 
 pub use decode::{DecodeError, decode};
+pub use highwater_replication::primitives;
 pub use reply::{CloseReason, Dispatched, Reply, ResponseBody, ResponseWriter};
 
 /// One more than the highest api key that a table may hold.

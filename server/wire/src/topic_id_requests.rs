@@ -1,7 +1,9 @@
 //! OffsetCommit and OffsetFetch requests in version 10, which name topics by id. kafka-protocol knows the fields and the
 //! responses, but decodes the requests up to version 9 only.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+use bytes::Bytes;
+use highwater_replication::primitives::{Prefix, Reader};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -72,25 +74,8 @@ impl Decodable for OffsetCommit {
         if version < TOPIC_IDS {
             return OffsetCommitRequest::decode(buf, version).map(OffsetCommit);
         }
-        let request = OffsetCommitRequest::default()
-            .with_group_id(GroupId(string(buf)?))
-            .with_generation_id_or_member_epoch(buf.try_get_i32()?)
-            .with_member_id(string(buf)?)
-            .with_group_instance_id(nullable_string(buf)?)
-            .with_topics(array(buf, commit_topic)?);
-        skip_tagged_fields(buf)?;
-        Ok(OffsetCommit(request))
+        read_from(buf, commit).map(OffsetCommit)
     }
-}
-
-fn commit_topic<B: ByteBuf>(buf: &mut B) -> Result<OffsetCommitRequestTopic> {
-    let topic = OffsetCommitRequestTopic::default()
-        .with_topic_id(topic_id(buf)?)
-        .with_partitions(array(buf, |buf| {
-            OffsetCommitRequestPartition::decode(buf, TOPIC_NAMES)
-        })?);
-    skip_tagged_fields(buf)?;
-    Ok(topic)
 }
 
 impl Decodable for OffsetFetch {
@@ -98,95 +83,100 @@ impl Decodable for OffsetFetch {
         if version < TOPIC_IDS {
             return OffsetFetchRequest::decode(buf, version).map(OffsetFetch);
         }
-        let request = OffsetFetchRequest::default()
-            .with_groups(array(buf, fetch_group)?)
-            .with_require_stable(buf.try_get_u8()? != 0);
-        skip_tagged_fields(buf)?;
-        Ok(OffsetFetch(request))
+        read_from(buf, fetch).map(OffsetFetch)
     }
 }
 
-fn fetch_group<B: ByteBuf>(buf: &mut B) -> Result<OffsetFetchRequestGroup> {
-    let group = OffsetFetchRequestGroup::default()
-        .with_group_id(GroupId(string(buf)?))
-        .with_member_id(nullable_string(buf)?)
-        .with_member_epoch(buf.try_get_i32()?)
-        .with_topics(nullable_array(buf, fetch_topic)?);
-    skip_tagged_fields(buf)?;
-    Ok(group)
+/// Advances `buf` by what `read` consumes. `read` also gets the whole body, so that strings share its memory.
+fn read_from<T>(
+    buf: &mut impl ByteBuf,
+    read: fn(&mut Reader<'_>, &Bytes) -> Result<T>,
+) -> Result<T> {
+    let body = buf.peek_bytes(0..buf.remaining());
+    let mut reader = Reader::new(&body);
+    let request = read(&mut reader, &body)?;
+    buf.advance(body.len() - reader.remaining().len());
+    Ok(request)
 }
 
-fn fetch_topic<B: ByteBuf>(buf: &mut B) -> Result<OffsetFetchRequestTopics> {
-    let topic = OffsetFetchRequestTopics::default()
-        .with_topic_id(topic_id(buf)?)
-        .with_partition_indexes(array(buf, |buf| Ok(buf.try_get_i32()?))?);
-    skip_tagged_fields(buf)?;
+fn commit(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetCommitRequest> {
+    let request = OffsetCommitRequest::default()
+        .with_group_id(GroupId(string(reader, body)?))
+        .with_generation_id_or_member_epoch(reader.int32()?)
+        .with_member_id(string(reader, body)?)
+        .with_group_instance_id(nullable_string(reader, body)?)
+        .with_topics(array(reader, commit_topic)?);
+    reader.skip_tagged_fields()?;
+    Ok(request)
+}
+
+fn commit_topic(reader: &mut Reader<'_>) -> Result<OffsetCommitRequestTopic> {
+    let topic = OffsetCommitRequestTopic::default()
+        .with_topic_id(Uuid::from_bytes(reader.array()?))
+        .with_partitions(array(reader, commit_partition)?);
+    reader.skip_tagged_fields()?;
     Ok(topic)
 }
 
-fn topic_id<B: ByteBuf>(buf: &mut B) -> Result<Uuid> {
-    Ok(Uuid::from_u128(buf.try_get_u128()?))
+fn commit_partition(reader: &mut Reader<'_>) -> Result<OffsetCommitRequestPartition> {
+    let mut remaining = reader.remaining();
+    let partition = OffsetCommitRequestPartition::decode(&mut remaining, TOPIC_NAMES)?;
+    *reader = Reader::new(remaining);
+    Ok(partition)
 }
 
-fn unsigned_varint<B: ByteBuf>(buf: &mut B) -> Result<u32> {
-    let mut value = 0_u32;
-    for shift in (0..35).step_by(7) {
-        let byte = buf.try_get_u8()?;
-        value |= u32::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
-        if byte & 0x80 == 0 {
-            return Ok(value);
-        }
-    }
-    bail!("variable-length integer is too long")
+fn fetch(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetFetchRequest> {
+    let request = OffsetFetchRequest::default()
+        .with_groups(array(reader, |reader| fetch_group(reader, body))?)
+        .with_require_stable(reader.array::<1>()? != [0]);
+    reader.skip_tagged_fields()?;
+    Ok(request)
 }
 
-/// A length, which is sent plus one so that 0 is null; no element is shorter than a byte.
-fn length<B: ByteBuf>(buf: &mut B) -> Result<Option<usize>> {
-    let length = usize::try_from(unsigned_varint(buf)?)?.checked_sub(1);
-    if length.is_some_and(|length| length > buf.remaining()) {
-        bail!("length is larger than what is left");
-    }
-    Ok(length)
+fn fetch_group(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetFetchRequestGroup> {
+    let group = OffsetFetchRequestGroup::default()
+        .with_group_id(GroupId(string(reader, body)?))
+        .with_member_id(nullable_string(reader, body)?)
+        .with_member_epoch(reader.int32()?)
+        .with_topics(nullable_array(reader, fetch_topic)?);
+    reader.skip_tagged_fields()?;
+    Ok(group)
 }
 
-fn nullable_string<B: ByteBuf>(buf: &mut B) -> Result<Option<StrBytes>> {
-    let Some(length) = length(buf)? else {
+fn fetch_topic(reader: &mut Reader<'_>) -> Result<OffsetFetchRequestTopics> {
+    let topic = OffsetFetchRequestTopics::default()
+        .with_topic_id(Uuid::from_bytes(reader.array()?))
+        .with_partition_indexes(array(reader, |reader| Ok(reader.int32()?))?);
+    reader.skip_tagged_fields()?;
+    Ok(topic)
+}
+
+fn nullable_string(reader: &mut Reader<'_>, body: &Bytes) -> Result<Option<StrBytes>> {
+    let Some(bytes) = reader.nullable_bytes(Prefix::Compact)? else {
         return Ok(None);
     };
-    Ok(Some(StrBytes::from_utf8(buf.copy_to_bytes(length))?))
+    Ok(Some(StrBytes::from_utf8(body.slice_ref(bytes))?))
 }
 
-fn string<B: ByteBuf>(buf: &mut B) -> Result<StrBytes> {
-    nullable_string(buf)?.context("string is null")
+fn string(reader: &mut Reader<'_>, body: &Bytes) -> Result<StrBytes> {
+    nullable_string(reader, body)?.context("string is null")
 }
 
-fn nullable_array<B: ByteBuf, T>(
-    buf: &mut B,
-    mut element: impl FnMut(&mut B) -> Result<T>,
+fn nullable_array<T>(
+    reader: &mut Reader<'_>,
+    mut element: impl FnMut(&mut Reader<'_>) -> Result<T>,
 ) -> Result<Option<Vec<T>>> {
-    let Some(length) = length(buf)? else {
-        return Ok(None);
-    };
-    (0..length)
-        .map(|_| element(buf))
-        .collect::<Result<_>>()
-        .map(Some)
+    let count = reader.length(Prefix::Compact)?;
+    count
+        .map(|count| (0..count).map(|_| element(reader)).collect())
+        .transpose()
 }
 
-fn array<B: ByteBuf, T>(buf: &mut B, element: impl FnMut(&mut B) -> Result<T>) -> Result<Vec<T>> {
-    nullable_array(buf, element)?.context("array is null")
-}
-
-fn skip_tagged_fields<B: ByteBuf>(buf: &mut B) -> Result<()> {
-    for _ in 0..unsigned_varint(buf)? {
-        let _tag = unsigned_varint(buf)?;
-        let size = usize::try_from(unsigned_varint(buf)?)?;
-        if size > buf.remaining() {
-            bail!("tagged field is larger than what is left");
-        }
-        buf.advance(size);
-    }
-    Ok(())
+fn array<T>(
+    reader: &mut Reader<'_>,
+    element: impl FnMut(&mut Reader<'_>) -> Result<T>,
+) -> Result<Vec<T>> {
+    nullable_array(reader, element)?.context("array is null")
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use highwater_wire::primitives::{Prefix, Reader};
 use kafka_protocol::ResponseError;
 
 use super::join::JoinReply;
@@ -394,20 +395,16 @@ impl Group {
 }
 
 /// The topics of a consumer's subscription: its version, then an array of names; what follows does not matter here.
-fn subscription_topics(mut metadata: Bytes) -> Option<Vec<Box<str>>> {
-    let version = metadata.try_get_i16().ok()?;
+fn subscription_topics(metadata: Bytes) -> Option<Vec<Box<str>>> {
+    let mut reader = Reader::new(&metadata);
+    let version = reader.int16().ok()?;
     if version < 0 {
         return None;
     }
-    let count = usize::try_from(metadata.try_get_i32().ok()?).ok()?;
     let mut topics = Vec::new();
-    for _ in 0..count {
-        let length = usize::try_from(metadata.try_get_i16().ok()?).ok()?;
-        if length > metadata.len() {
-            return None;
-        }
-        let name = metadata.split_to(length);
-        topics.push(std::str::from_utf8(&name).ok()?.into());
+    for _ in 0..reader.length(Prefix::Int32).ok()?? {
+        let name = reader.nullable_bytes(Prefix::Int16).ok()??;
+        topics.push(str::from_utf8(name).ok()?.into());
     }
     Some(topics)
 }

@@ -7,11 +7,12 @@ use highwater_metadata::SnapshotId;
 use highwater_storage::record_batch::{
     BatchHeader, ControlRecord, NO_SEQUENCE, Record, increment_sequence, verify_crc,
 };
+use highwater_wire::primitives::Reader;
 
 use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
 use super::{Findings, ToolError, absolute, base_offset};
-use crate::records::{Message, Reader, schemas};
+use crate::records::{Message, ReadError, schemas};
 
 /// How much is printed.
 #[derive(Debug, Clone, Copy)]
@@ -211,9 +212,11 @@ fn control(record: &Record) -> Result<String, ToolError> {
     };
     // Each begins with a field that tells its version; it is a field of the message, too.
     let value = value.ok_or_else(|| failed(&"its value is null"))?;
-    let version = Reader::new(value).int16().map_err(|error| failed(&error))?;
+    let version = Reader::strict(value)
+        .int16()
+        .map_err(|error| failed(&ReadError::from(error)))?;
     let json = schema
-        .read(&mut Reader::new(value), version)
+        .read(&mut Reader::strict(value), version)
         .map_err(|error| failed(&error))?;
     Ok(format!("{title}{json}"))
 }

@@ -1,8 +1,10 @@
 //! Records of `__consumer_offsets`, `__transaction_state` and `__share_group_state`.
 
+use highwater_wire::primitives::Reader;
+
 use super::reader::ReadError;
 use super::schema::Message;
-use super::{Json, Reader, schemas};
+use super::{Json, schemas};
 
 /// Whose records they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,7 +70,7 @@ impl CoordinatorKind {
         value: Option<&[u8]>,
     ) -> Result<CoordinatorRecord, CoordinatorError> {
         let (keys, values) = self.tables();
-        let mut reader = Reader::new(key);
+        let mut reader = Reader::strict(key);
         let api_key = reader
             .int16()
             .map_err(|_| CoordinatorError::NoVersion("key"))?;
@@ -80,7 +82,7 @@ impl CoordinatorKind {
             None => None,
             Some(value) => {
                 let schema = Message::find(values, api_key).ok_or(unknown)?;
-                let mut reader = Reader::new(value);
+                let mut reader = Reader::strict(value);
                 let version = reader
                     .int16()
                     .map_err(|_| CoordinatorError::NoVersion("value"))?;
@@ -138,7 +140,7 @@ fn replace(member: &mut Json, name: &str, schema: &Message) {
         return;
     };
     let Json::Binary(bytes) = &*field else { return };
-    let mut reader = Reader::new(bytes);
+    let mut reader = Reader::strict(bytes);
     let read = reader
         .int16()
         .and_then(|version| schema.read(&mut reader, version));

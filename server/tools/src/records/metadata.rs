@@ -1,10 +1,11 @@
 //! Records of the metadata log.
 
 use highwater_wire::kafka_names::constant_name;
+use highwater_wire::primitives::Reader;
 
 use super::reader::ReadError;
 use super::schema::Message;
-use super::{Json, Reader, schemas};
+use super::{Json, schemas};
 
 /// The frame's only version.
 const FRAME_VERSION: i16 = 1;
@@ -51,7 +52,7 @@ pub(crate) enum MetadataError {
 /// # Errors
 /// See [`MetadataError`].
 pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json, MetadataError> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = Reader::strict(bytes);
     match number(&mut reader, "frame version")? {
         FRAME_VERSION => {}
         0 => return Err(MetadataError::Preview),

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use highwater_wire::primitives::{self, Prefix, Reader};
 
 use super::json::Json;
 use super::schema::{Default, Field, Kind, Message, has};
@@ -28,84 +29,13 @@ pub(crate) enum ReadError {
     Varint,
 }
 
-/// Takes values off the front of a message.
-#[derive(Debug)]
-pub(crate) struct Reader<'a> {
-    rest: &'a [u8],
-}
-
-impl<'a> Reader<'a> {
-    /// A reader at the first of `bytes`.
-    #[must_use]
-    pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes }
-    }
-
-    /// What was not read yet.
-    #[must_use]
-    pub(crate) fn remaining(&self) -> &'a [u8] {
-        self.rest
-    }
-
-    /// The next `count` bytes.
-    ///
-    /// # Errors
-    /// When there are fewer.
-    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], ReadError> {
-        let (taken, rest) = self
-            .rest
-            .split_at_checked(count)
-            .ok_or(ReadError::Truncated)?;
-        self.rest = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], ReadError> {
-        let (taken, rest) = self
-            .rest
-            .split_first_chunk::<N>()
-            .ok_or(ReadError::Truncated)?;
-        self.rest = rest;
-        Ok(*taken)
-    }
-
-    /// A signed number in two bytes.
-    ///
-    /// # Errors
-    /// When there are fewer.
-    pub(crate) fn int16(&mut self) -> Result<i16, ReadError> {
-        self.array().map(i16::from_be_bytes)
-    }
-
-    /// A number of variable length, at most five bytes.
-    ///
-    /// # Errors
-    /// When it is cut off or too long.
-    pub(crate) fn unsigned_varint(&mut self) -> Result<u32, ReadError> {
-        let mut value = 0u64;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.array()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return u32::try_from(value).map_err(|_| ReadError::Varint);
+impl From<primitives::ReadError> for ReadError {
+    fn from(error: primitives::ReadError) -> Self {
+        match error {
+            primitives::ReadError::Truncated => Self::Truncated,
+            primitives::ReadError::VarintTooLong | primitives::ReadError::VarintOverflow => {
+                Self::Varint
             }
-        }
-        Err(ReadError::Varint)
-    }
-
-    /// A length or a count; `None` is null.
-    fn length(&mut self, kind: &Kind, is_flexible: bool) -> Result<Option<usize>, ReadError> {
-        let length = if is_flexible {
-            i64::from(self.unsigned_varint()?) - 1
-        } else if matches!(kind, Kind::Text) {
-            i64::from(self.int16()?)
-        } else {
-            i64::from(i32::from_be_bytes(self.array()?))
-        };
-        match usize::try_from(length) {
-            Ok(length) if length > self.rest.len() => Err(ReadError::Truncated),
-            Ok(length) => Ok(Some(length)),
-            Err(_) => Ok(None),
         }
     }
 }
@@ -171,10 +101,7 @@ impl Form {
         values: &mut [Option<Json>],
         reader: &mut Reader<'_>,
     ) -> Result<(), ReadError> {
-        for _ in 0..reader.unsigned_varint()? {
-            let tag = reader.unsigned_varint()?;
-            let size = reader.unsigned_varint()? as usize;
-            let mut content = Reader::new(reader.take(size)?);
+        reader.tagged_fields(|tag, mut content| {
             let known = fields
                 .iter()
                 .zip(values.iter_mut())
@@ -183,8 +110,8 @@ impl Form {
                 let read = self.field(field, &mut content)?;
                 *value = (read != self.default(field)).then_some(read);
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn field(self, field: &Field, reader: &mut Reader<'_>) -> Result<Json, ReadError> {
@@ -206,21 +133,19 @@ impl Form {
             Kind::Int8 => Json::Number(i8::from_be_bytes(reader.array()?).into()),
             Kind::Int16 => Json::Number(reader.int16()?.into()),
             Kind::Uint16 => Json::Number(u16::from_be_bytes(reader.array()?).into()),
-            Kind::Int32 => Json::Number(i32::from_be_bytes(reader.array()?).into()),
-            Kind::Int64 => Json::Number(i64::from_be_bytes(reader.array()?)),
+            Kind::Int32 => Json::Number(reader.int32()?.into()),
+            Kind::Int64 => Json::Number(reader.int64()?),
             Kind::Float64 => Json::Double(f64::from_be_bytes(reader.array()?)),
             Kind::Uuid => Json::Text(URL_SAFE_NO_PAD.encode(reader.array::<16>()?)),
-            Kind::Text => match reader.length(kind, self.is_flexible)? {
-                Some(length) => {
-                    Json::Text(String::from_utf8_lossy(reader.take(length)?).into_owned())
-                }
+            Kind::Text => match reader.nullable_bytes(Prefix::of_string(self.is_flexible))? {
+                Some(bytes) => Json::Text(String::from_utf8_lossy(bytes).into_owned()),
                 None => Json::Null,
             },
-            Kind::Binary => match reader.length(kind, self.is_flexible)? {
-                Some(length) => Json::Binary(reader.take(length)?.to_vec()),
+            Kind::Binary => match reader.nullable_bytes(Prefix::of_array(self.is_flexible))? {
+                Some(bytes) => Json::Binary(bytes.to_vec()),
                 None => Json::Null,
             },
-            Kind::Array(element) => match reader.length(kind, self.is_flexible)? {
+            Kind::Array(element) => match reader.length(Prefix::of_array(self.is_flexible))? {
                 Some(count) => {
                     let mut elements = Vec::new();
                     for _ in 0..count {

@@ -10,7 +10,10 @@
 mod rewrite;
 mod shapes;
 
+use std::mem;
+
 use bytes::{Buf as _, Bytes};
+use highwater_replication::primitives::{Prefix, ReadError, Reader};
 use kafka_protocol::protocol::StrBytes;
 use rewrite::{Rewrite, decode_lossy, encode_varint};
 use shapes::SHAPES;
@@ -113,6 +116,15 @@ pub enum ShapeError {
     TaggedFieldTooLong(u32),
 }
 
+impl From<ReadError> for ShapeError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Truncated => Self::TooShort,
+            ReadError::VarintTooLong | ReadError::VarintOverflow => Self::VarintTooLong,
+        }
+    }
+}
+
 /// Goes over the body of a request and gives it in the form that kafka-protocol's decoders read; an api key without a
 /// shape is an error of the program and passes.
 pub(crate) fn checked(api_key: i16, api_version: i16, body: Bytes) -> Result<Bytes, ShapeError> {
@@ -128,9 +140,9 @@ pub fn take_client_id(
 ) -> Result<Option<StrBytes>, ShapeError> {
     let mut walk = Walk::new(frame, 0, is_flexible);
     // The length is not compact in any version.
-    let client_id = match usize::try_from(walk.int16()?) {
+    let client_id = match usize::try_from(walk.reader.int16()?) {
         Ok(length) => {
-            let bytes = walk.take(length)?;
+            let bytes = walk.reader.take(length)?;
             Some(match StrBytes::from_utf8(frame.slice_ref(bytes)) {
                 Ok(text) => text,
                 Err(_) => StrBytes::from_string(decode_lossy(bytes)?),
@@ -161,8 +173,8 @@ const NULL_VARINT: &[u8] = &[0];
 const PRESENT: &[u8] = &[1];
 
 struct Walk<'a> {
-    rest: &'a [u8],
-    /// Where `rest` ends in the body.
+    reader: Reader<'a>,
+    /// Where `reader` ends in the body.
     end: usize,
     api_version: i16,
     is_flexible: bool,
@@ -173,7 +185,7 @@ struct Walk<'a> {
 impl<'a> Walk<'a> {
     fn new(body: &'a [u8], api_version: i16, is_flexible: bool) -> Self {
         Walk {
-            rest: body,
+            reader: Reader::new(body),
             end: body.len(),
             api_version,
             is_flexible,
@@ -190,78 +202,45 @@ impl<'a> Walk<'a> {
         });
     }
 
-    /// Where `rest` begins in the body.
+    /// Where `reader` is in the body.
     fn position(&self) -> usize {
-        self.end - self.rest.len()
+        self.end - self.reader.remaining().len()
     }
 
-    fn take(&mut self, bytes: usize) -> Result<&'a [u8], ShapeError> {
-        let (taken, rest) = self
-            .rest
-            .split_at_checked(bytes)
-            .ok_or(ShapeError::TooShort)?;
-        self.rest = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], ShapeError> {
-        let (taken, rest) = self.rest.split_first_chunk().ok_or(ShapeError::TooShort)?;
-        self.rest = rest;
-        Ok(*taken)
-    }
-
-    fn varint(&mut self) -> Result<u32, ShapeError> {
-        let mut value = 0;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.array()?;
-            value |= u32::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(ShapeError::VarintTooLong)
+    fn skip(&mut self, bytes: usize) -> Result<(), ShapeError> {
+        self.reader.take(bytes)?;
+        Ok(())
     }
 
     /// A length or count; null is zero.
-    fn length(
-        &mut self,
-        read_classic: impl Fn(&mut Self) -> Result<i32, ShapeError>,
-        classic_null: &'static [u8],
-    ) -> Result<usize, ShapeError> {
+    fn length(&mut self, prefix: Prefix) -> Result<usize, ShapeError> {
         let position = self.position();
-        let (length, null) = if self.is_flexible {
-            let length = self.varint()?.wrapping_sub(1);
-            (length.cast_signed(), NULL_VARINT)
-        } else {
-            (read_classic(self)?, classic_null)
-        };
+        // Kafka reads a compact length into an int, where a large one is negative.
+        let length = self.reader.raw_length(prefix)? as i32;
         if length < -1 {
+            let null = match prefix {
+                Prefix::Int16 => NULL_INT16,
+                Prefix::Int32 => NULL_INT32,
+                Prefix::Compact => NULL_VARINT,
+            };
             self.replace(position, null);
         }
         Ok(usize::try_from(length).unwrap_or(0))
     }
 
-    fn int16(&mut self) -> Result<i32, ShapeError> {
-        Ok(i32::from(i16::from_be_bytes(self.array()?)))
-    }
-
-    fn int32(&mut self) -> Result<i32, ShapeError> {
-        Ok(i32::from_be_bytes(self.array()?))
-    }
-
     fn shape(&mut self, shape: &Shape) -> Result<(), ShapeError> {
         match shape {
-            Shape::Fixed(bytes) => self.take(*bytes).map(|_| ()),
+            Shape::Fixed(bytes) => self.skip(*bytes),
             Shape::Text => self.text(),
             Shape::Binary => {
-                let bytes = self.length(Self::int32, NULL_INT32)?;
-                self.take(bytes).map(|_| ())
+                let bytes = self.length(Prefix::of_array(self.is_flexible))?;
+                self.skip(bytes)
             }
             Shape::Array(element) => self.elements(element),
             Shape::Struct(fields) => self.fields(fields),
             Shape::Nullable(fields) => {
                 let position = self.position();
-                let [marker] = self.array()?;
+                let [marker] = self.reader.array()?;
                 let marker = i8::from_be_bytes([marker]);
                 if marker < 0 {
                     return Ok(());
@@ -276,11 +255,11 @@ impl<'a> Walk<'a> {
 
     fn text(&mut self) -> Result<(), ShapeError> {
         let position = self.position();
-        let length = self.length(Self::int16, NULL_INT16)?;
+        let length = self.length(Prefix::of_string(self.is_flexible))?;
         if length > MAX_TEXT_BYTES {
             return Err(ShapeError::TextTooLong(length));
         }
-        let bytes = self.take(length)?;
+        let bytes = self.reader.take(length)?;
         if bytes.is_ascii() || str::from_utf8(bytes).is_ok() {
             return Ok(());
         }
@@ -294,12 +273,12 @@ impl<'a> Walk<'a> {
     }
 
     fn elements(&mut self, element: &Shape) -> Result<(), ShapeError> {
-        let count = self.length(Self::int32, NULL_INT32)?;
+        let count = self.length(Prefix::of_array(self.is_flexible))?;
         // An element takes at least one byte.
-        if count > self.rest.len() {
+        if count > self.reader.remaining().len() {
             return Err(ShapeError::ArrayTooLong {
                 count,
-                left_bytes: self.rest.len(),
+                left_bytes: self.reader.remaining().len(),
             });
         }
         self.elements += count;
@@ -307,7 +286,7 @@ impl<'a> Walk<'a> {
             return Err(ShapeError::TooManyElements);
         }
         if let Shape::Fixed(bytes) = element {
-            return self.take(count * bytes).map(|_| ());
+            return self.skip(count * bytes);
         }
         (0..count).try_for_each(|_| self.shape(element))
     }
@@ -327,25 +306,27 @@ impl<'a> Walk<'a> {
     }
 
     fn tagged_fields(&mut self, fields: &'static [Field]) -> Result<(), ShapeError> {
-        for _ in 0..self.varint()? {
-            let tag = self.varint()?;
+        for _ in 0..self.reader.unsigned_varint()? {
+            let tag = self.reader.unsigned_varint()?;
             let size_start = self.position();
-            let bytes = self.varint()? as usize;
+            let bytes = self.reader.unsigned_varint()? as usize;
             let size_range = size_start..self.position();
-            let value = self.take(bytes)?;
+            let value = self.reader.take(bytes)?;
             self.elements += 1;
             if self.elements > MAX_ELEMENTS {
                 return Err(ShapeError::TooManyElements);
             }
             if let Some(field) = fields.iter().find(|field| field.tag == Some(tag)) {
-                let outer = (self.rest, self.end);
-                self.end = self.position();
-                self.rest = value;
+                let end = self.position();
+                let outer = (
+                    mem::replace(&mut self.reader, Reader::new(value)),
+                    mem::replace(&mut self.end, end),
+                );
                 let before = self.rewrites.len();
                 self.shape(&field.shape)?;
                 // The decoders ignore the size of a tag that they know: they would read the rest, unchecked, as the
                 // next field.
-                if !self.rest.is_empty() {
+                if !self.reader.remaining().is_empty() {
                     return Err(ShapeError::TaggedFieldTooLong(tag));
                 }
                 let size = rewrite::size_after(bytes, &self.rewrites[before..]);
@@ -356,7 +337,7 @@ impl<'a> Walk<'a> {
                     };
                     self.rewrites.insert(before, resize);
                 }
-                (self.rest, self.end) = outer;
+                (self.reader, self.end) = outer;
             }
         }
         Ok(())

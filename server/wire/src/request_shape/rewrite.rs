@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use highwater_replication::primitives::write_unsigned_varint;
 
 use super::{MAX_TEXT_BYTES, ShapeError};
 
@@ -36,13 +37,9 @@ pub(super) fn size_after(size: usize, rewrites: &[Rewrite]) -> usize {
     })
 }
 
-pub(super) fn encode_varint(mut value: usize) -> Vec<u8> {
+pub(super) fn encode_varint(value: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
-    while value >= 0x80 {
-        bytes.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    bytes.push(value as u8);
+    write_unsigned_varint(u32::try_from(value).unwrap_or(u32::MAX), &mut bytes);
     bytes
 }
 

@@ -9,11 +9,10 @@
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
 //!
-//! [`offsets_log`] is the seam to the replicated log, [`replicated_log`] what lies behind it, and
+//! [`offsets_log`] is the seam to the replicated log, [`replicated_log`] what is behind it, and
 //! `topic` follows the cluster's metadata.
 
-use std::sync::Arc;
-
+mod ids;
 pub mod offsets_log;
 pub mod records;
 pub mod replicated_log;
@@ -22,45 +21,8 @@ pub mod state;
 mod topic;
 
 pub use highwater_config::settings::GroupConfig;
-use highwater_wire::java::java_hash;
+pub use ids::{GroupId, MemberId, OFFSETS_TOPIC, partition_for};
 pub use offsets_log::OffsetsLog;
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;
 pub use state::GroupShard;
-
-/// The internal topic that holds groups and committed offsets.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-
-/// A group's id.
-pub type GroupId = Arc<str>;
-
-/// A member's id, made by the coordinator.
-pub type MemberId = Arc<str>;
-
-/// The partition of `__consumer_offsets` that a group belongs to: Java's `String.hashCode` without its sign, modulo the
-/// number of partitions, so that a data directory of Apache Kafka keeps its groups.
-pub fn partition_for(group_id: &str, partitions: i32) -> i32 {
-    let hash = java_hash(group_id);
-    // The one value without a positive counterpart counts as 0, as in Kafka.
-    hash.checked_abs().unwrap_or(0) % partitions.max(1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn partition_is_that_of_java() {
-        // "g1".hashCode() == 3242, "polygenelubricants".hashCode() == Integer.MIN_VALUE, as Java computes them.
-        assert_eq!(partition_for("g1", 50), 3242 % 50);
-        assert_eq!(partition_for("", 50), 0);
-        // A negative one: "movers".hashCode() == -1068262958; Kafka 4.4.0 keeps that group in partition 8 of 50.
-        assert_eq!(partition_for("movers", 50), 8);
-        assert_eq!(partition_for("polygenelubricants", 50), 0);
-        // Two UTF-16 units: 0xD83D * 31 + 0xDE00.
-        assert_eq!(
-            partition_for("\u{1F600}", 1_000_000),
-            (0xD83D * 31 + 0xDE00) % 1_000_000
-        );
-    }
-}

@@ -3,13 +3,13 @@
 use futures_util::future::BoxFuture;
 use kafka_protocol::ResponseError;
 
-use super::records::GroupRecord;
-use super::state::ReplayedRecord;
+use crate::records::GroupRecord;
+use crate::state::ReplayedRecord;
 
 /// The partitions of `__consumer_offsets` that this broker leads.
 pub trait OffsetsLog: Send + Sync + 'static {
     /// Appends `records` as one batch with acks=all, as leader in `leader_epoch`. Errors are those of a produce; see
-    /// [`coordinator_error`] for what a client of the group is told.
+    /// [`coordinator_error`] for what a client of the group is sent.
     fn append(
         &self,
         partition: i32,
@@ -18,7 +18,7 @@ pub trait OffsetsLog: Send + Sync + 'static {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
-    /// Reads on from `from_offset` (or the log's start, if that lies above). May touch the disk.
+    /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError>;
 
     /// Whether there is nothing to read, so that no thread need wait for the disk.
@@ -42,7 +42,7 @@ pub struct LoadedChunk {
     pub next_offset: Option<i64>,
 }
 
-/// What the client of a group is told when a produce to `__consumer_offsets` failed with `error`: to try again, to look
+/// What the client of a group is sent when a produce to `__consumer_offsets` failed with `error`: to try again, to look
 /// for the coordinator elsewhere, or that it asked for too much.
 pub fn coordinator_error(error: ResponseError) -> ResponseError {
     match error {

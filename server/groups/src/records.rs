@@ -90,9 +90,9 @@ pub struct MemberMetadata {
     pub client_id: String,
     /// The client's host as Java prints it.
     pub client_host: String,
-    /// The rebalance time-out; -1 in records that have none.
+    /// The rebalance timeout; -1 in records that have none.
     pub rebalance_timeout_ms: i32,
-    /// The session time-out.
+    /// The session timeout.
     pub session_timeout_ms: i32,
     /// The member's metadata for the chosen protocol.
     pub subscription: Bytes,

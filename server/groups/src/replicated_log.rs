@@ -15,10 +15,10 @@ use highwater_storage::{AppendOrigin, LeaderEpoch};
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 
-use super::OFFSETS_TOPIC;
-use super::offsets_log::{Appended, LoadedChunk, OffsetsLog};
-use super::records::GroupRecord;
-use super::state::ReplayedRecord;
+use crate::ids::OFFSETS_TOPIC;
+use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
+use crate::records::GroupRecord;
+use crate::state::ReplayedRecord;
 
 /// How much of the log is read at a time.
 const LOAD_BUFFER_BYTES: usize = 5 * 1024 * 1024;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_storage::BrokerId;
 
-use super::{GroupCoordinator, OFFSETS_TOPIC};
+use crate::ids::OFFSETS_TOPIC;
+use crate::runtime::GroupCoordinator;
 
 impl GroupCoordinator {
     /// Takes up the partitions of `__consumer_offsets` that `local_broker` leads when the broker starts.

@@ -5,17 +5,19 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic, topic_name,
+};
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
 use kafka_protocol::messages::delete_records_response::DeleteRecordsResponse;
 
-use super::client::{
-    Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic, topic_name,
-};
-use super::lists::joined;
-use super::{ClusterOptions, ToolError, json};
+use crate::cluster_options::ClusterOptions;
+use crate::error::ToolError;
+use crate::json;
+use crate::lists::joined;
 
 /// Options of the tool.
 #[derive(Debug, Args)]

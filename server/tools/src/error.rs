@@ -1,16 +1,17 @@
 //! How a tool fails.
 
-use std::io::{self, Write as _};
+use std::io;
+use std::io::Write as _;
 
-use super::client::KafkaError;
+use highwater_cluster_client::admin::KafkaError;
 
 /// Why a tool ends with an exit code other than 0.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ToolError {
-    /// Told on stderr as it stands, one clear sentence; exit code 1.
+    /// Reported on stderr as it stands, one clear sentence; exit code 1.
     #[error("{0}")]
     Failed(String),
-    /// Everything was told already; only the exit code is left.
+    /// Everything was reported already; only the exit code is left.
     #[error("the tool ends with exit code {0}")]
     Exit(u8),
     /// The output cannot be written.
@@ -32,7 +33,7 @@ impl ToolError {
         Err(Self::failed(text))
     }
 
-    /// Writes a line to stderr; where stderr is gone, nobody is left to tell.
+    /// Writes a line to stderr; where stderr is gone, the line is lost.
     pub(crate) fn warn(text: &str) {
         let _ = writeln!(io::stderr().lock(), "{text}");
     }

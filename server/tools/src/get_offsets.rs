@@ -5,11 +5,12 @@ use std::io::Write;
 use std::ops::Range;
 
 use clap::Args;
+use highwater_cluster_client::admin::{TopicListing, TopicPartition};
 use highwater_replication::cluster::topic_name::is_internal;
 
-use super::client::{TopicListing, TopicPartition};
-use super::patterns::TopicPattern;
-use super::{ClusterOptions, ToolError};
+use crate::cluster_options::ClusterOptions;
+use crate::error::ToolError;
+use crate::patterns::TopicPattern;
 
 /// The offset where there is none for the time.
 const NO_OFFSET: i64 = -1;
@@ -22,15 +23,15 @@ pub struct GetOffsetsArguments {
     #[command(flatten)]
     cluster: ClusterOptions,
 
-    /// Topics, a regular expression; without it all
+    /// Regular expression for the topics; all by default
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
 
-    /// Partitions; without it all
+    /// Partitions; all by default
     #[arg(long, value_name = "INDEX,...")]
     partitions: Option<String>,
 
-    /// Topics with partitions: a partition 1, a range 0-3 without its end, 5- from there on, -3 up to there
+    /// Topics with a partition (1) or a range (0-3, 5-, -3); the end of a range is excluded
     #[arg(long, value_name = "TOPIC:PARTITIONS,...")]
     topic_partitions: Option<String>,
 
@@ -39,7 +40,7 @@ pub struct GetOffsetsArguments {
     #[arg(long, value_name = "TIME", default_value = "latest")]
     time: String,
 
-    /// Leave Kafka's own topics out
+    /// Exclude internal topics such as __consumer_offsets
     #[arg(long)]
     exclude_internal_topics: bool,
 }

@@ -1,8 +1,7 @@
 //! The order in which Java goes through a hash map: some tools print in it.
 
+use highwater_cluster_client::admin::TopicPartition;
 use highwater_wire::java::java_hash;
-
-use super::client::TopicPartition;
 
 /// The capacity of a map that nothing is said about.
 pub(super) const DEFAULT_CAPACITY: usize = 16;
@@ -24,7 +23,7 @@ pub(super) fn hash_map_order<T>(
     hash_map_order_by(items, initial_capacity, |item| java_hash(key(item)));
 }
 
-/// Puts items into the order in which a `HashMap` of this initial capacity gives them back, when they were put in in
+/// Puts items into the order in which a `HashMap` of this initial capacity returns them, when they were put in in
 /// the order they come in, each key once. Exact but for buckets of eight and more, which Java turns into trees.
 pub(super) fn hash_map_order_by<T>(
     items: &mut [T],

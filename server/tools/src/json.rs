@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::ToolError;
+use crate::error::ToolError;
 
 /// The only version of the formats.
 const VERSION: i64 = 1;

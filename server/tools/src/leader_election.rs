@@ -5,12 +5,14 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
+use highwater_cluster_client::admin::{KafkaError, TopicPartition, by_topic, topic_name};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
-use super::client::{KafkaError, TopicPartition, by_topic, topic_name};
-use super::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
-use super::{ToolError, json};
+use crate::cluster_options::connect;
+use crate::error::ToolError;
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
+use crate::json;
 
 /// ELECTION_NOT_NEEDED
 const NOT_NEEDED: i16 = 84;
@@ -21,7 +23,7 @@ const TIMEOUT_MS: i32 = 30_000;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).args(["topic", "all_topic_partitions", "path_to_json_file"]))]
 pub struct LeaderElectionArguments {
-    /// Brokers to start from; the first that answers names the others
+    /// Brokers to connect to; the others are discovered
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: String,
 
@@ -81,7 +83,7 @@ pub(super) async fn run(
     out: &mut dyn Write,
 ) -> Result<(), ToolError> {
     let partitions = wanted(&arguments)?;
-    let cluster = super::connect(
+    let cluster = connect(
         &arguments.bootstrap_server,
         arguments.command_config.as_deref(),
         // As Kafka's tool: half a minute in all, half of it for a request.
@@ -248,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn results_are_told_by_kind() {
+    fn results_are_reported_by_kind() {
         let result = |id, code| {
             PartitionResult::default()
                 .with_partition_id(id)

@@ -1,6 +1,6 @@
 //! Lists as Kafka's tools read and print them.
 
-use super::ToolError;
+use crate::error::ToolError;
 
 /// The items with commas between them.
 pub(super) fn joined<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {

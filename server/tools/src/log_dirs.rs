@@ -1,17 +1,18 @@
-//! `log-dirs`: which replicas lie where, and how large they are.
+//! `log-dirs`: which replicas are where, and how large they are.
 
 use std::collections::BTreeSet;
 use std::io::Write;
 
 use clap::Args;
+use highwater_cluster_client::admin::{KafkaError, replicas_in};
 use kafka_protocol::messages::DescribeLogDirsResponse;
 use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 
-use super::client::{KafkaError, replicas_in};
-use super::java_order::{DEFAULT_CAPACITY, hash_map_order, hash_map_order_by, partition_hash};
-use super::lists::{java_int, joined};
-use super::{ClusterOptions, ToolError};
+use crate::cluster_options::ClusterOptions;
+use crate::error::ToolError;
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order, hash_map_order_by, partition_hash};
+use crate::lists::{java_int, joined};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -19,11 +20,11 @@ pub struct LogDirsArguments {
     #[command(flatten)]
     cluster: ClusterOptions,
 
-    /// Print the directories: what the tool is there for, and Kafka's wants it to be said
+    /// Describe the log directories (required, as in Kafka)
     #[arg(long, required = true)]
     describe: bool,
 
-    /// Topics; without it all
+    /// Topics; all by default
     #[arg(
         long,
         value_name = "TOPIC,...",
@@ -32,7 +33,7 @@ pub struct LogDirsArguments {
     )]
     topic_list: String,
 
-    /// Ids of brokers; without it all
+    /// Broker ids; all by default
     #[arg(
         long,
         value_name = "ID,...",
@@ -164,11 +165,11 @@ fn dir_report(dir: &DescribeLogDirsResult, topics: &BTreeSet<&str>) -> DirReport
 
 #[cfg(test)]
 mod tests {
+    use highwater_cluster_client::admin::topic_name;
     use kafka_protocol::messages::describe_log_dirs_response::{
         DescribeLogDirsPartition, DescribeLogDirsTopic,
     };
 
-    use super::super::client::topic_name;
     use super::*;
 
     #[test]

@@ -1,8 +1,9 @@
 //! Patterns of topic names, as Kafka's tools take them for `--topic`.
 
+use highwater_cluster_client::consumer::Subscription;
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::ToolError;
+use crate::error::ToolError;
 
 /// A regular expression for whole topic names; commas separate alternatives, blanks and quotes around it do not count.
 #[derive(Debug, Clone)]
@@ -36,6 +37,19 @@ pub(super) fn reason(error: &regex::Error) -> String {
     let text = error.to_string();
     let said = text.lines().find_map(|line| line.strip_prefix("error: "));
     said.unwrap_or(&text).to_owned()
+}
+
+/// The subscription that `--include` stands for.
+///
+/// # Errors
+/// When `pattern` is not a regular expression.
+pub(crate) fn included_topics(pattern: &str) -> Result<Subscription, ToolError> {
+    Subscription::matching(pattern).map_err(|error| {
+        ToolError::failed(format!(
+            "--include {pattern} is no regular expression: {}",
+            reason(&error)
+        ))
+    })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use highwater_config::parse_properties;
+use highwater_cluster_client::admin::{ClientProperties, KafkaError, read_properties};
 
 /// Properties of what a tool reads lines with or prints records with. Unlike those of a client, a value keeps its blanks:
 /// they may be a separator.
@@ -54,6 +54,36 @@ impl Properties {
     }
 }
 
+/// The client properties of a file, overridden by those of options (`KEY=VALUE`).
+///
+/// # Errors
+/// When the file cannot be loaded or an option is not a property.
+pub(crate) fn client_properties<'a>(
+    file: Option<&Path>,
+    options: impl IntoIterator<Item = &'a String>,
+) -> Result<ClientProperties, KafkaError> {
+    let mut properties = ClientProperties::load(file)?;
+    for option in options {
+        let (key, value) = key_value(option)?;
+        properties.set(key, value);
+    }
+    Ok(properties)
+}
+
+/// Takes `key=value` apart, as an option specifies a property; the value may be empty.
+///
+/// # Errors
+/// When there is no key or no `=`.
+pub(crate) fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
+    match property.split_once('=') {
+        Some((key, value)) if !key.is_empty() => Ok((key, value)),
+        _ => Err(KafkaError::of_client(
+            "IllegalArgumentException",
+            format!("Invalid command line properties: {property}"),
+        )),
+    }
+}
+
 #[cfg(test)]
 impl From<&[(&str, &str)]> for Properties {
     fn from(entries: &[(&str, &str)]) -> Self {
@@ -65,19 +95,16 @@ impl From<&[(&str, &str)]> for Properties {
     }
 }
 
-/// The entries of a properties file, in order.
-///
-/// # Errors
-/// When the file cannot be read or is no properties file; the text begins with its name.
-pub(super) fn read_properties(file: &Path) -> Result<Vec<(String, String)>, String> {
-    let wrong = |reason: String| format!("{}: {reason}", file.display());
-    let bytes = std::fs::read(file).map_err(|error| wrong(error.to_string()))?;
-    parse_properties(&bytes).map_err(|(line, reason)| wrong(format!("line {line}: {reason}")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_property_has_a_key() {
+        assert_eq!(key_value("a=b=c"), Ok(("a", "b=c")));
+        assert_eq!(key_value("a="), Ok(("a", "")));
+        assert!(key_value("a").is_err() && key_value("=b").is_err());
+    }
 
     #[test]
     fn the_last_value_holds_and_keeps_its_blanks() {

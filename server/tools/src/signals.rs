@@ -2,7 +2,7 @@
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::ToolError;
+use crate::error::ToolError;
 
 /// Exit code of a JVM that SIGINT has ended.
 const INTERRUPTED: u8 = 130;
@@ -32,7 +32,7 @@ impl Signals {
         })
     }
 
-    /// Waits for one of them; gives the exit code with which a tool then ends.
+    /// Waits for one of them; returns the exit code with which a tool then ends.
     pub(super) async fn next(&mut self) -> u8 {
         tokio::select! {
             biased;

@@ -1,6 +1,7 @@
 //! Tables as Kafka's tools print them: columns as wide as their widest cell, a tab after each.
 
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 
 /// Prints the headers and the rows.
 pub(super) fn print(headers: &[&str], rows: &[Vec<String>], out: &mut dyn Write) -> io::Result<()> {

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use kafka_protocol::protocol::Request;
 
-use super::request_shape::{self, ShapeError};
+use crate::request_shape;
+use crate::request_shape::ShapeError;
 
 /// A request body that does not parse.
 #[derive(Debug, thiserror::Error)]

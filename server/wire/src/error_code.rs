@@ -46,7 +46,7 @@ impl ErrorCode for AppendError {
             Self::InvalidProducerEpoch(_) => ResponseError::InvalidProducerEpoch,
             Self::InvalidTxnState(_) => ResponseError::InvalidTxnState,
             Self::TransactionCoordinatorFenced(_) => ResponseError::TransactionCoordinatorFenced,
-            // Only a follower appends at given offsets; no client is ever told.
+            // Only a follower appends at given offsets; no client ever receives it.
             Self::UnexpectedOffset(_) => ResponseError::UnknownServerError,
             Self::Storage(error) => error.error_code(),
         }

@@ -1,4 +1,6 @@
 //! Kafka's wire protocol without sockets: bounded decoding of requests, encoding of responses, and error codes.
+//!
+//! [`primitives`] is the one decoder of integers, lengths and tagged fields.
 
 mod decode;
 pub mod error_code;

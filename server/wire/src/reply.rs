@@ -1,4 +1,4 @@
-//! What a handler gives back: a response body, a promise of one, nothing, or the end of the connection.
+//! What a handler returns: a response body, a promise of one, nothing, or the end of the connection.
 
 use std::fmt;
 
@@ -65,11 +65,11 @@ pub enum CloseReason {
     MalformedHeader,
     /// No handler exists for the api key.
     UnknownApi,
-    /// The api version lies outside the handler's range.
+    /// The api version is outside the handler's range.
     UnsupportedVersion,
     /// The request body does not parse.
     MalformedRequest,
-    /// A Produce with acks=0 failed; closing is the only way to tell its client.
+    /// A Produce with acks=0 failed; closing is the only way to notify its client.
     FailedWithoutResponse,
     /// The handler panicked or its response could not be encoded.
     Internal,

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_and_lying_requests_are_refused() {
+    fn truncated_and_oversized_requests_are_refused() {
         let mut body = Vec::new();
         body.extend([2, b'g', 0, 0, 0, 3, 1, 0]);
         body.extend([0xff, 0xff, 0xff, 0xff, 0x0f]);

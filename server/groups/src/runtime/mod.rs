@@ -3,30 +3,32 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt};
-use highwater_host::{clock, random};
+use highwater_config::settings::GroupConfig;
+use highwater_host::{clock, random, task};
 use kafka_protocol::ResponseError;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::offsets_log::OffsetsLog;
-use super::state::{
+use self::time::Clock;
+use crate::ids::{GroupId, partition_for};
+use crate::offsets_log::OffsetsLog;
+use crate::state::{
     CommitOutcome, CommitRequest, Group, GroupDescription, GroupReply, JoinReply, JoinRequest,
-    LeavingMember, Now, SyncReply, SyncRequest, TopicOffsets,
+    LeavingMember, SyncReply, SyncRequest, TopicOffsets,
 };
-use super::{GroupConfig, GroupId, partition_for};
 
 mod shard;
+mod time;
 
 #[cfg(test)]
 mod tests;
 
-use shard::Shard;
+use self::shard::Shard;
 
 /// The longest group id that a record of `__consumer_offsets` can hold.
 const MAX_GROUP_ID_BYTES: usize = i16::MAX as usize;
@@ -76,28 +78,6 @@ pub struct GroupCoordinator {
 struct LoadQueue {
     shards: VecDeque<Arc<Shard>>,
     is_running: bool,
-}
-
-/// Both clocks; the monotonic one is tokio's, so that tests can stop it.
-#[derive(Clone, Copy, Debug)]
-struct Clock {
-    start: Instant,
-}
-
-impl Clock {
-    fn now(&self) -> Now {
-        let since_1970 = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        Now {
-            wall_ms: since_1970.as_millis() as i64,
-            monotonic_ms: self.start.elapsed().as_millis() as i64,
-        }
-    }
-
-    fn instant(&self, monotonic_ms: i64) -> Instant {
-        self.start + Duration::from_millis(u64::try_from(monotonic_ms).unwrap_or(0))
-    }
 }
 
 impl GroupCoordinator {
@@ -166,7 +146,9 @@ impl GroupCoordinator {
         if !to_load.is_running {
             to_load.is_running = true;
             let coordinator = self.clone();
-            self.tasks.spawn_blocking(move || coordinator.load_all());
+            // The caller may be a thread outside the runtime.
+            let _runtime = self.tasks.enter();
+            task::spawn_blocking(move || coordinator.load_all());
         }
     }
 
@@ -270,7 +252,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Heartbeat. A partition that is being loaded answers without error: the member's session begins anew after it.
+    /// Heartbeat. A partition that is being loaded answers without error: the member's session begins again after it.
     pub fn heartbeat(
         &self,
         group_id: &str,

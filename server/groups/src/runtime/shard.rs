@@ -4,13 +4,13 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, FutureExt};
+use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 
-use super::Clock;
-use crate::GroupConfig;
+use super::time::Clock;
 use crate::offsets_log::{Appended, OffsetsLog, coordinator_error};
 use crate::state::{AfterAppend, Append, Effects, GroupReply, GroupShard, Now, ReplyToken};
 
@@ -122,7 +122,7 @@ impl Shard {
             armed_ms: None,
             tasks: tasks.clone(),
         };
-        self.carry_out(&mut active, effects, now);
+        self.run_effects(&mut active, effects, now);
         *state = State::Active(Box::new(active));
         tasks.spawn(self.clone().run_timers());
     }
@@ -161,7 +161,7 @@ impl Shard {
         let active = state.active()?;
         let now = self.clock.now();
         let (result, effects) = operation(&mut active.groups, now);
-        self.carry_out(active, effects, now);
+        self.run_effects(active, effects, now);
         self.wake_timers(active);
         Ok(result)
     }
@@ -179,13 +179,13 @@ impl Shard {
         let (sender, receiver) = oneshot::channel();
         active.waiting.insert(token, sender);
         let (result, effects) = operation(&mut active.groups, token, now);
-        self.carry_out(active, effects, now);
+        self.run_effects(active, effects, now);
         self.wake_timers(active);
         Ok((result, receiver))
     }
 
     /// Sends answers and appends records, and whatever follows from these.
-    fn carry_out(self: &Arc<Self>, active: &mut Active, effects: Effects, now: Now) {
+    fn run_effects(self: &Arc<Self>, active: &mut Active, effects: Effects, now: Now) {
         let mut to_do = VecDeque::from([effects]);
         while let Some(effects) = to_do.pop_front() {
             for (token, reply) in effects.replies {
@@ -261,7 +261,7 @@ impl Shard {
             let effects = active.groups.on_appended(batch.then, result, now);
             // Appends made here join the queue; this task goes on with them.
             let was_empty = active.uncommitted.is_empty();
-            self.carry_out(active, effects, now);
+            self.run_effects(active, effects, now);
             self.wake_timers(active);
             if was_empty {
                 // If something was appended, `append` began a task of its own for it.
@@ -300,7 +300,7 @@ impl Shard {
                 };
                 let now = self.clock.now();
                 let effects = active.groups.on_time(now);
-                self.carry_out(active, effects, now);
+                self.run_effects(active, effects, now);
                 active.armed_ms = active.groups.next_deadline_ms();
                 active.armed_ms
             };

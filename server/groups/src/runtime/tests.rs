@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::*;
 use crate::GroupShard;
@@ -176,7 +177,7 @@ async fn parked_joins_are_answered_when_time_passes() {
     assert_eq!(first.generation, 1);
     let second = coordinator.join(join_request("g", ""));
     assert!(matches!(second, Answer::Parked(_)));
-    // The first member never comes back; its session of 10 s ends before the rebalance time-out.
+    // The first member never comes back; its session of 10 s ends before the rebalance timeout.
     let before = Instant::now();
     let second = wait(second).await;
     assert_eq!((second.error, second.generation), (None, 2));

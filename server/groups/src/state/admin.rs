@@ -5,11 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 
-use super::group::Group;
+use super::effects::Effects;
+use super::group::{Group, GroupState};
 use super::offsets::tombstone;
-use super::{Effects, GroupShard, GroupState, ReplyToken};
+use super::replies::ReplyToken;
+use super::shard::GroupShard;
+use crate::ids::{GroupId, MemberId};
 use crate::records::GroupRecord;
-use crate::{GroupId, MemberId};
 
 /// A group as DescribeGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]

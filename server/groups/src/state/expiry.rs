@@ -4,9 +4,11 @@
 //! Stable, only those of topics that no consumer subscribes to run out, from the commit; during a rebalance none do. A
 //! simple group's offsets are kept from their commit. An Empty group without offsets goes with the last of them.
 
-use super::group::Group;
-use super::offsets::{CommittedOffset, tombstone};
-use super::{Effects, GroupShard, GroupState, Now, TimerKey};
+use super::effects::Effects;
+use super::group::{CommittedOffset, Group, GroupState};
+use super::offsets::tombstone;
+use super::shard::GroupShard;
+use super::timers::{Now, TimerKey};
 use crate::records::GroupRecord;
 
 /// Tombstones in one batch; many more would not fit `max.message.bytes`.
@@ -20,7 +22,7 @@ impl GroupShard {
         self.timers.schedule(deadline_ms, TimerKey::ExpireOffsets);
     }
 
-    /// Appends tombstones for all that has expired, and sets the timer anew.
+    /// Appends tombstones for all that has expired, and sets the timer again.
     pub(super) fn expire_offsets(&mut self, now: Now, effects: &mut Effects) {
         self.schedule_expiry(now);
         let mut records = Vec::new();

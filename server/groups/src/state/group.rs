@@ -3,19 +3,64 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use highwater_wire::primitives::{Prefix, Reader};
 use kafka_protocol::ResponseError;
+use uuid::Uuid;
 
-use super::join::JoinReply;
+use super::effects::{Effects, Step};
 use super::member::{Member, MemberProtocol};
-use super::offsets::TopicOffsets;
-use super::rebalance::JoinTimer;
-use super::sync::SyncReply;
-use super::timers::{TimerKey, TimerQueue};
-use super::{Effects, GroupState, ReplyToken, Step};
+use super::replies::{JoinReply, ReplyToken, SyncReply};
+use super::timers::{JoinTimer, TimerKey, TimerQueue};
+use crate::ids::{GroupId, MemberId};
 use crate::records::{GroupMetadataValue, GroupRecord, MemberMetadata};
-use crate::{GroupId, MemberId};
+
+/// The state of a group of the classic protocol. A group that does not exist is called "Dead".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum GroupState {
+    /// No members; offsets may be there.
+    Empty,
+    /// Waiting for members to join.
+    PreparingRebalance,
+    /// Waiting for the leader's assignment.
+    CompletingRebalance,
+    /// Every member has its assignment.
+    Stable,
+}
+
+impl GroupState {
+    /// Kafka's name of the state.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            GroupState::Empty => "Empty",
+            GroupState::PreparingRebalance => "PreparingRebalance",
+            GroupState::CompletingRebalance => "CompletingRebalance",
+            GroupState::Stable => "Stable",
+        }
+    }
+}
+
+/// A group's committed offsets by topic and partition.
+pub type TopicOffsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
+
+/// A committed offset.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommittedOffset {
+    /// The offset.
+    pub offset: i64,
+    /// The leader epoch of the last consumed record, -1 if not known.
+    pub leader_epoch: i32,
+    /// The client's own text.
+    pub metadata: Arc<str>,
+    /// When the offset was committed.
+    pub commit_timestamp_ms: i64,
+    /// When it expires, if the client said so.
+    pub expire_timestamp_ms: Option<i64>,
+    /// The topic's id, nil if not known.
+    pub topic_id: Uuid,
+    /// The place of its record in `__consumer_offsets`: of two commits the later one holds.
+    pub record_offset: i64,
+}
 
 /// The protocol type of consumers; only theirs has metadata that the broker looks into.
 const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
@@ -42,7 +87,7 @@ pub struct Group {
     pub(super) supported_protocols: HashMap<Arc<str>, usize>,
     /// How many members have a JoinGroup parked.
     pub(super) awaiting_join: usize,
-    /// The topics of all members of a consumer group; `None` when it is not one or cannot be told.
+    /// The topics of all members of a consumer group; `None` when it is not one or cannot be determined.
     pub(super) subscribed_topics: Option<HashSet<Box<str>>>,
     /// A member was added since the delay of the first rebalance began.
     pub(super) new_member_added: bool,
@@ -116,7 +161,7 @@ impl Group {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
     }
 
-    /// Whether a topic is consumed; if that cannot be told, a consumer group is taken to consume every topic.
+    /// Whether a topic is consumed; if that cannot be determined, a consumer group is taken to consume every topic.
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
@@ -177,7 +222,7 @@ impl Group {
         }
     }
 
-    /// Gives a member new protocols.
+    /// Replaces a member's protocols.
     pub(super) fn set_protocols(&mut self, member_id: &str, protocols: Vec<MemberProtocol>) {
         let Some(member) = self.members.get_mut(member_id) else {
             return;
@@ -308,7 +353,7 @@ impl Group {
         }
     }
 
-    /// Begins a member's session anew. The timer is touched only when it lies too late.
+    /// Begins a member's session again. The timer is touched only when it is too late.
     pub(super) fn reschedule_heartbeat(
         &mut self,
         step: &mut Step<'_>,
@@ -333,7 +378,7 @@ impl Group {
         step.timers.schedule(deadline_ms, key);
     }
 
-    /// Begins a member's session anew with its own session time-out.
+    /// Begins a member's session again with its own session timeout.
     pub(super) fn touch(&mut self, step: &mut Step<'_>, member_id: &str) {
         if let Some(member) = self.members.get(member_id) {
             let timeout_ms = i64::from(member.session_timeout_ms);

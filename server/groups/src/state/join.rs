@@ -5,11 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 
-use super::group::Group;
+use super::effects::{AfterAppend, Effects, StaticRejoin, Step};
+use super::group::{Group, GroupState};
 use super::member::{Member, MemberProtocol};
-use super::sync::SyncReply;
-use super::{AfterAppend, Effects, GroupShard, GroupState, Now, ReplyToken, Step};
-use crate::{GroupId, MemberId};
+use super::replies::{JoinReply, ReplyToken, SyncReply};
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::{GroupId, MemberId};
 
 /// How long the JoinGroup of a new member may stay parked: Kafka's bound on members that never come back.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1_000;
@@ -29,9 +31,9 @@ pub struct JoinRequest {
     pub protocol_type: Arc<str>,
     /// The protocols that the member supports, best first, each name once.
     pub protocols: Vec<MemberProtocol>,
-    /// The session time-out.
+    /// The session timeout.
     pub session_timeout_ms: i32,
-    /// The rebalance time-out; the session time-out in version 0.
+    /// The rebalance timeout; the session timeout in version 0.
     pub rebalance_timeout_ms: i32,
     /// The client's id.
     pub client_id: Arc<str>,
@@ -39,65 +41,10 @@ pub struct JoinRequest {
     pub client_host: Arc<str>,
     /// Version 4 and above: a new dynamic member first gets its id with MEMBER_ID_REQUIRED.
     pub requires_known_member_id: bool,
-    /// Version 9 and above: a leader can be told to skip the assignment.
+    /// Version 9 and above: a leader can be asked to skip the assignment.
     pub supports_skipping_assignment: bool,
     /// Why the client joins, for the log.
     pub reason: Arc<str>,
-}
-
-/// The answer to a JoinGroup request.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct JoinReply {
-    /// The error, if it failed.
-    pub error: Option<ResponseError>,
-    /// The generation, -1 if it failed.
-    pub generation: i32,
-    /// The group's protocol type.
-    pub protocol_type: Option<Arc<str>>,
-    /// The chosen protocol.
-    pub protocol_name: Option<Arc<str>>,
-    /// The leader's member id.
-    pub leader: MemberId,
-    /// The leader must not assign: it came back into a stable group.
-    pub skip_assignment: bool,
-    /// The member's own id.
-    pub member_id: MemberId,
-    /// All members, for the leader.
-    pub members: Vec<JoinMember>,
-}
-
-/// A member as the leader sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinMember {
-    /// The member's id.
-    pub member_id: MemberId,
-    /// `group.instance.id` of a static member.
-    pub instance_id: Option<Arc<str>>,
-    /// The member's metadata for the chosen protocol.
-    pub metadata: Bytes,
-}
-
-/// What must be known to finish, or to undo, the return of a static member.
-#[derive(Clone, Debug)]
-pub struct StaticRejoin {
-    pub(super) group: GroupId,
-    generation: i32,
-    member_id: MemberId,
-    old: Member,
-    old_leader: MemberId,
-    supports_skipping_assignment: bool,
-}
-
-impl JoinReply {
-    /// A failure.
-    pub fn error(error: ResponseError, member_id: &str) -> Self {
-        JoinReply {
-            error: Some(error),
-            generation: -1,
-            member_id: member_id.into(),
-            ..JoinReply::default()
-        }
-    }
 }
 
 impl GroupShard {
@@ -390,7 +337,7 @@ impl Group {
             if rejoin.supports_skipping_assignment {
                 reply.skip_assignment = group.is_leader(&rejoin.member_id);
             } else {
-                // An older client that saw its own new id as the leader's would assign anew.
+                // An older client that saw its own new id as the leader's would assign again.
                 reply.members.clear();
                 reply.leader = rejoin.old_leader.clone();
             }
@@ -399,7 +346,7 @@ impl Group {
     }
 }
 
-/// Tells whoever waits under a static member's old id that it was replaced.
+/// Notifies whoever waits under a static member's old id that it was replaced.
 fn fence(effects: &mut Effects, old: &Member) {
     let error = ResponseError::FencedInstanceId;
     if let Some(token) = old.awaiting_join {

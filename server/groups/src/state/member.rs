@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::ReplyToken;
-use crate::MemberId;
+use super::replies::ReplyToken;
+use crate::ids::MemberId;
 
 /// A protocol (for consumers: an assignor) that a member supports, with its metadata for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct Member {
     pub(super) is_new: bool,
     /// When the session ends.
     pub(super) heartbeat_deadline_ms: i64,
-    /// Where the member's timer lies: at or before the deadline, or nowhere. A heartbeat only moves the deadline; the
+    /// Where the member's timer is: at or before the deadline, or nowhere. A heartbeat only moves the deadline; the
     /// timer follows when it fires.
     pub(super) timer_at_ms: Option<i64>,
 }

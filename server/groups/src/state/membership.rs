@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
 
-use super::group::Group;
+use super::effects::{Effects, Step};
+use super::group::{Group, GroupState};
 use super::join::answer_removed;
-use super::{Effects, GroupShard, GroupState, Now, Step};
-use crate::MemberId;
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::MemberId;
 
 /// A member that leaves.
 #[derive(Clone, Debug)]
@@ -131,7 +133,7 @@ impl Group {
         Ok(())
     }
 
-    /// A session may be over; if the member was heard of meanwhile, its timer is set anew.
+    /// A session may be over; if the member was heard of meanwhile, its timer is set again.
     pub(super) fn on_heartbeat_timer(&mut self, step: &mut Step<'_>, member_id: &str) {
         if self.pending_joins.remove(member_id).is_some() {
             tracing::debug!(

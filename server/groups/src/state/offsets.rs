@@ -1,37 +1,17 @@
 //! Committing, fetching and deleting offsets.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
-use super::group::Group;
-use super::{Effects, GroupShard, GroupState, Now, ReplyToken, Step};
-use crate::GroupId;
+use super::effects::{Effects, Step};
+use super::group::{Group, GroupState};
+use super::replies::{CommitOutcome, ReplyToken};
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::GroupId;
 use crate::records::{GroupRecord, OffsetCommitValue};
-
-/// A group's committed offsets by topic and partition.
-pub type TopicOffsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
-
-/// A committed offset.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommittedOffset {
-    /// The offset.
-    pub offset: i64,
-    /// The leader epoch of the last consumed record, -1 if not known.
-    pub leader_epoch: i32,
-    /// The client's own text.
-    pub metadata: Arc<str>,
-    /// When the offset was committed.
-    pub commit_timestamp_ms: i64,
-    /// When it expires, if the client said so.
-    pub expire_timestamp_ms: Option<i64>,
-    /// The topic's id, nil if not known.
-    pub topic_id: Uuid,
-    /// The place of its record in `__consumer_offsets`: of two commits the later one holds.
-    pub record_offset: i64,
-}
 
 /// An OffsetCommit request, for partitions that exist.
 #[derive(Clone, Debug)]
@@ -68,9 +48,6 @@ pub struct OffsetToCommit {
     /// The client's own text.
     pub metadata: Arc<str>,
 }
-
-/// The results of an OffsetCommit request, if it was not refused as a whole.
-pub type CommitOutcome = Result<Vec<Result<(), ResponseError>>, ResponseError>;
 
 impl GroupShard {
     /// Commits offsets. Results that are `Ok` hold once the answer under `token` says so.

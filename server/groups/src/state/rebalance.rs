@@ -2,26 +2,10 @@
 
 use kafka_protocol::ResponseError;
 
-use super::group::Group;
-use super::join::{JoinMember, JoinReply};
-use super::timers::TimerKey;
-use super::{AfterAppend, GroupState, Step};
-
-/// When the join phase ends.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct JoinTimer {
-    pub(super) deadline_ms: i64,
-    /// For the first rebalance of an empty group, which goes on waiting while members keep coming.
-    initial: Option<InitialDelay>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct InitialDelay {
-    /// The delay that ends at the deadline.
-    delay_ms: i64,
-    /// How much longer the group may wait after that.
-    remaining_ms: i64,
-}
+use super::effects::{AfterAppend, Step};
+use super::group::{Group, GroupState};
+use super::replies::{JoinMember, JoinReply};
+use super::timers::{InitialDelay, JoinTimer, TimerKey};
 
 impl Group {
     /// Begins a rebalance, or looks whether the one that runs can end.
@@ -126,7 +110,7 @@ impl Group {
         }
     }
 
-    /// Waits once more when a member came during the delay, but no longer than the rebalance time-out in all.
+    /// Waits once more when a member came during the delay, but no longer than the rebalance timeout in all.
     fn on_initial_delay_passed(&mut self, step: &mut Step<'_>, initial: InitialDelay) {
         if self.new_member_added && initial.remaining_ms != 0 {
             self.new_member_added = false;
@@ -145,7 +129,7 @@ impl Group {
     }
 
     /// Ends the join phase: dynamic members that did not come back are out, a leader is chosen among those who did, and
-    /// everybody is told.
+    /// every member is notified.
     pub(super) fn complete_join(&mut self, step: &mut Step<'_>) {
         self.cancel_join_timer(step);
         let missing: Vec<_> = self

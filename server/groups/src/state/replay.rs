@@ -1,13 +1,13 @@
 //! Applying records, when the partition is loaded and when a batch of one's own is committed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::group::Group;
+use super::effects::Effects;
+use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
-use super::offsets::CommittedOffset;
-use super::{Effects, GroupShard, GroupState, Now};
-use crate::GroupId;
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::GroupId;
 use crate::records::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
 
 /// A record of the log as the loader finds it.
@@ -29,22 +29,6 @@ pub enum ReplayedRecord {
         /// Whether it was committed.
         committed: bool,
     },
-}
-
-/// Offsets that were committed in transactions which have not ended.
-#[derive(Debug, Default)]
-pub(super) struct OpenTransactions {
-    by_producer: BTreeMap<i64, Vec<(i64, GroupRecord)>>,
-}
-
-impl OpenTransactions {
-    /// Whether a transaction has committed offsets for the group.
-    pub(super) fn has_group(&self, group_id: &str) -> bool {
-        let mut records = self.by_producer.values().flatten();
-        records.any(|(_, record)| {
-            matches!(record, GroupRecord::OffsetCommit { group, .. } if group == group_id)
-        })
-    }
 }
 
 impl GroupShard {
@@ -73,7 +57,7 @@ impl GroupShard {
         }
     }
 
-    /// The log has been replayed: sessions begin anew, and offsets are checked for expiry from now on.
+    /// The log has been replayed: sessions begin again, and offsets are checked for expiry from now on.
     pub fn on_loaded(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
         for group in self.groups.values_mut() {

@@ -6,10 +6,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 
-use super::group::Group;
+use super::effects::{AfterAppend, Effects, Step};
+use super::group::{Group, GroupState};
 use super::join::answer_removed;
-use super::{AfterAppend, Effects, GroupShard, GroupState, Now, ReplyToken, Step};
-use crate::{GroupId, MemberId};
+use super::replies::{ReplyToken, SyncReply};
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::{GroupId, MemberId};
 
 /// A SyncGroup request.
 #[derive(Clone, Debug)]
@@ -28,29 +31,6 @@ pub struct SyncRequest {
     pub protocol_name: Option<Arc<str>>,
     /// The assignments, from the leader.
     pub assignments: BTreeMap<MemberId, Bytes>,
-}
-
-/// The answer to a SyncGroup request.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SyncReply {
-    /// The error, if it failed.
-    pub error: Option<ResponseError>,
-    /// The group's protocol type.
-    pub protocol_type: Option<Arc<str>>,
-    /// The chosen protocol.
-    pub protocol_name: Option<Arc<str>>,
-    /// What the leader assigned to the member.
-    pub assignment: Bytes,
-}
-
-impl SyncReply {
-    /// A failure.
-    pub fn error(error: ResponseError) -> Self {
-        SyncReply {
-            error: Some(error),
-            ..SyncReply::default()
-        }
-    }
 }
 
 impl GroupShard {

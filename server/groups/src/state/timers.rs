@@ -2,12 +2,37 @@
 
 use std::collections::BTreeSet;
 
-use crate::{GroupId, MemberId};
+use crate::ids::{GroupId, MemberId};
+
+/// The time of an event, on both clocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Now {
+    /// Milliseconds since 1970, for what is stored.
+    pub wall_ms: i64,
+    /// Milliseconds of a clock that never jumps, for timeouts.
+    pub monotonic_ms: i64,
+}
+
+/// When the join phase ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct JoinTimer {
+    pub(super) deadline_ms: i64,
+    /// For the first rebalance of an empty group, which goes on waiting while members keep coming.
+    pub(super) initial: Option<InitialDelay>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct InitialDelay {
+    /// The delay that ends at the deadline.
+    pub(super) delay_ms: i64,
+    /// How much longer the group may wait after that.
+    pub(super) remaining_ms: i64,
+}
 
 /// What is due.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimerKey {
-    /// A member, or a member id that was handed out and not used yet, was silent for its session time-out.
+    /// A member, or a member id that was handed out and not used yet, was silent for its session timeout.
     Heartbeat {
         /// The group.
         group: GroupId,
@@ -28,7 +53,7 @@ pub enum TimerKey {
     ExpireOffsets,
 }
 
-/// Deadlines on the monotonic clock. Who sets one knows where it lies, so that it can be taken out again: nothing
+/// Deadlines on the monotonic clock. Who sets one knows where it is, so that it can be taken out again: nothing
 /// stays behind for a member that left.
 #[derive(Debug, Default)]
 pub(super) struct TimerQueue {

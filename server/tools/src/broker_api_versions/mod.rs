@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Write;
 
-use apis::APIS;
 use clap::Args;
+use highwater_cluster_client::admin::{KafkaError, NodeInfo};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::client::{KafkaError, NodeInfo};
-use super::{ClusterOptions, ToolError};
+use self::apis::APIS;
+use crate::cluster_options::ClusterOptions;
+use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]

@@ -1,15 +1,17 @@
 //! Changes of settings.
 
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 use std::path::Path;
 
-use super::ConfigsArguments;
+use highwater_cluster_client::admin::{Cluster, ConfigChanges, KafkaError};
+
+use super::arguments::ConfigsArguments;
 use super::entity::{Entity, EntityType};
 use super::parse::{Settings, check_keys, parse_settings};
-use crate::ToolError;
-use crate::client::{Cluster, ConfigChanges, KafkaError};
+use crate::error::ToolError;
 
-/// Who failed: they are told in different words.
+/// Who failed: they are reported in different words.
 #[derive(Debug)]
 pub(super) enum Failure {
     /// The cluster refused or did not answer.

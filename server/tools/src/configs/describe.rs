@@ -1,14 +1,15 @@
 //! Settings as text.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 
+use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListGroupsRequest};
 
 use super::alter::Failure;
 use super::entity::{Entity, EntityType};
-use crate::client::{Cluster, KafkaError, ResourceType};
 use crate::java_order::hash_map_order;
 
 /// Prints the settings of the entity, or of all of its type.

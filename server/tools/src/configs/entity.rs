@@ -1,8 +1,9 @@
 //! Whose settings are asked for.
 
-use super::{Action, EntityOptions};
-use crate::ToolError;
-use crate::client::ResourceType;
+use highwater_cluster_client::admin::ResourceType;
+
+use super::arguments::{Action, EntityOptions};
+use crate::error::ToolError;
 
 /// A kind of resource with settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

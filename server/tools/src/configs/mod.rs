@@ -1,127 +1,18 @@
 //! `configs`: the settings of topics, brokers and groups.
 
 mod alter;
+mod arguments;
 mod describe;
 mod entity;
 mod parse;
 
 use std::io::Write;
-use std::path::PathBuf;
 
-use clap::Args;
-use entity::Entity;
+pub(crate) use arguments::ConfigsArguments;
 
-use super::{EitherBootstrap, ToolError};
-
-/// Options of the tool.
-#[derive(Debug, Args)]
-pub struct ConfigsArguments {
-    #[command(flatten)]
-    bootstrap: EitherBootstrap,
-
-    /// Properties file of the client
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
-
-    /// Print settings
-    #[arg(long, help_heading = "Action")]
-    describe: bool,
-
-    /// Change settings
-    #[arg(long, help_heading = "Action")]
-    alter: bool,
-
-    /// Describe: all settings, also those that nobody has changed
-    #[arg(long)]
-    all: bool,
-
-    /// Settings to set; brackets around a value with commas: k1=v1,k2=[v1,v2],k3=v3
-    #[arg(long, value_name = "KEY=VALUE,...")]
-    add_config: Option<String>,
-
-    /// Properties file with settings to set
-    #[arg(long, value_name = "FILE")]
-    add_config_file: Option<PathBuf>,
-
-    /// Settings to take back
-    #[arg(long, value_name = "KEY,...", value_delimiter = ',')]
-    delete_config: Vec<String>,
-
-    #[command(flatten)]
-    entity: EntityOptions,
-}
-
-/// Whose settings.
-#[derive(Debug, Args)]
-#[command(next_help_heading = "Whose settings")]
-struct EntityOptions {
-    /// topics, brokers, broker-loggers, groups or client-metrics
-    #[arg(long, value_name = "TYPE")]
-    entity_type: Vec<String>,
-
-    /// Name of a topic, id of a broker and so on
-    #[arg(long, value_name = "NAME")]
-    entity_name: Vec<String>,
-
-    /// What all brokers have
-    #[arg(long)]
-    entity_default: bool,
-
-    /// The topic with this name
-    #[arg(long, value_name = "NAME")]
-    topic: Option<String>,
-
-    /// The broker with this id
-    #[arg(long, value_name = "ID")]
-    broker: Option<String>,
-
-    /// What all brokers have
-    #[arg(long)]
-    broker_defaults: bool,
-
-    /// The log levels of the broker with this id
-    #[arg(long, value_name = "ID")]
-    broker_logger: Option<String>,
-
-    /// The group with this id
-    #[arg(long, value_name = "ID")]
-    group: Option<String>,
-
-    /// The subscription of client metrics with this name
-    #[arg(long, value_name = "NAME")]
-    client_metrics: Option<String>,
-
-    /// Kafka's quotas of a client: not supported
-    #[arg(long, value_name = "ID", hide = true)]
-    client: Option<String>,
-
-    /// Kafka's quotas of all clients: not supported
-    #[arg(long, hide = true)]
-    client_defaults: bool,
-
-    /// Kafka's quotas and credentials of a user: not supported
-    #[arg(long, value_name = "NAME", hide = true)]
-    user: Option<String>,
-
-    /// Kafka's quotas of all users: not supported
-    #[arg(long, hide = true)]
-    user_defaults: bool,
-
-    /// Kafka's quotas of an address: not supported
-    #[arg(long, value_name = "ADDRESS", hide = true)]
-    ip: Option<String>,
-
-    /// Kafka's quotas of all addresses: not supported
-    #[arg(long, hide = true)]
-    ip_defaults: bool,
-}
-
-/// What is to be done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Action {
-    Describe,
-    Alter,
-}
+use self::arguments::Action;
+use self::entity::Entity;
+use crate::error::ToolError;
 
 /// Runs the tool.
 pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
@@ -133,7 +24,7 @@ pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Res
         Action::Describe => describe::describe(&cluster, &entity, arguments.all, out).await,
         Action::Alter => alter::alter(&arguments, &cluster, &entity, out).await,
     };
-    // What the cluster refuses is told as Kafka's tool tells it.
+    // What the cluster refuses is reported as Kafka's tool reports it.
     result.map_err(|error| match error {
         alter::Failure::Cluster(error) => ToolError::failed(format!(
             "Error while executing config command: {}",

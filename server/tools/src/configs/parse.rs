@@ -2,7 +2,7 @@
 
 use indexmap::IndexMap;
 
-use crate::ToolError;
+use crate::error::ToolError;
 
 /// Keys and values; of a key that is there twice the later one counts.
 pub(super) type Settings = IndexMap<String, String>;

@@ -5,17 +5,18 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use highwater_cluster_client::admin::{ClientProperties, TopicPartition};
+use highwater_cluster_client::consumer::{Start, Subscription};
 
 use super::formatter::{DEFAULT, Formatter};
-use crate::ToolError;
-use crate::client::{ClientProperties, TopicPartition, key_value};
-use crate::consumer::{Start, Subscription};
-use crate::properties::Properties;
+use crate::error::ToolError;
+use crate::patterns::included_topics;
+use crate::properties::{Properties, key_value};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsoleConsumerArguments {
-    /// Brokers to start from
+    /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
 
@@ -35,15 +36,15 @@ pub struct ConsoleConsumerArguments {
     #[arg(long, value_name = "OFFSET")]
     offset: Option<String>,
 
-    /// Begin with the first record where no offset is committed
+    /// Start at the earliest offset if none is committed
     #[arg(long)]
     from_beginning: bool,
 
-    /// Be a member of this group
+    /// Consumer group to join
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
 
-    /// End after so many records; -1 for no limit
+    /// Exit after this many records; -1 for no limit
     #[arg(
         long,
         value_name = "COUNT",
@@ -53,15 +54,15 @@ pub struct ConsoleConsumerArguments {
     )]
     max_messages: i64,
 
-    /// End when no record comes for so long
+    /// Exit if no record arrives for this many milliseconds
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     timeout_ms: Option<i64>,
 
-    /// read_committed leaves out what is not committed or aborted
+    /// read_committed skips the records of open and aborted transactions
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
 
-    /// Go on after a record that cannot be printed
+    /// Skip a record that cannot be printed instead of exiting
     #[arg(long)]
     pub(super) skip_message_on_error: bool,
 
@@ -76,7 +77,7 @@ pub struct ConsoleConsumerArguments {
     #[arg(long, value_name = "KEY=VALUE")]
     formatter_property: Vec<String>,
 
-    /// Old name of --formatter-property
+    /// Deprecated name of --formatter-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "formatter_property")]
     property: Vec<String>,
 
@@ -96,7 +97,7 @@ pub struct ConsoleConsumerArguments {
     #[arg(long, value_name = "KEY=VALUE")]
     command_property: Vec<String>,
 
-    /// Old name of --command-property
+    /// Deprecated name of --command-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "command_property")]
     consumer_property: Vec<String>,
 
@@ -104,7 +105,7 @@ pub struct ConsoleConsumerArguments {
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
-    /// Old name of --command-config
+    /// Deprecated name of --command-config
     #[arg(
         long = "consumer.config",
         id = "consumer.config",
@@ -113,7 +114,7 @@ pub struct ConsoleConsumerArguments {
     )]
     consumer_config: Option<PathBuf>,
 
-    /// Refused: it is for Kafka's own system tests
+    /// Not supported: it is for Kafka's own system tests
     #[arg(long)]
     enable_systest_events: bool,
 }
@@ -184,7 +185,7 @@ impl ConsoleConsumerArguments {
 
     fn subscription(&self) -> Result<Subscription, ToolError> {
         if let Some(pattern) = &self.include {
-            return Subscription::including(pattern);
+            return included_topics(pattern);
         }
         let topic = self.topic.clone().unwrap_or_default();
         match self.partition {

@@ -2,9 +2,10 @@
 
 use std::io::Write;
 
+use highwater_cluster_client::consumer::Received;
+
 use super::deserializer::Deserializer;
-use crate::ToolError;
-use crate::consumer::Received;
+use crate::error::ToolError;
 use crate::properties::Properties;
 use crate::records::{CoordinatorError, CoordinatorKind, Json};
 
@@ -299,11 +300,11 @@ impl DefaultFormatter {
 
 #[cfg(test)]
 mod tests {
+    use highwater_cluster_client::admin::TopicPartition;
+    use highwater_cluster_client::consumer::Fetched;
     use highwater_storage::record_batch::{Record, RecordHeader, TimestampType};
 
     use super::*;
-    use crate::client::TopicPartition;
-    use crate::consumer::Fetched;
 
     fn received(key: Option<&'static [u8]>, value: Option<&'static [u8]>) -> Received {
         Received {

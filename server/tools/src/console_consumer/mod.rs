@@ -7,15 +7,15 @@ mod formatter;
 use std::io::Write;
 
 pub(crate) use arguments::ConsoleConsumerArguments;
+use highwater_cluster_client::consumer::{Consumer, ConsumerConfig, Received};
 use tokio::time::Instant;
 
-use super::ToolError;
-use super::consumer::{Consumer, ConsumerConfig, Received};
-use super::signals::Signals;
+use crate::error::ToolError;
+use crate::signals::Signals;
 
 /// How reading ends.
 enum End {
-    /// So many records as were asked for, no record in time, or an error that was told.
+    /// So many records as were asked for, no record in time, or an error that was reported.
     Done,
     /// Nobody reads the output.
     OutputGone,
@@ -88,7 +88,7 @@ async fn consume(
                 return End::Done;
             }
             Err(End::Failed(error)) => {
-                // Told, and no failure, as in Kafka.
+                // Reported, and no failure, as in Kafka.
                 ToolError::warn(&format!(
                     "Error processing message, terminating consumer process: {error}"
                 ));

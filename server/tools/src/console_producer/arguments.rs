@@ -3,17 +3,17 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use highwater_cluster_client::admin::ClientProperties;
 
-use crate::ToolError;
-use crate::client::{ClientProperties, key_value};
-use crate::properties::Properties;
+use crate::error::ToolError;
+use crate::properties::{Properties, client_properties, key_value};
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsoleProducerArguments {
-    /// Brokers to start from
+    /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
 
@@ -33,19 +33,19 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "BYTES")]
     batch_size: Option<i32>,
 
-    /// Old name of --batch-size, which it overrides
+    /// Deprecated name of --batch-size, which it overrides
     #[arg(long, value_name = "BYTES")]
     max_partition_memory_bytes: Option<i32>,
 
-    /// Attempts after the first
+    /// Maximum number of retries
     #[arg(long, value_name = "COUNT")]
     message_send_max_retries: Option<i32>,
 
-    /// Rest before another attempt
+    /// Milliseconds to wait before a retry
     #[arg(long, value_name = "MS")]
     retry_backoff_ms: Option<i64>,
 
-    /// How long a batch waits for more records
+    /// Milliseconds that a batch waits for more records (linger.ms)
     #[arg(long, value_name = "MS")]
     timeout: Option<i64>,
 
@@ -57,7 +57,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "MS")]
     request_timeout_ms: Option<i64>,
 
-    /// How long the metadata of the topic may take
+    /// Milliseconds to wait for the topic's metadata or for buffer space
     #[arg(long, value_name = "MS")]
     max_block_ms: Option<i64>,
 
@@ -65,15 +65,15 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "BYTES")]
     max_memory_bytes: Option<i64>,
 
-    /// Refused: leaders are learned anew when one has moved, not after a time
+    /// Not supported: metadata is refreshed when a leader changes, not periodically
     #[arg(long, value_name = "MS")]
     metadata_expiry_ms: Option<i64>,
 
-    /// Refused: the operating system sizes the socket's buffers
+    /// Not supported: the operating system sizes the socket's buffers
     #[arg(long, value_name = "BYTES")]
     socket_buffer_size: Option<i32>,
 
-    /// Class that reads the lines; there is org.apache.kafka.tools.LineMessageReader
+    /// Class that reads the lines; only org.apache.kafka.tools.LineMessageReader
     #[arg(long, value_name = "CLASS", default_value = LINE_READER)]
     line_reader: String,
 
@@ -82,7 +82,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "KEY=VALUE")]
     reader_property: Vec<String>,
 
-    /// Old name of --reader-property
+    /// Deprecated name of --reader-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "reader_property")]
     property: Vec<String>,
 
@@ -94,7 +94,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "KEY=VALUE")]
     command_property: Vec<String>,
 
-    /// Old name of --command-property
+    /// Deprecated name of --command-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "command_property")]
     producer_property: Vec<String>,
 
@@ -102,7 +102,7 @@ pub struct ConsoleProducerArguments {
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
-    /// Old name of --command-config
+    /// Deprecated name of --command-config
     #[arg(
         long = "producer.config",
         id = "producer.config",
@@ -172,7 +172,7 @@ impl ConsoleProducerArguments {
             .as_ref()
             .or(self.producer_config.as_ref());
         let options = self.command_property.iter().chain(&self.producer_property);
-        let mut properties = ClientProperties::load_with(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
         let batch_size = self.max_partition_memory_bytes.or(self.batch_size);
         let options = [
             ("linger.ms", self.timeout.map(|v| v.to_string()), "1000"),

@@ -1,9 +1,9 @@
 //! Lines as `key<separator>value` with headers in front, as Kafka's LineMessageReader takes them apart.
 
 use bytes::Bytes;
+use highwater_cluster_client::producer::Record;
 use regex::Regex;
 
-use super::Record;
 use crate::properties::Properties;
 
 const KNOWN: &[&str] = &[

@@ -7,15 +7,15 @@ use std::io::{BufRead as _, IsTerminal as _, Write};
 use std::time::Duration;
 
 pub(crate) use arguments::ConsoleProducerArguments;
+use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
+use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
 use highwater_host::clock::now_ms;
-use line_reader::LineReader;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::ToolError;
-use super::client::{ClientProperties, Cluster, KafkaError};
-use super::producer::{Pending, Producer, ProducerConfig, Record};
-use super::signals::Signals;
+use self::line_reader::LineReader;
+use crate::error::ToolError;
+use crate::signals::Signals;
 
 /// Runs the tool.
 pub(super) async fn run(
@@ -60,7 +60,7 @@ struct Work {
     arguments: ConsoleProducerArguments,
     properties: ClientProperties,
     config: ProducerConfig,
-    /// Made before there is anything to send, so that wrong addresses are told at once.
+    /// Made before there is anything to send, so that wrong addresses are reported at once.
     cluster: Option<Cluster>,
     producer: Option<Producer>,
 }
@@ -103,7 +103,7 @@ impl Work {
                 if self.arguments.sync {
                     producer.flush().await?;
                 }
-                self.tell()?;
+                self.report()?;
             }
         }
     }
@@ -113,7 +113,7 @@ impl Work {
         &mut self,
         lines: &mut mpsc::Receiver<std::io::Result<Vec<u8>>>,
     ) -> Result<Option<Vec<u8>>, ToolError> {
-        let rest = self.config.linger.clamp(LEAST_WORK, MOST_WORK);
+        let rest = self.config.linger.clamp(MIN_POLL_TIME, MAX_POLL_TIME);
         loop {
             let Some(producer) = &mut self.producer else {
                 return Ok(lines.recv().await.transpose()?);
@@ -123,12 +123,12 @@ impl Work {
                 line = lines.recv() => return Ok(line.transpose()?),
                 worked = producer.work_until(Instant::now() + rest) => worked?,
             }
-            self.tell()?;
+            self.report()?;
         }
     }
 
-    /// Tells which records were given up; with `--sync` the first ends the tool, as in Kafka.
-    fn tell(&mut self) -> Result<(), ToolError> {
+    /// Reports which records were given up; with `--sync` the first ends the tool, as in Kafka.
+    fn report(&mut self) -> Result<(), ToolError> {
         let completions = self.producer.iter_mut().flat_map(Producer::completions);
         for completion in completions {
             if let Some(error) = completion.error {
@@ -168,16 +168,16 @@ impl Work {
         if let Some(producer) = &mut self.producer {
             producer.flush().await?;
         }
-        self.tell()
+        self.report()
     }
 }
 
 /// Lines that are read ahead, at most.
 const LINES_AHEAD: usize = 1_000;
 
-/// How long the producer works at least and at most before what became of its records is told, while no line comes.
-const LEAST_WORK: Duration = Duration::from_millis(50);
-const MOST_WORK: Duration = Duration::from_millis(500);
+/// How long the producer works at least and at most before what became of its records is reported, while no line comes.
+const MIN_POLL_TIME: Duration = Duration::from_millis(50);
+const MAX_POLL_TIME: Duration = Duration::from_millis(500);
 
 /// Reads standard input on a thread of its own, which nobody waits for when the tool ends early.
 fn read_lines() -> mpsc::Receiver<std::io::Result<Vec<u8>>> {

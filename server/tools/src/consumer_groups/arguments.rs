@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use highwater_cluster_client::admin::{ClientProperties, Cluster};
 
-use super::super::CLIENT_ID;
-use super::super::client::{ClientProperties, Cluster};
-use super::ToolError;
+use crate::cluster_options::CLIENT_ID;
+use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsumerGroupsArguments {
-    /// Brokers to start from; needed for all but --validate-regex
+    /// Brokers to connect to; required except with --validate-regex
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: Option<String>,
 
@@ -35,7 +35,7 @@ pub struct ConsumerGroupsArguments {
     #[arg(long)]
     pub(super) delete: bool,
 
-    /// Set the offsets of groups without members; a specification (--to-...) says to what
+    /// Reset the offsets of inactive groups, with one of --to-..., --by-duration, --shift-by or --from-file
     #[arg(long)]
     pub(super) reset_offsets: bool,
 
@@ -43,7 +43,7 @@ pub struct ConsumerGroupsArguments {
     #[arg(long)]
     pub(super) delete_offsets: bool,
 
-    /// Say whether a regular expression follows the syntax of RE2
+    /// Check that a regular expression is valid RE2
     #[arg(long, value_name = "REGEX")]
     pub(super) validate_regex: Option<String>,
 
@@ -67,7 +67,7 @@ pub struct ConsumerGroupsArguments {
     #[arg(long)]
     pub(super) members: bool,
 
-    /// With --describe: the offsets, also without this option
+    /// With --describe: the offsets (the default)
     #[arg(long)]
     pub(super) offsets: bool,
 
@@ -79,7 +79,7 @@ pub struct ConsumerGroupsArguments {
     #[arg(id = "type", long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "")]
     pub(super) type_: Option<String>,
 
-    /// With --describe: more about it
+    /// With --describe: print additional columns
     #[arg(long)]
     pub(super) verbose: bool,
 
@@ -95,35 +95,35 @@ pub struct ConsumerGroupsArguments {
     #[arg(long)]
     pub(super) export: bool,
 
-    /// To this offset
+    /// Reset to this offset
     #[arg(long, value_name = "OFFSET")]
     pub(super) to_offset: Option<i64>,
 
-    /// To the offsets in a CSV file
+    /// Reset to the offsets in a CSV file
     #[arg(long, value_name = "FILE")]
     pub(super) from_file: Option<PathBuf>,
 
-    /// To the first records from a time on, as 2026-01-31T12:00:00.000
+    /// Reset to the first offset at or after a time, such as 2026-01-31T12:00:00.000
     #[arg(long, value_name = "TIME")]
     pub(super) to_datetime: Option<String>,
 
-    /// To the first records of the last so long, as P1DT2H3M4S
+    /// Reset to the offset of this long ago, such as P1DT2H3M4S
     #[arg(long, value_name = "DURATION")]
     pub(super) by_duration: Option<String>,
 
-    /// To the first records
+    /// Reset to the earliest offset
     #[arg(long)]
     pub(super) to_earliest: bool,
 
-    /// Behind the last records
+    /// Reset to the latest offset
     #[arg(long)]
     pub(super) to_latest: bool,
 
-    /// To the committed offsets
+    /// Reset to the committed offset
     #[arg(long)]
     pub(super) to_current: bool,
 
-    /// By so many offsets, forward or back
+    /// Shift the committed offset by this number; negative moves it back
     #[arg(long, value_name = "COUNT")]
     pub(super) shift_by: Option<i64>,
 }

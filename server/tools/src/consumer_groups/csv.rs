@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::super::client::TopicPartition;
-use super::reset::Offsets;
+use highwater_cluster_client::admin::TopicPartition;
+
+pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
 
 pub(super) fn write(plans: &BTreeMap<String, Offsets>, is_single_group: bool) -> String {
     let mut text = String::new();

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
+use highwater_cluster_client::consumer::decode_assignment;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
@@ -9,8 +11,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::super::client::{Cluster, KafkaError, NodeInfo, TopicPartition};
-use super::super::consumer::decode_assignment;
+use super::arguments::ConsumerGroupsArguments;
 
 /// GROUP_ID_NOT_FOUND
 const NOT_FOUND: i16 = 69;
@@ -228,4 +229,19 @@ pub(super) async fn delete(cluster: &Cluster, id: &str) -> Result<(), KafkaError
         .call_coordinator("deleteConsumerGroups", id, &request, code)
         .await?;
     KafkaError::check(code(&response), None)
+}
+
+/// The groups that are named, or all.
+pub(super) async fn wanted(
+    arguments: &ConsumerGroupsArguments,
+    cluster: &Cluster,
+) -> Result<Vec<String>, KafkaError> {
+    if !arguments.all_groups {
+        let mut named = arguments.group.clone();
+        named.sort();
+        named.dedup();
+        return Ok(named);
+    }
+    let listed = list(cluster, &[], &[]).await?;
+    Ok(listed.into_iter().map(|group| group.id).collect())
 }

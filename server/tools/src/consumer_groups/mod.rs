@@ -2,6 +2,7 @@
 
 mod arguments;
 mod csv;
+mod failure;
 mod groups;
 mod offsets;
 mod regex;
@@ -12,10 +13,12 @@ mod time;
 use std::io::Write;
 
 pub(crate) use arguments::ConsumerGroupsArguments;
+use highwater_cluster_client::admin::Cluster;
 
-use super::ToolError;
-use super::client::{Cluster, KafkaError};
-use super::consumer_groups::arguments::Action;
+use self::arguments::Action;
+use self::failure::{Failure, print_error};
+use self::groups::wanted;
+use crate::error::ToolError;
 
 /// Runs the tool.
 pub(super) async fn run(
@@ -39,42 +42,12 @@ pub(super) async fn run(
     match result {
         Ok(()) => Ok(()),
         Err(Failure::Tool(error)) => Err(error),
-        // Kafka's tool tells it on stdout and ends as if nothing was.
+        // Kafka's tool reports it on stdout and ends as if nothing was.
         Err(Failure::Kafka(error)) => print_error(
             out,
             &format!("Executing consumer group command failed due to {error}"),
         ),
     }
-}
-
-/// How an action fails: as every tool, or in the cluster.
-enum Failure {
-    Tool(ToolError),
-    /// The text behind "failed due to".
-    Kafka(String),
-}
-
-impl From<KafkaError> for Failure {
-    fn from(error: KafkaError) -> Self {
-        Failure::Kafka(error.in_full())
-    }
-}
-
-impl From<ToolError> for Failure {
-    fn from(error: ToolError) -> Self {
-        Failure::Tool(error)
-    }
-}
-
-impl From<std::io::Error> for Failure {
-    fn from(error: std::io::Error) -> Self {
-        Failure::Tool(error.into())
-    }
-}
-
-fn print_error(out: &mut dyn Write, text: &str) -> Result<(), ToolError> {
-    writeln!(out, "\nError: {text}")?;
-    Ok(())
 }
 
 async fn list(
@@ -93,21 +66,6 @@ async fn list(
         }
     }
     Ok(())
-}
-
-/// The groups that are named, or all.
-async fn wanted(
-    arguments: &ConsumerGroupsArguments,
-    cluster: &Cluster,
-) -> Result<Vec<String>, KafkaError> {
-    if !arguments.all_groups {
-        let mut named = arguments.group.clone();
-        named.sort();
-        named.dedup();
-        return Ok(named);
-    }
-    let listed = groups::list(cluster, &[], &[]).await?;
-    Ok(listed.into_iter().map(|group| group.id).collect())
 }
 
 async fn describe(

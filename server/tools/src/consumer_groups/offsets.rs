@@ -3,39 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
+use highwater_cluster_client::admin::{
+    Cluster, Committed, KafkaError, LATEST, TopicPartition, by_topic, topic_name,
+};
 use kafka_protocol::messages::OffsetDeleteRequest;
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
 
-use super::super::client::{
-    Cluster, Committed, KafkaError, LATEST, TopicPartition, by_topic, topic_name,
-};
 use super::arguments::ConsumerGroupsArguments;
+use super::failure::{Failure, print_error};
 use super::groups::{Description, group_id};
-use super::reset::parse_partitions;
-use super::tables::MISSING;
-use super::{Failure, print_error};
-
-/// A partition of a group.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Row {
-    pub(super) group: String,
-    pub(super) partition: TopicPartition,
-    pub(super) offset: Option<i64>,
-    pub(super) leader_epoch: Option<i32>,
-    pub(super) log_end_offset: Option<i64>,
-    pub(super) consumer_id: String,
-    pub(super) host: String,
-    pub(super) client_id: String,
-}
-
-impl Row {
-    /// Records that are not read yet.
-    pub(super) fn lag(&self) -> Option<i64> {
-        Some(self.log_end_offset? - self.offset?)
-    }
-}
+use super::tables::{MISSING, Row};
+use crate::error::ToolError;
 
 /// The partitions of a group: those of its members, then those that nobody reads.
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
@@ -202,11 +182,39 @@ fn deletions(results: &BTreeMap<(String, i32), Option<KafkaError>>) -> String {
     text
 }
 
+/// `topic:0,1,2`.
+pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>, ToolError> {
+    let wrong = || {
+        ToolError::failed(format!(
+            "Invalid topic arg '{argument}', expected topic name and partitions"
+        ))
+    };
+    let mut parts = argument.split(':');
+    let (Some(topic), Some(partitions), None) = (parts.next(), parts.next(), parts.next()) else {
+        return Err(wrong());
+    };
+    if partitions.is_empty() {
+        return Err(wrong());
+    }
+    partitions
+        .split(',')
+        .map(|partition| {
+            let index = partition.parse().map_err(|_| {
+                ToolError::failed(format!(
+                    "Invalid partition '{partition}' specified in topic arg '{argument}''"
+                ))
+            })?;
+            Ok(TopicPartition::new(topic, index))
+        })
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
+    use highwater_cluster_client::admin::NodeInfo;
+
     use super::super::groups::Member;
     use super::*;
-    use crate::client::NodeInfo;
 
     #[test]
     fn members_come_first_and_the_busiest_of_them() {

@@ -1,6 +1,7 @@
 //! `--validate-regex`: whether a regular expression follows the syntax of RE2, which the broker's side of KIP-848 has.
 
-use regex_syntax::ast::{self, Ast, ErrorKind};
+use regex_syntax::ast;
+use regex_syntax::ast::{Ast, ErrorKind};
 
 /// The line that is printed.
 pub(super) fn verdict(regex: &str) -> String {

@@ -3,19 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
-use highwater_host::clock::now_ms;
-
-use super::super::client::{
+use highwater_cluster_client::admin::{
     Cluster, Committed, Committer, EARLIEST, KafkaError, LATEST, TopicPartition, by_topic,
 };
-use super::super::lists::joined;
+use highwater_host::clock::now_ms;
+
 use super::arguments::ConsumerGroupsArguments;
-use super::{Failure, ToolError, csv, groups, print_error, tables, time, wanted};
+use super::csv::Offsets;
+use super::failure::{Failure, print_error};
+use super::groups::wanted;
+use super::offsets::parse_partitions;
+use super::{csv, groups, tables, time};
+use crate::error::ToolError;
+use crate::lists::joined;
 
 /// GROUP_ID_NOT_FOUND
 const NOT_FOUND: i16 = 69;
-
-pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// Works out the new offsets of each group, sets them with `--execute`, and prints them.
 pub(super) async fn run(
@@ -58,33 +61,6 @@ pub(super) async fn run(
         write!(out, "{}", tables::new_offsets(&plans))?;
     }
     Ok(())
-}
-
-/// `topic:0,1,2`.
-pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>, ToolError> {
-    let wrong = || {
-        ToolError::failed(format!(
-            "Invalid topic arg '{argument}', expected topic name and partitions"
-        ))
-    };
-    let mut parts = argument.split(':');
-    let (Some(topic), Some(partitions), None) = (parts.next(), parts.next(), parts.next()) else {
-        return Err(wrong());
-    };
-    if partitions.is_empty() {
-        return Err(wrong());
-    }
-    partitions
-        .split(',')
-        .map(|partition| {
-            let index = partition.parse().map_err(|_| {
-                ToolError::failed(format!(
-                    "Invalid partition '{partition}' specified in topic arg '{argument}''"
-                ))
-            })?;
-            Ok(TopicPartition::new(topic, index))
-        })
-        .collect()
 }
 
 async fn scope(

@@ -3,10 +3,30 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::super::client::{TopicPartition, by_topic};
-use super::super::lists::joined;
+use highwater_cluster_client::admin::{TopicPartition, by_topic};
+
 use super::groups::{Description, Listed, Member};
-use super::offsets::Row;
+use crate::lists::joined;
+
+/// A partition of a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Row {
+    pub(super) group: String,
+    pub(super) partition: TopicPartition,
+    pub(super) offset: Option<i64>,
+    pub(super) leader_epoch: Option<i32>,
+    pub(super) log_end_offset: Option<i64>,
+    pub(super) consumer_id: String,
+    pub(super) host: String,
+    pub(super) client_id: String,
+}
+
+impl Row {
+    /// Records that are not read yet.
+    pub(super) fn lag(&self) -> Option<i64> {
+        Some(self.log_end_offset? - self.offset?)
+    }
+}
 
 /// What stands for no value.
 pub(super) const MISSING: &str = "-";

@@ -3,17 +3,19 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use highwater_cluster_client::admin::ClientProperties;
+use highwater_cluster_client::consumer::Subscription;
 use highwater_host::random;
 
 use super::date::DateFormat;
-use crate::ToolError;
-use crate::client::ClientProperties;
-use crate::consumer::Subscription;
+use crate::error::ToolError;
+use crate::patterns::included_topics;
+use crate::properties::client_properties;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsumerPerfTestArguments {
-    /// Brokers to start from
+    /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
 
@@ -29,19 +31,19 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "COUNT")]
     num_records: Option<u64>,
 
-    /// Old name of --num-records
+    /// Deprecated name of --num-records
     #[arg(long, value_name = "COUNT", conflicts_with = "num_records")]
     messages: Option<u64>,
 
-    /// Be a member of this group; without it one with a random name
+    /// Consumer group to join; a random name by default
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
 
-    /// Bytes of one partition that a fetch brings at most
+    /// Maximum bytes per partition in one fetch
     #[arg(long, value_name = "BYTES", default_value_t = 1024 * 1024)]
     fetch_size: u32,
 
-    /// Begin behind the last record where no offset is committed
+    /// Start at the latest offset if none is committed
     #[arg(long)]
     from_latest: bool,
 
@@ -49,7 +51,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "MS", num_args = 0..=1, default_value_t = 10_000, default_missing_value = "10000")]
     pub(super) timeout: u64,
 
-    /// Print a line of progress in each interval instead of one for all
+    /// Print statistics for each reporting interval instead of a summary
     #[arg(long)]
     pub(super) show_detailed_stats: bool,
 
@@ -57,7 +59,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     pub(super) reporting_interval: u64,
 
-    /// Form of times, as Java's SimpleDateFormat; times are in UTC
+    /// Time format, as for Java's SimpleDateFormat; times are in UTC
     #[arg(long, value_name = "FORMAT", default_value = "yyyy-MM-dd HH:mm:ss:SSS")]
     date_format: String,
 
@@ -73,7 +75,7 @@ pub struct ConsumerPerfTestArguments {
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
-    /// Old name of --command-config
+    /// Deprecated name of --command-config
     #[arg(
         long = "consumer.config",
         id = "consumer.config",
@@ -82,11 +84,11 @@ pub struct ConsumerPerfTestArguments {
     )]
     consumer_config: Option<PathBuf>,
 
-    /// Refused: the operating system sizes the socket's buffers
+    /// Not supported: the operating system sizes the socket's buffers
     #[arg(long, value_name = "BYTES")]
     socket_buffer_size: Option<u32>,
 
-    /// Refused: there are no Java metrics
+    /// Not supported: there are no Java metrics
     #[arg(long)]
     print_metrics: bool,
 }
@@ -136,7 +138,7 @@ impl ConsumerPerfTestArguments {
         };
         let subscription = match (&self.topic, &self.include) {
             (Some(topic), None) => Subscription::Topics(vec![topic.clone()]),
-            (None, Some(pattern)) => Subscription::including(pattern)?,
+            (None, Some(pattern)) => included_topics(pattern)?,
             _ => {
                 return ToolError::refuse(
                     "Exactly one of the following arguments is required: [topic], [include]",
@@ -157,7 +159,7 @@ impl ConsumerPerfTestArguments {
             .as_ref()
             .or(self.consumer_config.as_ref());
         let options = &self.command_property;
-        let mut properties = ClientProperties::load_with(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
         let group = self.group.clone();
         let group = group.unwrap_or_else(|| format!("perf-consumer-{}", random::u32() % 100_000));
         properties.set("group.id", &group);

@@ -8,12 +8,12 @@ use std::io::Write;
 use std::time::Duration;
 
 pub(crate) use arguments::ConsumerPerfTestArguments;
+use highwater_cluster_client::consumer::{Consumer, ConsumerConfig};
 use highwater_host::clock::now_ms;
-use report::{Progress, Totals};
 use tokio::time::Instant;
 
-use super::ToolError;
-use super::consumer::{Consumer, ConsumerConfig};
+use self::report::{Progress, Totals};
+use crate::error::ToolError;
 
 /// Runs the tool.
 pub(super) async fn run(

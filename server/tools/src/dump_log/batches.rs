@@ -9,7 +9,8 @@ use highwater_storage::record_batch::{
     BATCH_HEADER_BYTES, BatchError, BatchHeader, DecompressLimits, Record, decode_records,
 };
 
-use super::{ToolError, absolute, cannot_read};
+use super::files::{absolute, cannot_read};
+use crate::error::ToolError;
 
 /// Offset and length in front of a batch.
 const OVERHEAD_BYTES: u64 = 12;

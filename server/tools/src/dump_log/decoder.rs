@@ -2,7 +2,7 @@
 
 use highwater_storage::record_batch::Record;
 
-use super::ToolError;
+use crate::error::ToolError;
 use crate::records::{
     CoordinatorError, CoordinatorKind, CoordinatorRecord, Json, read_metadata_record,
 };

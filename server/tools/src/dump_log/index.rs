@@ -7,7 +7,9 @@ use highwater_storage::index::{OffsetEntry, TimeEntry, offset_entries, time_entr
 use highwater_storage::record_batch::NO_TIMESTAMP;
 
 use super::batches::{Batch, LogFile};
-use super::{Findings, ToolError, absolute, base_offset, read};
+use super::files::{absolute, base_offset, read};
+use super::findings::Findings;
+use crate::error::ToolError;
 
 /// How much of an index is looked at and printed.
 #[derive(Debug, Clone, Copy)]

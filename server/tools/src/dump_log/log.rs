@@ -11,12 +11,14 @@ use highwater_wire::primitives::Reader;
 
 use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
-use super::{Findings, ToolError, absolute, base_offset};
+use super::files::{absolute, base_offset};
+use super::findings::Findings;
+use crate::error::ToolError;
 use crate::records::{Message, ReadError, schemas};
 
 /// How much is printed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Form {
+pub(super) struct Verbosity {
     pub(super) is_deep: bool,
     pub(super) prints_contents: bool,
     pub(super) skips_record_metadata: bool,
@@ -26,13 +28,13 @@ pub(super) struct Form {
 pub(super) fn dump(
     file: &Path,
     name: &str,
-    form: Form,
+    verbosity: Verbosity,
     decoder: &Decoder,
     findings: &mut Findings,
     out: &mut dyn Write,
 ) -> Result<(), ToolError> {
     writeln!(out, "{}", title(name)?)?;
-    let log = LogFile::open(file, form.max_bytes)?;
+    let log = LogFile::open(file, verbosity.max_bytes)?;
     let heading = format!("Non-consecutive offsets in {}", absolute(file));
     let mut valid_bytes = 0;
     let mut last_offset = -1;
@@ -40,7 +42,7 @@ pub(super) fn dump(
         let batch = batch?;
         writeln!(out, "{}", batch_line(&batch))?;
         valid_bytes += batch.bytes.len() as u64;
-        if !form.is_deep {
+        if !verbosity.is_deep {
             continue;
         }
         for record in batch.records()? {
@@ -55,12 +57,12 @@ pub(super) fn dump(
             writeln!(
                 out,
                 "{}",
-                record_line(&batch.header, &record, form, decoder)?
+                record_line(&batch.header, &record, verbosity, decoder)?
             )?;
         }
     }
     let trailing_bytes = log.size() - valid_bytes;
-    if trailing_bytes > 0 && form.max_bytes.is_none() {
+    if trailing_bytes > 0 && verbosity.max_bytes.is_none() {
         writeln!(
             out,
             "Found {trailing_bytes} invalid bytes at the end of {name}"
@@ -128,16 +130,16 @@ fn batch_line(batch: &Batch) -> String {
 fn record_line(
     header: &BatchHeader,
     record: &Record,
-    form: Form,
+    verbosity: Verbosity,
     decoder: &Decoder,
 ) -> Result<String, ToolError> {
     let mut line = String::new();
-    if !form.skips_record_metadata {
+    if !verbosity.skips_record_metadata {
         line.push_str(&metadata(header, record)?);
     }
-    if form.prints_contents && !header.is_control() {
+    if verbosity.prints_contents && !header.is_control() {
         let (key, value) = decoder.decode(record)?;
-        let mut prefix = if form.skips_record_metadata {
+        let mut prefix = if verbosity.skips_record_metadata {
             "| "
         } else {
             " "
@@ -210,7 +212,7 @@ fn control(record: &Record) -> Result<String, ToolError> {
         6 => (" KRaftVoters ", &schemas::KRAFT_VOTERS),
         other => return Ok(format!(" controlType: UNKNOWN({other})")),
     };
-    // Each begins with a field that tells its version; it is a field of the message, too.
+    // Each begins with a field that reports its version; it is a field of the message, too.
     let value = value.ok_or_else(|| failed(&"its value is null"))?;
     let version = Reader::strict(value)
         .int16()
@@ -233,14 +235,14 @@ mod tests {
         value: Class::String,
     };
 
-    fn lines(form: Form, decoder: &Decoder, bytes: &[u8]) -> (String, Findings) {
+    fn lines(verbosity: Verbosity, decoder: &Decoder, bytes: &[u8]) -> (String, Findings) {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("00000000000000000000.log");
         std::fs::write(&file, bytes).expect("written");
         let mut out = Vec::new();
         let mut findings = Findings::default();
         let name = "00000000000000000000.log";
-        dump(&file, name, form, decoder, &mut findings, &mut out).expect("dumped");
+        dump(&file, name, verbosity, decoder, &mut findings, &mut out).expect("dumped");
         (String::from_utf8(out).expect("text"), findings)
     }
 
@@ -251,13 +253,13 @@ mod tests {
         builder.append(1001, None, None);
         let mut bytes = builder.build().expect("a batch").to_vec();
         bytes.extend([0; 5]);
-        let form = Form {
+        let verbosity = Verbosity {
             is_deep: true,
             prints_contents: true,
             skips_record_metadata: false,
             max_bytes: None,
         };
-        let (text, findings) = lines(form, &TEXT, &bytes);
+        let (text, findings) = lines(verbosity, &TEXT, &bytes);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines[0], "Log starting offset: 0");
         assert!(lines[1].starts_with(
@@ -286,13 +288,13 @@ mod tests {
         let mut builder = RecordBatchBuilder::new().base_offset(4);
         builder.append(1, Some(b"k"), Some(b"v"));
         let bytes = builder.build().expect("a batch");
-        let form = Form {
+        let verbosity = Verbosity {
             is_deep: true,
             prints_contents: true,
             skips_record_metadata: true,
             max_bytes: None,
         };
-        let (text, findings) = lines(form, &TEXT, &bytes);
+        let (text, findings) = lines(verbosity, &TEXT, &bytes);
         assert!(text.ends_with("\n| key: k payload: v\n"), "{text}");
         assert_eq!(findings.0[0].1, ["  -1 is followed by 4"]);
     }

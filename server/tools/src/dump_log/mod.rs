@@ -2,6 +2,8 @@
 
 mod batches;
 mod decoder;
+mod files;
+mod findings;
 mod index;
 mod log;
 mod snapshot;
@@ -10,9 +12,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use decoder::Decoder;
 
-use super::ToolError;
+use self::decoder::Decoder;
+use self::findings::Findings;
+use crate::error::ToolError;
 
 /// The decoder of keys and values unless another is named.
 const STRING_DECODER: &str = "org.apache.kafka.tools.api.StringDecoder";
@@ -28,7 +31,7 @@ pub struct DumpLogArguments {
     #[arg(long)]
     deep_iteration: bool,
 
-    /// Print keys and values too; any decoder does so as well
+    /// Also print keys and values; implied by the decoder options
     #[arg(long)]
     print_data_log: bool,
 
@@ -44,7 +47,7 @@ pub struct DumpLogArguments {
     #[arg(long, value_name = "BYTES", default_value_t = 5 * 1024 * 1024)]
     max_message_size: u32,
 
-    /// Dump only the batches in so many bytes at the start of a log
+    /// Dump only the batches within this many bytes from the start of a log
     #[arg(long, value_name = "BYTES")]
     max_bytes: Option<u32>,
 
@@ -68,7 +71,7 @@ pub struct DumpLogArguments {
     #[arg(long)]
     share_group_state_decoder: bool,
 
-    /// Refused: remote storage is not supported
+    /// Not supported: there is no remote storage
     #[arg(long)]
     remote_log_metadata_decoder: bool,
 
@@ -81,26 +84,6 @@ pub struct DumpLogArguments {
     value_decoder_class: Option<String>,
 }
 
-/// What is found wrong on the way, told on stderr when all files are dumped: a heading and its lines.
-#[derive(Debug, Default)]
-struct Findings(Vec<(String, Vec<String>)>);
-
-impl Findings {
-    fn add(&mut self, heading: &str, line: String) {
-        match self.0.iter_mut().find(|(found, _)| found == heading) {
-            Some((_, lines)) => lines.push(line),
-            None => self.0.push((heading.to_owned(), vec![line])),
-        }
-    }
-
-    fn tell(&self) {
-        for (heading, lines) in &self.0 {
-            ToolError::warn(heading);
-            lines.iter().for_each(|line| ToolError::warn(line));
-        }
-    }
-}
-
 /// Dumps the files.
 pub(crate) fn run(arguments: &DumpLogArguments, out: &mut dyn Write) -> Result<(), ToolError> {
     let decoder = arguments.decoder()?;
@@ -110,7 +93,7 @@ pub(crate) fn run(arguments: &DumpLogArguments, out: &mut dyn Write) -> Result<(
         dump(arguments, &decoder, file, &mut findings, out)?;
     }
     out.flush()?;
-    findings.tell();
+    findings.report();
     Ok(())
 }
 
@@ -128,13 +111,13 @@ fn dump(
     };
     match name.rsplit_once('.').map(|(_, suffix)| suffix) {
         Some("log" | "checkpoint") => {
-            let form = log::Form {
+            let verbosity = log::Verbosity {
                 is_deep: arguments.deep_iteration || arguments.prints_contents(),
                 prints_contents: arguments.prints_contents(),
                 skips_record_metadata: arguments.skip_record_metadata,
                 max_bytes: arguments.max_bytes,
             };
-            log::dump(file, &name, form, decoder, findings, out)
+            log::dump(file, &name, verbosity, decoder, findings, out)
         }
         Some("index") => {
             let max_bytes = arguments.max_message_size;
@@ -190,35 +173,12 @@ impl DumpLogArguments {
     }
 }
 
-/// The offset in front of the first dot of a segment's file name.
-fn base_offset(name: &str) -> Result<i64, ToolError> {
-    let digits = name.split('.').next().unwrap_or_default();
-    digits
-        .parse()
-        .map_err(|_| ToolError::failed(format!("The name {name} does not begin with an offset.")))
-}
-
-/// The path as Java's `getAbsolutePath` gives it.
-fn absolute(file: &Path) -> String {
-    std::path::absolute(file)
-        .unwrap_or_else(|_| file.to_owned())
-        .display()
-        .to_string()
-}
-
-fn read(file: &Path) -> Result<Vec<u8>, ToolError> {
-    std::fs::read(file).map_err(|error| cannot_read(file, &error))
-}
-
-fn cannot_read(file: &Path, error: &std::io::Error) -> ToolError {
-    ToolError::failed(format!("Cannot read {}: {error}.", file.display()))
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser;
 
     use super::*;
+    use crate::dump_log::files::base_offset;
 
     #[derive(Debug, Parser)]
     struct Line {
@@ -265,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_tells_the_base_offset() {
+    fn a_name_reports_the_base_offset() {
         assert_eq!(base_offset("00000000000000000042.log").ok(), Some(42));
         assert!(base_offset("x.log").is_err());
     }

@@ -6,8 +6,9 @@ use std::path::Path;
 use highwater_storage::index::read_transaction_index;
 use highwater_storage::producer_state::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 
+use super::files::read;
 use super::log::optional_long;
-use super::{ToolError, read};
+use crate::error::ToolError;
 
 pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result<(), ToolError> {
     let entries = read_transaction_index(&read(file)?);
@@ -30,7 +31,7 @@ pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result
                 writeln!(out, "{}", producer(entry))?;
             }
         }
-        // Told, and no failure, as in Kafka.
+        // Reported, and no failure, as in Kafka.
         Err(error) => {
             out.flush()?;
             ToolError::warn(&corrupt(&error));

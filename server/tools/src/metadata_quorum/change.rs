@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
+use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_storage::types::TopicId;
 use kafka_protocol::messages::add_raft_voter_request::Listener;
 use kafka_protocol::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest};
@@ -10,8 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::print::bracketed;
-use crate::ToolError;
-use crate::client::{ClientProperties, Cluster, KafkaError};
+use crate::error::ToolError;
 
 /// How long the quorum may take.
 const TIMEOUT_MS: i32 = 60_000;
@@ -159,7 +159,7 @@ fn directory_id(directory: &Path) -> Result<Uuid, ToolError> {
     Ok(id)
 }
 
-/// The listeners for controllers: name, host and port, as others are told.
+/// The listeners for controllers: name, host and port, as advertised.
 fn endpoints(properties: &ClientProperties) -> Result<Vec<(String, String, u16)>, ToolError> {
     let names = properties
         .get("controller.listener.names")

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use highwater_cluster_client::admin::{Cluster, KafkaError, topic_name};
 use highwater_host::clock::now_ms;
 use highwater_replication::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -14,8 +15,8 @@ use kafka_protocol::messages::{
     DescribeClusterRequest, DescribeQuorumRequest, DescribeQuorumResponse,
 };
 
-use super::client::{Cluster, KafkaError, topic_name};
-use super::{EitherBootstrap, ToolError};
+use crate::cluster_options::EitherBootstrap;
+use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -43,13 +44,13 @@ enum QuorumCommand {
         #[arg(long)]
         replication: bool,
 
-        /// Times as how long ago, with --replication
+        /// With --replication: print times relative to now
         #[arg(long)]
         human_readable: bool,
     },
     /// Make a controller a voter
     AddController {
-        /// Only tell what would be done
+        /// Only print what would be done
         #[arg(long)]
         dry_run: bool,
     },
@@ -63,7 +64,7 @@ enum QuorumCommand {
         #[arg(long, short = 'd', value_name = "ID")]
         controller_directory_id: String,
 
-        /// Only tell what would be done
+        /// Only print what would be done
         #[arg(long)]
         dry_run: bool,
     },

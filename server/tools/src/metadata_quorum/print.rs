@@ -1,12 +1,13 @@
 //! The quorum as text.
 
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 
+use highwater_cluster_client::admin::KafkaError;
 use highwater_storage::types::TopicId;
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
-use crate::client::KafkaError;
 use crate::table;
 
 /// What a controller answers about the quorum.
@@ -130,7 +131,7 @@ fn time_lag(leader: &ReplicaState, voter: &ReplicaState) -> i64 {
     }
 }
 
-/// Prints `--replication`; with the time of now, times are told as how long ago they were.
+/// Prints `--replication`; with the time of now, times are printed as how long ago they were.
 pub(super) fn replication(
     quorum: &Quorum,
     now_ms: Option<i64>,
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_tells_leader_and_lag() {
+    fn the_status_reports_leader_and_lag() {
         let mut out = Vec::new();
         status("abc", &quorum(), &mut out).expect("written");
         assert_eq!(

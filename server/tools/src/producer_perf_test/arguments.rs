@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use highwater_cluster_client::admin::ClientProperties;
 
-use crate::ToolError;
-use crate::client::ClientProperties;
+use crate::error::ToolError;
+use crate::properties::client_properties;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ProducerPerfTestArguments {
-    /// Brokers to start from; wins over the property bootstrap.servers
+    /// Brokers to connect to; overrides the property bootstrap.servers
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: Option<String>,
 
@@ -22,7 +23,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "COUNT")]
     pub(super) num_records: u64,
 
-    /// Records a second at most, about; -1 for no limit
+    /// Approximate maximum of records per second; -1 for no limit
     #[arg(long, value_name = "COUNT")]
     pub(super) throughput: f64,
 
@@ -38,7 +39,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, group = "payload")]
     payload_monotonic: bool,
 
-    /// What is between the values in the file, a regular expression
+    /// Regular expression that separates the values in --payload-file
     #[arg(long, value_name = "REGEX", default_value = "\\n")]
     pub(super) payload_delimiter: String,
 
@@ -46,7 +47,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "KEY=VALUE", num_args = 1..)]
     command_property: Vec<String>,
 
-    /// Old name of --command-property
+    /// Deprecated name of --command-property
     #[arg(long, value_name = "KEY=VALUE", num_args = 1.., conflicts_with = "command_property")]
     producer_props: Vec<String>,
 
@@ -54,7 +55,7 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 
-    /// Old name of --command-config
+    /// Deprecated name of --command-config
     #[arg(
         long = "producer.config",
         id = "producer.config",
@@ -63,7 +64,7 @@ pub struct ProducerPerfTestArguments {
     )]
     producer_config: Option<PathBuf>,
 
-    /// First records that are not in the steady state, which has a line of its own
+    /// Number of initial records to exclude from the steady-state summary
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     pub(super) warmup_records: u64,
 
@@ -83,15 +84,15 @@ pub struct ProducerPerfTestArguments {
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     pub(super) random_seed: u64,
 
-    /// Refused: there are no Java metrics
+    /// Not supported: there are no Java metrics
     #[arg(long)]
     print_metrics: bool,
 
-    /// Refused: transactions are not supported
+    /// Not supported: there are no transactions
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
 
-    /// Refused: transactions are not supported
+    /// Not supported: there are no transactions
     #[arg(long, value_name = "MS")]
     transaction_duration_ms: Option<u64>,
 }
@@ -158,7 +159,7 @@ impl ProducerPerfTestArguments {
             .as_ref()
             .or(self.producer_config.as_ref());
         let options = self.command_property.iter().chain(&self.producer_props);
-        let properties = ClientProperties::load_with(file.map(PathBuf::as_path), options)?;
+        let properties = client_properties(file.map(PathBuf::as_path), options)?;
         let servers = self.bootstrap_server.clone();
         let servers = servers.or_else(|| properties.get("bootstrap.servers").map(str::to_owned));
         let Some(servers) = servers else {

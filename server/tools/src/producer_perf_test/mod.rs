@@ -8,14 +8,14 @@ use std::io::Write;
 use std::time::Duration;
 
 pub(crate) use arguments::ProducerPerfTestArguments;
+use highwater_cluster_client::admin::Cluster;
+use highwater_cluster_client::producer::{Producer, ProducerConfig, Record};
 use highwater_host::clock::now_ms;
-use payload::{Keys, Payloads};
-use stats::Stats;
 use tokio::time::Instant;
 
-use super::ToolError;
-use super::client::Cluster;
-use super::producer::{Producer, ProducerConfig, Record};
+use self::payload::{Keys, Payloads};
+use self::stats::Stats;
+use crate::error::ToolError;
 
 /// Runs the tool.
 pub(super) async fn run(

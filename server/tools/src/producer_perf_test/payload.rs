@@ -5,7 +5,7 @@ use std::io::Write;
 use bytes::Bytes;
 
 use super::arguments::{KeyDistribution, ProducerPerfTestArguments};
-use crate::ToolError;
+use crate::error::ToolError;
 
 /// A generator of numbers that look random and are the same for the same seed (SplitMix64).
 #[derive(Debug, Clone)]

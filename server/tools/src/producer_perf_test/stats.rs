@@ -85,7 +85,7 @@ impl Stats {
         self.is_silent = true;
     }
 
-    /// Notes a record that was acknowledged; gives the line to print when a window has ended.
+    /// Notes a record that was acknowledged; returns the line to print when a window has ended.
     pub(super) fn record(&mut self, latency: Duration, bytes: u64, now: Instant) -> Option<String> {
         let latency_ms = u64::try_from(latency.as_millis()).unwrap_or(u64::MAX);
         if self.all.count.is_multiple_of(self.sampling.max(1)) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::time::Duration;
 
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -11,13 +12,13 @@ use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId,
 };
 
+use super::arguments::ReassignPartitionsArguments;
+use super::failure::Failure;
 use super::plan::{Assignment, Directories, Plan, format};
-use super::{
-    Failure, ReassignPartitionsArguments, generate, list_reassignments, log_dirs, throttle,
-};
-use crate::ToolError;
-use crate::client::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
+use super::{generate, log_dirs, throttle};
+use crate::error::ToolError;
 use crate::lists::joined;
+use crate::topics::list_reassignments;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 60_000;
@@ -151,8 +152,8 @@ pub(super) async fn cancel(
             joined(under_way.keys())
         )?;
     }
-    let places = log_dirs::places(cluster, plan.directories.keys().cloned()).await?;
-    let moving = places
+    let replica_dirs = log_dirs::replica_dirs(cluster, plan.directories.keys().cloned()).await?;
+    let moving = replica_dirs
         .into_iter()
         .filter_map(|(replica, place)| match place.future {
             Some(_) => Some((replica, place.current?)),
@@ -182,7 +183,7 @@ fn lines(errors: &BTreeMap<TopicPartition, KafkaError>) -> String {
 /// New replicas by partition; without any, the reassignment of the partition is cancelled.
 type Wanted = BTreeMap<TopicPartition, Option<Vec<i32>>>;
 
-/// Asks for new replicas; gives what is refused.
+/// Asks for new replicas; returns what is refused.
 async fn alter(
     cluster: &Cluster,
     wanted: &Wanted,

@@ -3,14 +3,19 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, NodeInfo, TopicDescription, TopicPartition,
+};
 use highwater_replication::cluster::spread_replicas;
 use highwater_storage::types::BrokerId;
 
+use super::arguments::ReassignPartitionsArguments;
+use super::failure::{Failure, not_found};
+use super::log_dirs;
 use super::plan::{Assignment, duplicates, format};
-use super::{Failure, ReassignPartitionsArguments, log_dirs, not_found};
-use crate::client::{Cluster, KafkaError, NodeInfo, TopicDescription, TopicPartition};
+use crate::error::ToolError;
+use crate::json;
 use crate::lists::java_int;
-use crate::{ToolError, json};
 
 /// Partitions of one response.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
@@ -148,10 +153,10 @@ fn propose(
 
 #[cfg(test)]
 mod tests {
+    use highwater_cluster_client::admin::PartitionInfo;
     use uuid::Uuid;
 
     use super::*;
-    use crate::client::PartitionInfo;
 
     fn node(id: i32, rack: Option<&str>) -> NodeInfo {
         NodeInfo {

@@ -1,9 +1,12 @@
-//! Where replicas lie on their brokers, and moves between directories.
+//! Where replicas are on their brokers, and moves between directories.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::time::Duration;
 
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, TopicPartition, by_topic, replicas_in, topic_name,
+};
 use kafka_protocol::messages::AlterReplicaLogDirsRequest;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
@@ -11,37 +14,36 @@ use kafka_protocol::messages::alter_replica_log_dirs_request::{
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::{Instant, sleep};
 
-use super::Failure;
+use super::failure::Failure;
 use super::plan::{Assignment, Directories, Replica};
-use crate::ToolError;
-use crate::client::{Cluster, KafkaError, TopicPartition, by_topic, replicas_in, topic_name};
+use crate::error::ToolError;
 use crate::lists::joined;
 
 /// REPLICA_NOT_AVAILABLE: the replica is not on its new broker yet.
 const NOT_YET_THERE: i16 = 9;
-/// The rest between two attempts to start moves.
-const REST: Duration = Duration::from_millis(100);
+/// The backoff between two attempts to start moves.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The directory of a replica, and the one to which it moves.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct ReplicaDirs {
     pub(super) current: Option<String>,
     pub(super) future: Option<String>,
 }
 
-/// Where these replicas lie, as their brokers tell: nowhere where a broker does not have one. Those of brokers that are
+/// Where these replicas are, as their brokers report: nowhere where a broker does not have one. Those of brokers that are
 /// not there are left out.
 ///
 /// # Errors
 /// When a broker does not answer.
-pub(super) async fn places(
+pub(super) async fn replica_dirs(
     cluster: &Cluster,
     replicas: impl IntoIterator<Item = Replica>,
-) -> Result<BTreeMap<Replica, Place>, KafkaError> {
+) -> Result<BTreeMap<Replica, ReplicaDirs>, KafkaError> {
     let wanted: BTreeSet<_> = replicas.into_iter().collect();
-    let mut places: BTreeMap<Replica, Place> = BTreeMap::new();
+    let mut replica_dirs: BTreeMap<Replica, ReplicaDirs> = BTreeMap::new();
     if wanted.is_empty() {
-        return Ok(places);
+        return Ok(replica_dirs);
     }
     let brokers: BTreeSet<_> = wanted.iter().map(|replica| replica.broker).collect();
     let known: BTreeSet<_> = cluster.nodes().await?.iter().map(|node| node.id).collect();
@@ -49,14 +51,14 @@ pub(super) async fn places(
         let response = cluster.describe_log_dirs("describeReplicaLogDirs", broker);
         let response = response.await?;
         let of_broker = wanted.iter().filter(|replica| replica.broker == broker);
-        places.extend(of_broker.map(|replica| (replica.clone(), Place::default())));
+        replica_dirs.extend(of_broker.map(|replica| (replica.clone(), ReplicaDirs::default())));
         for directory in response.results.iter().filter(|dir| dir.error_code == 0) {
             for (partition, found) in replicas_in(directory) {
                 let replica = Replica { broker, partition };
                 if !wanted.contains(&replica) {
                     continue;
                 }
-                let place = places.entry(replica).or_default();
+                let place = replica_dirs.entry(replica).or_default();
                 let directory = Some(directory.log_dir.to_string());
                 match found.is_future_key {
                     true => place.future = directory,
@@ -65,10 +67,10 @@ pub(super) async fn places(
             }
         }
     }
-    Ok(places)
+    Ok(replica_dirs)
 }
 
-/// The directories in which the replicas lie now.
+/// The directories in which the replicas are now.
 ///
 /// # Errors
 /// When a broker does not answer.
@@ -82,8 +84,8 @@ pub(super) async fn current(
             partition: partition.clone(),
         })
     });
-    let places = places(cluster, replicas).await?.into_iter();
-    let current = places.filter_map(|(replica, place)| Some((replica, place.current?)));
+    let replica_dirs = replica_dirs(cluster, replicas).await?.into_iter();
+    let current = replica_dirs.filter_map(|(replica, place)| Some((replica, place.current?)));
     Ok(current.collect())
 }
 
@@ -117,11 +119,11 @@ pub(super) async fn execute(
             )));
         }
         out.flush()?;
-        sleep(REST).await;
+        sleep(RETRY_BACKOFF).await;
     }
 }
 
-/// Asks for the moves; gives those that have begun.
+/// Asks for the moves; returns those that have begun.
 async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replica>, ToolError> {
     let failed = |replica: &Replica, error: &KafkaError| {
         ToolError::failed(format!(

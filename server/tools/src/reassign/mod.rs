@@ -1,6 +1,8 @@
 //! `reassign-partitions`: replicas move to other brokers or directories.
 
+mod arguments;
 mod execute;
+mod failure;
 mod generate;
 mod log_dirs;
 mod plan;
@@ -8,113 +10,18 @@ mod throttle;
 mod verify;
 
 use std::io::Write;
-use std::path::PathBuf;
 
-use clap::Args;
+pub(crate) use arguments::ReassignPartitionsArguments;
+use highwater_cluster_client::admin::Cluster;
 
-use super::client::{Cluster, KafkaError};
-use super::lists::joined;
-use super::topics::{Reassignment, list_reassignments};
-use super::{EitherBootstrap, ToolError, json};
+use self::arguments::{Action, check};
+use self::failure::Failure;
+use crate::error::ToolError;
+use crate::json;
+use crate::lists::joined;
+use crate::topics::{Reassignment, list_reassignments};
 
-/// Options of the tool.
-#[derive(Debug, Args)]
-pub struct ReassignPartitionsArguments {
-    #[command(flatten)]
-    bootstrap: EitherBootstrap,
-
-    /// Properties file of the client
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
-
-    /// Propose where replicas could go; nothing is changed
-    #[arg(long, help_heading = "Action")]
-    generate: bool,
-
-    /// Start the reassignment of the file
-    #[arg(long, help_heading = "Action")]
-    execute: bool,
-
-    /// See how far the reassignment of the file is; when it is done, throttles are taken away
-    #[arg(long, help_heading = "Action")]
-    verify: bool,
-
-    /// Stop the reassignment of the file
-    #[arg(long, help_heading = "Action")]
-    cancel: bool,
-
-    /// List all reassignments under way
-    #[arg(long, help_heading = "Action")]
-    list: bool,
-
-    /// JSON file with the new replicas; log_dirs, one for each replica, is a directory or "any" and may be left out:
-    /// {"partitions": [{"topic": "foo", "partition": 1, "replicas": [1,2,3], "log_dirs": ["any","any","any"]}], "version": 1}
-    #[arg(long, value_name = "FILE")]
-    reassignment_json_file: Option<PathBuf>,
-
-    /// Generate: JSON file with the topics: {"topics": [{"topic": "foo"}], "version": 1}
-    #[arg(long, value_name = "FILE")]
-    topics_to_move_json_file: Option<PathBuf>,
-
-    /// Generate: the brokers that shall have the replicas
-    #[arg(long, value_name = "ID,...")]
-    broker_list: Option<String>,
-
-    /// Generate: do not spread replicas over racks
-    #[arg(long)]
-    disable_rack_aware: bool,
-
-    /// Execute: most bytes a second from broker to broker
-    #[arg(long, value_name = "BYTES", default_value_t = -1, hide_default_value = true)]
-    throttle: i64,
-
-    /// Execute: most bytes a second from directory to directory
-    #[arg(long, value_name = "BYTES", default_value_t = -1, hide_default_value = true)]
-    replica_alter_log_dirs_throttle: i64,
-
-    /// Execute: also while other reassignments are under way; changes their throttle too
-    #[arg(long)]
-    additional: bool,
-
-    /// Execute: refuse where the number of replicas would change
-    #[arg(long)]
-    disallow_replication_factor_change: bool,
-
-    /// Verify and cancel: leave throttles alone
-    #[arg(long)]
-    preserve_throttles: bool,
-
-    /// Execute and cancel: milliseconds for moves between directories to begin
-    #[arg(long, value_name = "MS", default_value_t = 10_000)]
-    timeout: u64,
-}
-
-/// What is to be done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Action {
-    Generate,
-    Execute,
-    Verify,
-    Cancel,
-    List,
-}
-
-/// Why the tool fails: what is meant for people is printed as it is, other errors with "Error: " before them.
-#[derive(Debug)]
-enum Failure {
-    /// A sentence of its own.
-    Terse(String),
-    /// Any other error.
-    Other(ToolError),
-}
-
-impl<E: Into<ToolError>> From<E> for Failure {
-    fn from(error: E) -> Self {
-        Failure::Other(error.into())
-    }
-}
-
-/// Runs the tool. Kafka's tells what went wrong on stdout.
+/// Runs the tool. Kafka's reports what went wrong on stdout.
 pub(super) async fn run(
     arguments: ReassignPartitionsArguments,
     out: &mut dyn Write,
@@ -175,92 +82,6 @@ fn describe(reassignment: &Reassignment) -> String {
         }
     }
     text
-}
-
-/// Finds the action, and refuses options that do not go with it.
-fn check(arguments: &ReassignPartitionsArguments) -> Result<Action, ToolError> {
-    use Action::{Cancel, Execute, Generate, List, Verify};
-    let actions = [
-        (arguments.generate, Generate),
-        (arguments.execute, Execute),
-        (arguments.verify, Verify),
-        (arguments.cancel, Cancel),
-        (arguments.list, List),
-    ];
-    let mut asked = actions.into_iter().filter(|(is_asked, _)| *is_asked);
-    let (Some((_, action)), None) = (asked.next(), asked.next()) else {
-        return Err(ToolError::failed(
-            "Command must include exactly one action: --generate, --execute, --verify, --cancel, --list",
-        ));
-    };
-    let of_file = arguments.reassignment_json_file.is_some();
-    let options: [(&str, bool, &[Action]); 11] = [
-        (
-            "reassignment-json-file",
-            of_file,
-            &[Execute, Verify, Cancel],
-        ),
-        (
-            "topics-to-move-json-file",
-            arguments.topics_to_move_json_file.is_some(),
-            &[Generate],
-        ),
-        ("broker-list", arguments.broker_list.is_some(), &[Generate]),
-        (
-            "disable-rack-aware",
-            arguments.disable_rack_aware,
-            &[Generate],
-        ),
-        ("throttle", arguments.throttle != -1, &[Execute]),
-        (
-            "replica-alter-log-dirs-throttle",
-            arguments.replica_alter_log_dirs_throttle != -1,
-            &[Execute],
-        ),
-        ("additional", arguments.additional, &[Execute]),
-        (
-            "disallow-replication-factor-change",
-            arguments.disallow_replication_factor_change,
-            &[Execute],
-        ),
-        (
-            "preserve-throttles",
-            arguments.preserve_throttles,
-            &[Verify, Cancel],
-        ),
-        ("timeout", arguments.timeout != 10_000, &[Execute, Cancel]),
-        (
-            "bootstrap-controller",
-            arguments.bootstrap.bootstrap_controller.is_some(),
-            &[Cancel, List],
-        ),
-    ];
-    // The first three are needed wherever they are taken.
-    for (option, is_set, actions) in &options[..3] {
-        if actions.contains(&action) && !is_set {
-            let text = format!("Missing required argument \"[{option}]\"");
-            return Err(ToolError::failed(text));
-        }
-    }
-    let mut wrong = options.iter();
-    match wrong.find(|(_, is_set, actions)| *is_set && !actions.contains(&action)) {
-        None => Ok(action),
-        Some((option, ..)) => Err(ToolError::failed(format!(
-            "Option \"[{option}]\" can't be used with action \"[{}]\"",
-            format!("{action:?}").to_ascii_lowercase()
-        ))),
-    }
-}
-
-/// The error of a topic that is not there, as this tool words it.
-fn not_found(error: KafkaError, topic: &str) -> KafkaError {
-    match error.class {
-        "UnknownTopicOrPartitionException" => KafkaError {
-            message: format!("Topic {topic} not found."),
-            ..error
-        },
-        _ => error,
-    }
 }
 
 #[cfg(test)]

@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_cluster_client::admin::TopicPartition;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::client::TopicPartition;
+use crate::error::ToolError;
+use crate::json;
 use crate::lists::joined;
-use crate::{ToolError, json};
 
 /// What leaves the directory to the broker.
 const ANY: &str = "any";
 
-/// A replica: its broker and its partition, in the order in which they are told.
+/// A replica: its broker and its partition, in the order in which they are reported.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Replica {
     pub(super) broker: i32,
@@ -30,7 +31,7 @@ pub(super) type Assignment = BTreeMap<TopicPartition, Vec<i32>>;
 /// Directories of replicas.
 pub(super) type Directories = BTreeMap<Replica, String>;
 
-/// The new replicas, and the directories of those that shall lie in one.
+/// The new replicas, and the directories of those that must be in one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Plan {
     /// As in the file: a partition may be there twice.

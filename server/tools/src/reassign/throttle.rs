@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
+use highwater_cluster_client::admin::{Cluster, ConfigChanges, ResourceType, TopicPartition};
+
+use super::failure::Failure;
 use super::plan::Assignment;
-use super::{Failure, Reassignment};
-use crate::client::{Cluster, ConfigChanges, ResourceType, TopicPartition};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::lists::joined;
+use crate::topics::Reassignment;
 
 const LEADER_RATE: &str = "leader.replication.throttled.rate";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";

@@ -1,13 +1,17 @@
 //! How far a reassignment is.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 
-use super::log_dirs::{Place, places};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+
+use super::failure::Failure;
+use super::log_dirs::{ReplicaDirs, replica_dirs};
 use super::plan::{Assignment, Plan, Replica};
-use super::{Failure, generate, list_reassignments, throttle};
-use crate::client::{Cluster, KafkaError, TopicPartition};
+use super::{generate, throttle};
 use crate::lists::joined;
+use crate::topics::list_reassignments;
 
 /// The state of one partition.
 #[derive(Debug, PartialEq, Eq)]
@@ -43,11 +47,11 @@ pub(super) async fn verify(
         states.insert(partition.clone(), state);
     }
     print_states(&states, out)?;
-    let places = places(cluster, plan.directories.keys().cloned()).await?;
+    let replica_dirs = replica_dirs(cluster, plan.directories.keys().cloned()).await?;
     let moves: Vec<_> = plan
         .directories
         .iter()
-        .map(|(replica, target)| move_state(replica, target, places.get(replica)))
+        .map(|(replica, target)| move_state(replica, target, replica_dirs.get(replica)))
         .collect();
     let lines: Vec<_> = moves.iter().map(|(line, _)| line.as_str()).collect();
     writeln!(out, "{}", lines.join("\n"))?;
@@ -95,7 +99,7 @@ fn print_states(states: &BTreeMap<TopicPartition, State>, out: &mut dyn Write) -
 
 /// What is said of a move to a directory, and whether it is over. One that has no replica is not, as in Kafka: throttles
 /// stay.
-fn move_state(replica: &Replica, target: &str, place: Option<&Place>) -> (String, bool) {
+fn move_state(replica: &Replica, target: &str, place: Option<&ReplicaDirs>) -> (String, bool) {
     let (partition, broker) = (&replica.partition, replica.broker);
     match place {
         None => {
@@ -104,21 +108,21 @@ fn move_state(replica: &Replica, target: &str, place: Option<&Place>) -> (String
             );
             (text, false)
         }
-        Some(Place { current: None, .. }) => {
+        Some(ReplicaDirs { current: None, .. }) => {
             let text = format!(
                 "Partition {partition} is not found in any live log dir on broker {broker}. There is likely an \
                  offline log directory on the broker."
             );
             (text, false)
         }
-        Some(Place {
+        Some(ReplicaDirs {
             future: Some(future),
             ..
         }) if future == target => {
             let text = format!("Reassignment of replica {replica} is still in progress.");
             (text, false)
         }
-        Some(Place {
+        Some(ReplicaDirs {
             future: Some(future),
             ..
         }) => {
@@ -127,14 +131,14 @@ fn move_state(replica: &Replica, target: &str, place: Option<&Place>) -> (String
             );
             (text, false)
         }
-        Some(Place {
+        Some(ReplicaDirs {
             current: Some(current),
             future: None,
         }) if current == target => {
             let text = format!("Reassignment of replica {replica} completed successfully.");
             (text, true)
         }
-        Some(Place {
+        Some(ReplicaDirs {
             current: Some(current),
             future: None,
         }) => {
@@ -180,7 +184,7 @@ mod tests {
             partition: TopicPartition::new("t", 0),
         };
         let state = |current: Option<&str>, future: Option<&str>| {
-            let place = Place {
+            let place = ReplicaDirs {
                 current: current.map(str::to_owned),
                 future: future.map(str::to_owned),
             };

@@ -2,9 +2,10 @@
 
 use highwater_wire::primitives::Reader;
 
+use super::json::Json;
 use super::reader::ReadError;
 use super::schema::Message;
-use super::{Json, schemas};
+use super::schemas;
 
 /// Whose records they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,13 +105,13 @@ fn read(
     schema: &Message,
     reader: &mut Reader<'_>,
     version: i16,
-    told: i16,
+    reported: i16,
     part: &'static str,
 ) -> Result<Json, CoordinatorError> {
     schema
         .read(reader, version)
         .map_err(|reason| CoordinatorError::Unreadable {
-            version: told,
+            version: reported,
             part,
             reason,
         })
@@ -143,6 +144,7 @@ fn replace(member: &mut Json, name: &str, schema: &Message) {
     let mut reader = Reader::strict(bytes);
     let read = reader
         .int16()
+        .map_err(ReadError::from)
         .and_then(|version| schema.read(&mut reader, version));
     if let Ok(message) = read {
         *field = message;

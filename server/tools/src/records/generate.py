@@ -90,7 +90,9 @@ def schemas(folder, jar):
 def main():
     folder = sys.argv[1]
     print("// Written by generate.py from Kafka's message schemas; not edited by hand.")
-    print("use super::schema::{Default::*, Kind::*, Message, field};\n")
+    print("use super::schema::Default::*;")
+    print("use super::schema::Kind::*;")
+    print("use super::schema::{Message, field};\n")
     for table, about, jar, chosen in TABLES:
         found = [m for m in schemas(folder, jar) if chosen(m) and m["validVersions"] != "none"]
         print(f"/// {about}\npub(crate) static {table}: &[Message] = &[")

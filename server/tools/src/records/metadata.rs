@@ -3,9 +3,10 @@
 use highwater_wire::kafka_names::constant_name;
 use highwater_wire::primitives::Reader;
 
+use super::json::Json;
 use super::reader::ReadError;
 use super::schema::Message;
-use super::{Json, schemas};
+use super::schemas;
 
 /// The frame's only version.
 const FRAME_VERSION: i16 = 1;
@@ -13,9 +14,9 @@ const FRAME_VERSION: i16 = 1;
 /// Why a record of the metadata log cannot be printed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MetadataError {
-    /// One of the numbers in front of the record is cut off.
+    /// One of the numbers in front of the record is truncated.
     #[error("Error while reading {0}")]
-    Cut(&'static str),
+    Truncated(&'static str),
     /// One of the numbers in front of the record is above 32767.
     #[error("Value for {0} was too large.")]
     TooLarge(&'static str),
@@ -78,7 +79,7 @@ pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json, MetadataError> 
 fn number(reader: &mut Reader<'_>, what: &'static str) -> Result<i16, MetadataError> {
     let value = reader
         .unsigned_varint()
-        .map_err(|_| MetadataError::Cut(what))?;
+        .map_err(|_| MetadataError::Truncated(what))?;
     i16::try_from(value).map_err(|_| MetadataError::TooLarge(what))
 }
 

@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use highwater_wire::primitives::{self, Prefix, Reader};
+use highwater_wire::primitives;
+use highwater_wire::primitives::{Prefix, Reader};
 
 use super::json::Json;
 use super::schema::{Default, Field, Kind, Message, has};
@@ -42,7 +43,7 @@ impl From<primitives::ReadError> for ReadError {
 
 /// How the fields of one message are read.
 #[derive(Clone, Copy)]
-struct Form {
+struct Encoding {
     version: i16,
     is_flexible: bool,
 }
@@ -59,15 +60,15 @@ impl Message {
                 version,
             });
         }
-        let form = Form {
+        let encoding = Encoding {
             version,
             is_flexible: version >= self.flexible_from,
         };
-        form.fields(self.fields, reader)
+        encoding.fields(self.fields, reader)
     }
 }
 
-impl Form {
+impl Encoding {
     /// The tag of a field, where it is a tagged one.
     fn tag(self, field: &Field) -> Option<u32> {
         let (tag, versions) = field.tagged?;

@@ -1,4 +1,4 @@
-//! What a schema of Kafka says about a message: its fields, and in which versions each of them lies where.
+//! What a schema of Kafka says about a message: its fields, and in which versions each of them is where.
 
 /// The first and the last version; empty when the first is above the last.
 pub(crate) type Versions = (i16, i16);
@@ -31,7 +31,7 @@ pub(crate) struct Field {
     pub(crate) tagged: Option<(u32, Versions)>,
     /// What it is when it is absent; only looked at for tagged fields, which JSON leaves out then.
     pub(crate) default: Default,
-    /// How it lies on the wire.
+    /// How it is encoded.
     pub(crate) kind: Kind,
 }
 

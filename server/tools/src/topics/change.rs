@@ -1,17 +1,20 @@
 //! More partitions, and the end of topics.
 
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, topic_name,
+};
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::{BrokerId, CreatePartitionsRequest, DeleteTopicsRequest};
 
+use super::arguments::TopicsArguments;
 use super::create::parse_assignment;
-use super::{TopicsArguments, existing, plain};
-use crate::ToolError;
-use crate::client::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, topic_name};
+use super::selection::{existing, plain};
+use crate::error::ToolError;
 
-/// Gives the topics more partitions.
+/// Adds partitions to the topics.
 pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Result<(), ToolError> {
     let assignment = arguments.replica_assignment.as_deref().unwrap_or_default();
     let assignment = parse_assignment(assignment)?;

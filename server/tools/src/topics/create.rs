@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, topic_name};
 use indexmap::IndexMap;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -9,9 +10,9 @@ use kafka_protocol::messages::create_topics_request::{
 use kafka_protocol::messages::{BrokerId, CreateTopicsRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{TopicsArguments, plain};
-use crate::ToolError;
-use crate::client::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, topic_name};
+use super::arguments::TopicsArguments;
+use super::selection::plain;
+use crate::error::ToolError;
 use crate::lists::{java_int, joined};
 
 /// TOPIC_ALREADY_EXISTS

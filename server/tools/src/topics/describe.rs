@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use highwater_cluster_client::admin::{Cluster, ResourceType, TopicDescription, TopicPartition};
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::types::TopicId;
 use uuid::Uuid;
 
+use super::arguments::TopicsArguments;
 use super::print::{Filter, TopicView, settings};
-use super::{TopicsArguments, existing, list_reassignments, plain};
-use crate::ToolError;
-use crate::client::{Cluster, ResourceType, TopicDescription, TopicPartition};
+use super::reassignments::list_reassignments;
+use super::selection::{existing, plain};
+use crate::error::ToolError;
 use crate::java_order::hash_map_order;
 
 /// Partitions of one response where the command line says nothing.

@@ -1,13 +1,17 @@
 //! A topic as text, line for line as Kafka's tool prints it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use std::io;
+use std::io::Write;
 
+use highwater_cluster_client::admin::{
+    DEFAULT_SOURCE, PartitionInfo, TopicDescription, TopicPartition,
+};
 use highwater_storage::types::TopicId;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::{Reassignment, TopicsArguments};
-use crate::client::{DEFAULT_SOURCE, PartitionInfo, TopicDescription, TopicPartition};
+use super::arguments::TopicsArguments;
+use super::reassignments::Reassignment;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::lists::joined;
 
@@ -124,12 +128,12 @@ impl TopicView<'_> {
                 joined(&reassignment.removing)
             )?;
         }
-        let or_not_told = |ids: &Option<Vec<i32>>| ids.as_deref().map_or("N/A".to_owned(), joined);
+        let or_unknown = |ids: &Option<Vec<i32>>| ids.as_deref().map_or("N/A".to_owned(), joined);
         writeln!(
             out,
             "\tElr: {}\tLastKnownElr: {}",
-            or_not_told(&partition.elr),
-            or_not_told(&partition.last_known_elr)
+            or_unknown(&partition.elr),
+            or_unknown(&partition.last_known_elr)
         )
     }
 

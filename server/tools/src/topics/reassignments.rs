@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, by_topic, topic_name,
+};
 use kafka_protocol::messages::ListPartitionReassignmentsRequest;
 use kafka_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use kafka_protocol::messages::list_partition_reassignments_response::OngoingPartitionReassignment;
-
-use crate::client::{
-    Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, by_topic, topic_name,
-};
 
 /// A reassignment under way.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes shapes.rs: how the request of every API lies on the wire, from the message schemas in Kafka's clients jar.
+"""Writes shapes.rs: how the request of every API is encoded, from the message schemas in Kafka's clients jar.
 
     python3 generate.py path/to/kafka-clients-VERSION.jar > shapes.rs && rustfmt --edition 2024 shapes.rs
 """
@@ -59,7 +59,8 @@ def main():
             if message["validVersions"] != "none" and {"broker", "controller"} & set(message.get("listeners", [])):
                 requests.append(message)
     print("// Written by generate.py from Kafka's message schemas; not edited by hand.")
-    print("use super::{RequestShape, Shape::*, always, between, from, request, tagged};\n")
+    print("use super::schema::Shape::*;")
+    print("use super::schema::{RequestShape, always, between, from, request, tagged};\n")
     print("/// Every request that a broker or a controller may be sent, by ascending api key.")
     print("pub(super) static SHAPES: &[RequestShape] = &[")
     for message in sorted(requests, key=lambda m: m["apiKey"]):

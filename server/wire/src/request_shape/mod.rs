@@ -1,4 +1,4 @@
-//! How requests lie on the wire, and a walk over one that takes no memory.
+//! How requests are encoded, and a walk over one that takes no memory.
 //!
 //! kafka-protocol's decoders reserve an array by the count on the wire before they read its first element. The walk
 //! goes over a request first and fails where a count or a length exceeds what is there, so that the decoder sees only
@@ -7,125 +7,24 @@
 //! Kafka reads every negative length of a nullable value as null, the decoders only -1; it replaces invalid UTF-8, the
 //! decoders refuse it. What Kafka reads more widely is put into the decoders' form, in a copy.
 
+mod error;
 mod rewrite;
+mod schema;
 mod shapes;
 
 use std::mem;
 
 use bytes::{Buf as _, Bytes};
-use highwater_replication::primitives::{Prefix, ReadError, Reader};
+pub use error::ShapeError;
+use highwater_replication::primitives::{Prefix, Reader};
 use kafka_protocol::protocol::StrBytes;
-use rewrite::{Rewrite, decode_lossy, encode_varint};
-use shapes::SHAPES;
 
-/// Elements of arrays that one request may have, all together. Decoded they take a few hundred bytes each; Kafka's own
-/// largest requests name a partition per element.
-const MAX_ELEMENTS: usize = 1_000_000;
-/// The longest string in bytes, also where its length is a varint.
-const MAX_TEXT_BYTES: usize = i16::MAX as usize;
+use self::error::{MAX_ELEMENTS, MAX_TEXT_BYTES};
+use self::rewrite::{Rewrite, decode_lossy, encode_varint};
+use self::schema::{Field, Shape};
+use self::shapes::SHAPES;
 
-/// The request of one API.
-pub(super) struct RequestShape {
-    api_key: i16,
-    /// The first version with compact lengths and tagged fields; `i16::MAX` without one.
-    flexible_from: i16,
-    fields: &'static [Field],
-}
-
-/// A field, in the versions that have it.
-struct Field {
-    versions: (i16, i16),
-    /// The number of a tagged field. Tagged fields are present in flexible versions only.
-    tag: Option<u32>,
-    shape: Shape,
-}
-
-/// How a value lies on the wire.
-enum Shape {
-    /// So many bytes.
-    Fixed(usize),
-    /// A string: its length in two bytes or as a varint, then the bytes. Null is a negative length.
-    Text,
-    /// Bytes or records: their length in four bytes or as a varint, then the bytes. Null is a negative length.
-    Binary,
-    /// A count in four bytes or as a varint, then the elements. Null is a negative count.
-    Array(&'static Shape),
-    /// Fields, then tagged fields.
-    Struct(&'static [Field]),
-    /// A byte that is negative for null, then a struct.
-    Nullable(&'static [Field]),
-}
-
-const fn request(api_key: i16, flexible_from: i16, fields: &'static [Field]) -> RequestShape {
-    RequestShape {
-        api_key,
-        flexible_from,
-        fields,
-    }
-}
-
-const fn always(shape: Shape) -> Field {
-    from(0, shape)
-}
-
-const fn from(version: i16, shape: Shape) -> Field {
-    between(version, i16::MAX, shape)
-}
-
-const fn between(first: i16, last: i16, shape: Shape) -> Field {
-    Field {
-        versions: (first, last),
-        tag: None,
-        shape,
-    }
-}
-
-const fn tagged(tag: u32, shape: Shape) -> Field {
-    Field {
-        versions: (0, i16::MAX),
-        tag: Some(tag),
-        shape,
-    }
-}
-
-/// Why a request cannot be what it claims to be.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ShapeError {
-    /// A field reaches past the end.
-    #[error("request ends within a field")]
-    TooShort,
-    /// A count that the rest of the request cannot hold.
-    #[error("array of {count} elements in {left_bytes} bytes")]
-    ArrayTooLong {
-        /// Elements claimed.
-        count: usize,
-        /// Bytes left.
-        left_bytes: usize,
-    },
-    /// More than the elements that one request may have.
-    #[error("more than {MAX_ELEMENTS} array elements")]
-    TooManyElements,
-    /// More than the bytes that a string may have.
-    #[error("string of {0} bytes")]
-    TextTooLong(usize),
-    /// A varint of more than five bytes.
-    #[error("varint is too long")]
-    VarintTooLong,
-    /// The tagged field with this number has bytes left after its value.
-    #[error("tagged field {0} is longer than its value")]
-    TaggedFieldTooLong(u32),
-}
-
-impl From<ReadError> for ShapeError {
-    fn from(error: ReadError) -> Self {
-        match error {
-            ReadError::Truncated => Self::TooShort,
-            ReadError::VarintTooLong | ReadError::VarintOverflow => Self::VarintTooLong,
-        }
-    }
-}
-
-/// Goes over the body of a request and gives it in the form that kafka-protocol's decoders read; an api key without a
+/// Goes over the body of a request and returns it in the form that kafka-protocol's decoders read; an api key without a
 /// shape is an error of the program and passes.
 pub(crate) fn checked(api_key: i16, api_version: i16, body: Bytes) -> Result<Bytes, ShapeError> {
     let rewrites = walk(api_key, api_version, &body)?;

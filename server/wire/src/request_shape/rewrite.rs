@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use highwater_replication::primitives::write_unsigned_varint;
 
-use super::{MAX_TEXT_BYTES, ShapeError};
+use super::error::{MAX_TEXT_BYTES, ShapeError};
 
 /// Bytes that replace a range of the body.
 #[derive(Debug, PartialEq, Eq)]

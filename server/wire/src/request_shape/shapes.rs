@@ -1,6 +1,6 @@
 // Written by generate.py from Kafka's message schemas; not edited by hand.
-use super::Shape::*;
-use super::{RequestShape, always, between, from, request, tagged};
+use super::schema::Shape::*;
+use super::schema::{RequestShape, always, between, from, request, tagged};
 
 /// Every request that a broker or a controller may be sent, by ascending api key.
 pub(super) static SHAPES: &[RequestShape] = &[

@@ -1,4 +1,4 @@
-//! Smallest requests built from the shapes, and what becomes of them when a count lies.
+//! Smallest requests built from the shapes, and what becomes of them when a count is wrong.
 
 mod fuzz;
 
@@ -13,6 +13,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::decode::{DecodeError, decode};
+use crate::request_shape::schema::RequestShape;
 use crate::topic_id_requests::{OffsetCommit, OffsetFetch, TOPIC_IDS};
 
 /// A request with one element in every array, and where its counts are.
@@ -20,7 +21,7 @@ use crate::topic_id_requests::{OffsetCommit, OffsetFetch, TOPIC_IDS};
 struct Sample {
     bytes: Vec<u8>,
     counts: Vec<usize>,
-    /// Where values with a length lie, and the bytes of a length before flexible versions.
+    /// Where values with a length are, and the bytes of a length before flexible versions.
     values: Vec<(Range<usize>, usize)>,
     markers: Vec<usize>,
     api_version: i16,
@@ -298,7 +299,7 @@ fn every_marker_that_is_not_negative_says_that_the_struct_is_there() {
 }
 
 #[test]
-fn a_null_inside_a_tagged_field_is_put_into_the_decoders_form_where_it_lies() {
+fn a_null_inside_a_tagged_field_is_put_into_the_decoders_form_in_place() {
     // Fetch v12: the cluster id is the tagged field 0, at the end.
     let shape = SHAPES.iter().find(|shape| shape.api_key == 1).unwrap();
     let mut body = Sample::of(shape, 12).bytes;
@@ -319,7 +320,7 @@ fn a_null_inside_a_tagged_field_is_put_into_the_decoders_form_where_it_lies() {
 }
 
 #[test]
-fn a_string_longer_than_two_bytes_can_tell_is_refused_in_flexible_versions_too() {
+fn a_string_longer_than_two_bytes_can_encode_is_refused_in_flexible_versions_too() {
     // Heartbeat v4 begins with the group's id.
     for (bytes, refused) in [(MAX_TEXT_BYTES, false), (MAX_TEXT_BYTES + 1, true)] {
         let length = bytes as u32 + 1;

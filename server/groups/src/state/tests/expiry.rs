@@ -1,5 +1,7 @@
 //! Retention by Kafka's rule.
 
+use highwater_config::settings::GroupConfig;
+
 use super::*;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;

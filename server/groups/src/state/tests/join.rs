@@ -1,6 +1,9 @@
-//! JoinGroup, heartbeats, leaving, time-outs.
+//! JoinGroup, heartbeats, leaving, timeouts.
+
+use highwater_config::settings::GroupConfig;
 
 use super::*;
+use crate::records::GroupRecord;
 
 #[test]
 fn a_lone_member_leads_generation_one() {
@@ -454,7 +457,7 @@ fn a_batch_of_leaves_is_answered_one_by_one() {
         leaving("b", None),
     ];
     let (results, effects) = h.shard.leave("g", &members, h.now);
-    h.carry_out(effects);
+    h.run_effects(effects);
     let unknown = Err(ResponseError::UnknownMemberId);
     assert_eq!(results, [unknown, Ok(()), unknown, unknown, Ok(())]);
     assert_eq!(h.state("g"), GroupState::Empty);

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use super::*;
+use crate::records::GroupRecord;
 
 mod expiry;
 mod join;
@@ -16,7 +18,7 @@ mod offsets;
 mod static_members;
 mod sync;
 
-/// Every rule below is tested with this session and rebalance time-out unless it says otherwise.
+/// Every rule below is tested with this session and rebalance timeout unless it says otherwise.
 const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 30_000;
 
@@ -97,7 +99,7 @@ impl Harness {
             uncommitted: VecDeque::new(),
         };
         let effects = harness.shard.on_loaded(harness.now);
-        harness.carry_out(effects);
+        harness.run_effects(effects);
         harness
     }
 
@@ -115,7 +117,7 @@ impl Harness {
         self.next_token
     }
 
-    fn carry_out(&mut self, effects: Effects) {
+    fn run_effects(&mut self, effects: Effects) {
         let mut to_do = VecDeque::from([effects]);
         while let Some(effects) = to_do.pop_front() {
             for (token, reply) in effects.replies {
@@ -150,7 +152,7 @@ impl Harness {
     fn commit(&mut self) {
         while let Some((base_offset, then)) = self.uncommitted.pop_front() {
             let effects = self.shard.on_appended(then, Ok(base_offset), self.now);
-            self.carry_out(effects);
+            self.run_effects(effects);
         }
     }
 
@@ -164,7 +166,7 @@ impl Harness {
         {
             self.set_time(deadline_ms.max(self.now.monotonic_ms));
             let effects = self.shard.on_time(self.now);
-            self.carry_out(effects);
+            self.run_effects(effects);
         }
         self.set_time(end_ms);
     }
@@ -183,7 +185,7 @@ impl Harness {
             self.replies.insert(token, reply);
         }
         let effects = self.shard.on_loaded(self.now);
-        self.carry_out(effects);
+        self.run_effects(effects);
     }
 
     fn replayed(&self) -> GroupShard {
@@ -201,7 +203,7 @@ impl Harness {
     fn join(&mut self, request: JoinRequest) -> ReplyToken {
         let token = self.token();
         let effects = self.shard.join(request, token, self.now);
-        self.carry_out(effects);
+        self.run_effects(effects);
         token
     }
 
@@ -230,7 +232,7 @@ impl Harness {
     fn sync_request(&mut self, request: SyncRequest) -> ReplyToken {
         let token = self.token();
         let effects = self.shard.sync(request, token, self.now);
-        self.carry_out(effects);
+        self.run_effects(effects);
         token
     }
 
@@ -251,14 +253,14 @@ impl Harness {
             reason: "test".into(),
         };
         let (results, effects) = self.shard.leave(group, &[leaving], self.now);
-        self.carry_out(effects);
+        self.run_effects(effects);
         results[0]
     }
 
     fn commit_request(&mut self, request: &CommitRequest) -> (CommitOutcome, ReplyToken) {
         let token = self.token();
         let (outcome, effects) = self.shard.commit_offsets(request, token, self.now);
-        self.carry_out(effects);
+        self.run_effects(effects);
         (outcome, token)
     }
 

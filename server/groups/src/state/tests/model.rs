@@ -1,5 +1,8 @@
 //! Random operations with restarts: the live state is the replayed one, and nobody waits for ever.
 
+use std::collections::HashMap;
+
+use highwater_config::settings::GroupConfig;
 use proptest::prelude::*;
 
 use super::*;
@@ -196,20 +199,20 @@ impl Model {
                     self.h
                         .shard
                         .delete_offsets(&Self::group_name(group), &partitions, token);
-                self.h.carry_out(effects);
+                self.h.run_effects(effects);
             }
             Op::DeleteGroup { group } => {
                 let token = self.h.token();
                 let groups = [Arc::from(Self::group_name(group))];
                 let (_, effects) = self.h.shard.delete_groups(&groups, token);
-                self.h.carry_out(effects);
+                self.h.run_effects(effects);
             }
             Op::DeleteTopic => {
                 let effects = self
                     .h
                     .shard
                     .on_topics_deleted(&[("u".into(), Uuid::from_u128(7))]);
-                self.h.carry_out(effects);
+                self.h.run_effects(effects);
             }
             Op::Advance { ms } => self.h.advance(ms),
             Op::FailNextAppend => self.h.append_error = Some(ResponseError::NotCoordinator),

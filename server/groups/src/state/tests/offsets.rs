@@ -1,6 +1,7 @@
 //! Committing, fetching and deleting offsets.
 
 use super::*;
+use crate::records::GroupRecord;
 
 fn committed(h: &Harness, group: &str) -> Option<i64> {
     let group = h.shard.group(group)?;
@@ -156,7 +157,7 @@ fn offsets_of_consumed_topics_cannot_be_deleted() {
     ];
     let token = h.token();
     let (outcome, effects) = h.shard.delete_offsets("g", &partitions, token);
-    h.carry_out(effects);
+    h.run_effects(effects);
     let consumed = Err(ResponseError::GroupSubscribedToTopic);
     assert_eq!(outcome, Ok(vec![consumed, Ok(()), Ok(())]));
     assert_eq!(h.written(token), Ok(()));
@@ -170,7 +171,7 @@ fn offsets_of_consumed_topics_cannot_be_deleted() {
     );
     let token = h.token();
     let (outcome, effects) = h.shard.delete_offsets("unknown", &partitions, token);
-    h.carry_out(effects);
+    h.run_effects(effects);
     assert_eq!(outcome.err(), Some(ResponseError::GroupIdNotFound));
 }
 
@@ -183,7 +184,7 @@ fn offsets_of_a_live_group_of_another_type_cannot_be_deleted() {
     });
     let token = h.token();
     let (outcome, effects) = h.shard.delete_offsets("g", &[(Arc::from("t"), 0)], token);
-    h.carry_out(effects);
+    h.run_effects(effects);
     assert_eq!(outcome.err(), Some(ResponseError::NonEmptyGroup));
 }
 
@@ -199,7 +200,7 @@ fn only_a_group_without_members_can_be_deleted() {
     let token = h.token();
     let groups = ["live", "dead", "unknown"].map(Arc::from);
     let (results, effects) = h.shard.delete_groups(&groups, token);
-    h.carry_out(effects);
+    h.run_effects(effects);
     assert_eq!(
         results,
         [
@@ -221,7 +222,7 @@ fn a_group_that_got_a_member_while_its_deletion_was_written_lives_on() {
     h.holds_commits = true;
     let token = h.token();
     let (_, effects) = h.shard.delete_groups(&[Arc::from("g")], token);
-    h.carry_out(effects);
+    h.run_effects(effects);
     let join = h.join(newcomer("g", "a"));
     h.commit();
     assert_eq!(h.join_error(join), None);
@@ -246,7 +247,7 @@ fn deleting_a_topic_drops_what_was_committed_for_it() {
     let effects = h
         .shard
         .on_topics_deleted(&[(Arc::from("t"), old), (Arc::from("u"), new)]);
-    h.carry_out(effects);
+    h.run_effects(effects);
     assert_eq!(committed(&h, "g"), None);
     assert_eq!(
         committed(&h, "k"),

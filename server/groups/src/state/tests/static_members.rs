@@ -124,7 +124,7 @@ fn a_static_member_leaves_by_its_instance_id() {
         reason: "".into(),
     };
     let (results, effects) = h.shard.leave("g", &[leaving], h.now);
-    h.carry_out(effects);
+    h.run_effects(effects);
     assert_eq!(results, [Ok(())]);
     assert_eq!(h.state("g"), GroupState::Empty);
     assert!(h.group("g").static_members.is_empty());

@@ -9,6 +9,7 @@ use std::process::Command;
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use super::*;
+use crate::request_shape::schema::RequestShape;
 
 const MEMORY_LIMIT_BYTES: u64 = 256 << 20;
 const IS_CHILD: &str = "HIGHWATER_SHAPE_CHILD";

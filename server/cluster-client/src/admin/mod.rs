@@ -1,0 +1,30 @@
+//! A client of a whole cluster, as Kafka's AdminClient is one: finds the nodes, the leader of a partition and the
+//! coordinator of a group, and asks again where that may help.
+
+mod bootstrap;
+mod cluster;
+mod configs;
+mod error;
+mod exceptions;
+mod leaders;
+mod log_dirs;
+mod metadata;
+mod offsets;
+mod properties;
+mod reachable;
+mod topic_partition;
+mod topics;
+
+pub use cluster::{Cluster, Endpoint, NodeInfo};
+pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
+pub use error::KafkaError;
+pub use log_dirs::replicas_in;
+pub use metadata::{asked as asked_topic, topic_name};
+pub(crate) use offsets::offsets_of;
+pub use offsets::{Committed, Committer, EARLIEST, LATEST};
+pub use properties::{ClientProperties, read_properties};
+pub use topic_partition::{Results, TopicPartition, by_topic};
+pub use topics::{PartitionInfo, TopicDescription, TopicListing};
+
+/// `request.timeout.ms` of Kafka's AdminClient, which a node is given for what it is asked to do.
+pub const REQUEST_TIMEOUT_MS: i32 = 30_000;

@@ -1,0 +1,46 @@
+//! The name of a partition.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::error::KafkaError;
+
+/// A partition of a topic.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TopicPartition {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+}
+
+impl TopicPartition {
+    /// The partition of that topic.
+    pub fn new(topic: impl Into<String>, partition: i32) -> Self {
+        TopicPartition {
+            topic: topic.into(),
+            partition,
+        }
+    }
+}
+
+impl fmt::Display for TopicPartition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.topic, self.partition)
+    }
+}
+
+/// What there is for each partition: a value, or why there is none.
+pub type Results<T> = BTreeMap<TopicPartition, Result<T, KafkaError>>;
+
+/// Groups partitions by topic, in order.
+pub fn by_topic<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+) -> BTreeMap<&'a str, Vec<i32>> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for partition in partitions {
+        let indexes = topics.entry(&partition.topic).or_default();
+        indexes.push(partition.partition);
+    }
+    topics
+}

@@ -1,0 +1,19 @@
+//! A consumer: reads topics from the leaders of their partitions, alone or as a member of a group.
+
+mod assignor;
+mod client;
+mod config;
+mod fetch;
+mod group;
+mod lookup;
+mod position;
+mod records;
+mod subscription;
+#[cfg(test)]
+mod tests;
+
+pub use client::Consumer;
+pub use config::{ConsumerConfig, Reset};
+pub use group::decode_assignment;
+pub use records::Fetched;
+pub use subscription::{Received, Start, Subscription};

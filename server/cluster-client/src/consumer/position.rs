@@ -1,0 +1,44 @@
+//! The fetch position in one partition.
+
+use crate::admin::{KafkaError, Results, TopicPartition};
+
+/// What a leader has said about the offsets to begin at.
+pub(super) struct ListedOffsets {
+    pub(super) leader: i32,
+    pub(super) partitions: Vec<TopicPartition>,
+    pub(super) result: Result<Results<i64>, KafkaError>,
+}
+
+/// How far a partition is read.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Position {
+    /// The offset to fetch next; `None` until it is known.
+    pub(super) fetch: Option<i64>,
+    /// The offset behind what was handed out, which is committed.
+    pub(super) consumed: Option<i64>,
+    pub(super) leader: Option<i32>,
+    /// Whether the committed offset was asked for already, or helps no more.
+    pub(super) has_asked_group: bool,
+}
+
+impl Position {
+    /// Whether something has to be found out before it can be fetched.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.fetch.is_none() || self.leader.is_none()
+    }
+
+    pub(super) fn begin_at(&mut self, offset: i64) {
+        (self.fetch, self.consumed) = (Some(offset), Some(offset));
+    }
+}
+
+pub(super) fn no_offset(partitions: &[TopicPartition]) -> KafkaError {
+    let names: Vec<_> = partitions.iter().map(ToString::to_string).collect();
+    KafkaError::of_client(
+        "NoOffsetForPartitionException",
+        format!(
+            "Undefined offset with no reset policy for partitions: [{}]",
+            names.join(", ")
+        ),
+    )
+}

@@ -1,0 +1,47 @@
+//! What is read, and what comes of it.
+
+use regex::Regex;
+
+use super::records::Fetched;
+use crate::admin::TopicPartition;
+
+/// What is read.
+#[derive(Debug, Clone)]
+pub enum Subscription {
+    /// Topics by name.
+    Topics(Vec<String>),
+    /// All topics whose whole name matches.
+    Pattern(Regex),
+    /// One partition, from a position on.
+    Partition(TopicPartition, Start),
+}
+
+impl Subscription {
+    /// The topics whose whole name matches `pattern`.
+    ///
+    /// # Errors
+    /// When it is not a regular expression.
+    pub fn matching(pattern: &str) -> Result<Self, regex::Error> {
+        Regex::new(&format!("^(?:{pattern})$")).map(Subscription::Pattern)
+    }
+}
+
+/// A position in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Start {
+    /// The first record.
+    Earliest,
+    /// Behind the last record.
+    Latest,
+    /// An offset.
+    At(i64),
+}
+
+/// A record that was read.
+#[derive(Debug, Clone)]
+pub struct Received {
+    /// Where it is from.
+    pub partition: TopicPartition,
+    /// The record.
+    pub fetched: Fetched,
+}

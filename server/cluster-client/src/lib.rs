@@ -1,0 +1,14 @@
+//! A client of a whole Kafka cluster, on top of the single connections of `highwater_client`.
+//!
+//! - [`admin`]: properties, errors, and the [`Cluster`](admin::Cluster) that finds nodes, leaders and coordinators;
+//! - [`producer`]: batches records and sends them to the leaders;
+//! - [`consumer`]: fetches records, alone or as a member of a group.
+//!
+//! The crate prints nothing: see [`set_warning_handler`].
+
+pub mod admin;
+pub mod consumer;
+pub mod producer;
+mod warnings;
+
+pub use warnings::set_warning_handler;

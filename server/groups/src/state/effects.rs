@@ -1,0 +1,114 @@
+//! What an operation asks its caller to do: send replies and append records.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use highwater_config::settings::GroupConfig;
+use kafka_protocol::ResponseError;
+
+use super::member::Member;
+use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
+use super::timers::{Now, TimerQueue};
+use crate::ids::{GroupId, MemberId};
+use crate::records::GroupRecord;
+
+/// What must be known to finish, or to undo, the return of a static member.
+#[derive(Clone, Debug)]
+pub struct StaticRejoin {
+    pub(super) group: GroupId,
+    pub(super) generation: i32,
+    pub(super) member_id: MemberId,
+    pub(super) old: Member,
+    pub(super) old_leader: MemberId,
+    pub(super) supports_skipping_assignment: bool,
+}
+
+/// What an operation wants done.
+#[derive(Debug, Default)]
+pub struct Effects {
+    /// Requests that are answered now.
+    pub replies: Vec<(ReplyToken, GroupReply)>,
+    /// Batches to append, in order.
+    pub appends: Vec<Append>,
+}
+
+impl Effects {
+    pub(super) fn join(&mut self, token: ReplyToken, reply: JoinReply) {
+        self.replies.push((token, GroupReply::Join(reply)));
+    }
+
+    pub(super) fn sync(&mut self, token: ReplyToken, reply: SyncReply) {
+        self.replies.push((token, GroupReply::Sync(reply)));
+    }
+
+    pub(super) fn append(&mut self, records: Vec<GroupRecord>, then: AfterAppend) {
+        self.appends.push(Append { records, then });
+    }
+
+    /// Refuses a request as a whole.
+    pub(super) fn refuse(
+        mut self,
+        token: ReplyToken,
+        error: ResponseError,
+    ) -> (CommitOutcome, Self) {
+        self.replies.push((token, GroupReply::Written(Err(error))));
+        (Err(error), self)
+    }
+
+    /// Appends `records` that change the state by being replayed. Without records the request is answered at once.
+    pub(super) fn apply(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
+        if records.is_empty() {
+            if let Some(token) = token {
+                self.replies.push((token, GroupReply::Written(Ok(()))));
+            }
+            return;
+        }
+        let then = AfterAppend::Apply {
+            token,
+            records: records.clone(),
+        };
+        self.append(records, then);
+    }
+}
+
+/// One batch of records to append, and what depends on it.
+#[derive(Debug)]
+pub struct Append {
+    /// The records of the batch.
+    pub records: Vec<GroupRecord>,
+    /// What happens once they are committed or have failed; given back through [`GroupShard::on_appended`](super::GroupShard::on_appended).
+    pub then: AfterAppend,
+}
+
+/// What happens once a batch is committed or has failed.
+#[derive(Debug)]
+pub enum AfterAppend {
+    /// Nothing depends on it.
+    Nothing,
+    /// A leader's assignment is handed out, unless the group has moved on.
+    Assign {
+        /// The group.
+        group: GroupId,
+        /// The generation of the assignment.
+        generation: i32,
+        /// Assignments by member.
+        assignments: BTreeMap<MemberId, Bytes>,
+    },
+    /// A static member that came back into a stable group gets its old assignment.
+    StaticRejoin(Box<StaticRejoin>),
+    /// The records themselves are applied to the state, then the request is answered.
+    Apply {
+        /// The request that waits, if any.
+        token: Option<ReplyToken>,
+        /// The records of the batch.
+        records: Vec<GroupRecord>,
+    },
+}
+
+/// What every step of an operation on one group needs besides the group.
+pub(super) struct Step<'a> {
+    pub(super) config: &'a GroupConfig,
+    pub(super) timers: &'a mut TimerQueue,
+    pub(super) now: Now,
+    pub(super) effects: &'a mut Effects,
+}

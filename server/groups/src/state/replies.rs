@@ -1,0 +1,92 @@
+//! The replies to group requests.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kafka_protocol::ResponseError;
+
+use crate::ids::MemberId;
+
+/// The caller's name for a request that is answered through [`Effects`](super::Effects).
+pub type ReplyToken = u64;
+
+/// An answer to a parked request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GroupReply {
+    /// To a JoinGroup.
+    Join(JoinReply),
+    /// To a SyncGroup.
+    Sync(SyncReply),
+    /// To a request that waits for its records to be committed.
+    Written(Result<(), ResponseError>),
+}
+
+/// The results of an OffsetCommit request, if it was not refused as a whole.
+pub type CommitOutcome = Result<Vec<Result<(), ResponseError>>, ResponseError>;
+
+/// The answer to a JoinGroup request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JoinReply {
+    /// The error, if it failed.
+    pub error: Option<ResponseError>,
+    /// The generation, -1 if it failed.
+    pub generation: i32,
+    /// The group's protocol type.
+    pub protocol_type: Option<Arc<str>>,
+    /// The chosen protocol.
+    pub protocol_name: Option<Arc<str>>,
+    /// The leader's member id.
+    pub leader: MemberId,
+    /// The leader must not assign: it came back into a stable group.
+    pub skip_assignment: bool,
+    /// The member's own id.
+    pub member_id: MemberId,
+    /// All members, for the leader.
+    pub members: Vec<JoinMember>,
+}
+
+impl JoinReply {
+    /// A failure.
+    pub fn error(error: ResponseError, member_id: &str) -> Self {
+        JoinReply {
+            error: Some(error),
+            generation: -1,
+            member_id: member_id.into(),
+            ..JoinReply::default()
+        }
+    }
+}
+
+/// A member as the leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JoinMember {
+    /// The member's id.
+    pub member_id: MemberId,
+    /// `group.instance.id` of a static member.
+    pub instance_id: Option<Arc<str>>,
+    /// The member's metadata for the chosen protocol.
+    pub metadata: Bytes,
+}
+
+/// The answer to a SyncGroup request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SyncReply {
+    /// The error, if it failed.
+    pub error: Option<ResponseError>,
+    /// The group's protocol type.
+    pub protocol_type: Option<Arc<str>>,
+    /// The chosen protocol.
+    pub protocol_name: Option<Arc<str>>,
+    /// What the leader assigned to the member.
+    pub assignment: Bytes,
+}
+
+impl SyncReply {
+    /// A failure.
+    pub fn error(error: ResponseError) -> Self {
+        SyncReply {
+            error: Some(error),
+            ..SyncReply::default()
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The problems found in the dumped files.
+
+use crate::error::ToolError;
+
+/// What is found wrong on the way, reported on stderr when all files are dumped: a heading and its lines.
+#[derive(Debug, Default)]
+pub(super) struct Findings(pub(super) Vec<(String, Vec<String>)>);
+
+impl Findings {
+    pub(super) fn add(&mut self, heading: &str, line: String) {
+        match self.0.iter_mut().find(|(found, _)| found == heading) {
+            Some((_, lines)) => lines.push(line),
+            None => self.0.push((heading.to_owned(), vec![line])),
+        }
+    }
+
+    pub(super) fn report(&self) {
+        for (heading, lines) in &self.0 {
+            ToolError::warn(heading);
+            lines.iter().for_each(|line| ToolError::warn(line));
+        }
+    }
+}

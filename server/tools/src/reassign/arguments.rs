@@ -1,0 +1,165 @@
+//! The options of `reassign-partitions` and their validation.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cluster_options::EitherBootstrap;
+use crate::error::ToolError;
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+pub struct ReassignPartitionsArguments {
+    #[command(flatten)]
+    pub(super) bootstrap: EitherBootstrap,
+
+    /// Properties file of the client
+    #[arg(long, value_name = "FILE")]
+    pub(super) command_config: Option<PathBuf>,
+
+    /// Propose where replicas could go; nothing is changed
+    #[arg(long, help_heading = "Action")]
+    pub(super) generate: bool,
+
+    /// Start the reassignment of the file
+    #[arg(long, help_heading = "Action")]
+    pub(super) execute: bool,
+
+    /// Check the progress of the file's reassignment, and remove the throttles once it is complete
+    #[arg(long, help_heading = "Action")]
+    pub(super) verify: bool,
+
+    /// Stop the reassignment of the file
+    #[arg(long, help_heading = "Action")]
+    pub(super) cancel: bool,
+
+    /// List all reassignments under way
+    #[arg(long, help_heading = "Action")]
+    pub(super) list: bool,
+
+    /// JSON file with the new replicas; log_dirs, one for each replica, is a directory or "any" and may be left out:
+    /// {"partitions": [{"topic": "foo", "partition": 1, "replicas": [1,2,3], "log_dirs": ["any","any","any"]}], "version": 1}
+    #[arg(long, value_name = "FILE")]
+    pub(super) reassignment_json_file: Option<PathBuf>,
+
+    /// With --generate: JSON file with the topics: {"topics": [{"topic": "foo"}], "version": 1}
+    #[arg(long, value_name = "FILE")]
+    pub(super) topics_to_move_json_file: Option<PathBuf>,
+
+    /// With --generate: the brokers to assign the replicas to
+    #[arg(long, value_name = "ID,...")]
+    pub(super) broker_list: Option<String>,
+
+    /// With --generate: do not spread replicas over racks
+    #[arg(long)]
+    pub(super) disable_rack_aware: bool,
+
+    /// With --execute: maximum bytes per second between brokers
+    #[arg(long, value_name = "BYTES", default_value_t = -1, hide_default_value = true)]
+    pub(super) throttle: i64,
+
+    /// With --execute: maximum bytes per second between log directories
+    #[arg(long, value_name = "BYTES", default_value_t = -1, hide_default_value = true)]
+    pub(super) replica_alter_log_dirs_throttle: i64,
+
+    /// With --execute: also while other reassignments are under way; changes their throttle too
+    #[arg(long)]
+    pub(super) additional: bool,
+
+    /// With --execute: fail if the replication factor would change
+    #[arg(long)]
+    pub(super) disallow_replication_factor_change: bool,
+
+    /// With --verify or --cancel: keep the throttles
+    #[arg(long)]
+    pub(super) preserve_throttles: bool,
+
+    /// With --execute or --cancel: milliseconds to wait for moves between log directories to start
+    #[arg(long, value_name = "MS", default_value_t = 10_000)]
+    pub(super) timeout: u64,
+}
+
+/// What is to be done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Generate,
+    Execute,
+    Verify,
+    Cancel,
+    List,
+}
+
+/// Finds the action, and refuses options that do not go with it.
+pub(super) fn check(arguments: &ReassignPartitionsArguments) -> Result<Action, ToolError> {
+    use Action::{Cancel, Execute, Generate, List, Verify};
+    let actions = [
+        (arguments.generate, Generate),
+        (arguments.execute, Execute),
+        (arguments.verify, Verify),
+        (arguments.cancel, Cancel),
+        (arguments.list, List),
+    ];
+    let mut asked = actions.into_iter().filter(|(is_asked, _)| *is_asked);
+    let (Some((_, action)), None) = (asked.next(), asked.next()) else {
+        return Err(ToolError::failed(
+            "Command must include exactly one action: --generate, --execute, --verify, --cancel, --list",
+        ));
+    };
+    let of_file = arguments.reassignment_json_file.is_some();
+    let options: [(&str, bool, &[Action]); 11] = [
+        (
+            "reassignment-json-file",
+            of_file,
+            &[Execute, Verify, Cancel],
+        ),
+        (
+            "topics-to-move-json-file",
+            arguments.topics_to_move_json_file.is_some(),
+            &[Generate],
+        ),
+        ("broker-list", arguments.broker_list.is_some(), &[Generate]),
+        (
+            "disable-rack-aware",
+            arguments.disable_rack_aware,
+            &[Generate],
+        ),
+        ("throttle", arguments.throttle != -1, &[Execute]),
+        (
+            "replica-alter-log-dirs-throttle",
+            arguments.replica_alter_log_dirs_throttle != -1,
+            &[Execute],
+        ),
+        ("additional", arguments.additional, &[Execute]),
+        (
+            "disallow-replication-factor-change",
+            arguments.disallow_replication_factor_change,
+            &[Execute],
+        ),
+        (
+            "preserve-throttles",
+            arguments.preserve_throttles,
+            &[Verify, Cancel],
+        ),
+        ("timeout", arguments.timeout != 10_000, &[Execute, Cancel]),
+        (
+            "bootstrap-controller",
+            arguments.bootstrap.bootstrap_controller.is_some(),
+            &[Cancel, List],
+        ),
+    ];
+    // The first three are needed wherever they are taken.
+    for (option, is_set, actions) in &options[..3] {
+        if actions.contains(&action) && !is_set {
+            let text = format!("Missing required argument \"[{option}]\"");
+            return Err(ToolError::failed(text));
+        }
+    }
+    let mut wrong = options.iter();
+    match wrong.find(|(_, is_set, actions)| *is_set && !actions.contains(&action)) {
+        None => Ok(action),
+        Some((option, ..)) => Err(ToolError::failed(format!(
+            "Option \"[{option}]\" can't be used with action \"[{}]\"",
+            format!("{action:?}").to_ascii_lowercase()
+        ))),
+    }
+}

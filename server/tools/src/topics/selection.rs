@@ -1,0 +1,44 @@
+//! The topics that the options select.
+
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicListing};
+use highwater_replication::cluster::topic_name::is_internal;
+
+use super::arguments::TopicsArguments;
+use crate::error::ToolError;
+use crate::patterns::TopicPattern;
+
+/// An error of the protocol as this tool words it: without the class.
+pub(super) fn plain(error: KafkaError) -> ToolError {
+    ToolError::Failed(error.message)
+}
+
+/// The topics that `--topic` and `--exclude-internal` leave, by name.
+pub(super) async fn chosen(
+    arguments: &TopicsArguments,
+    cluster: &Cluster,
+) -> Result<Vec<TopicListing>, ToolError> {
+    let pattern = arguments.topic.as_deref().map(TopicPattern::new);
+    let pattern = pattern.transpose()?;
+    let mut topics = cluster.list_topics().await.map_err(plain)?;
+    topics.retain(|topic| {
+        let is_wanted = pattern
+            .as_ref()
+            .is_none_or(|pattern| pattern.matches(&topic.name));
+        is_wanted && !(arguments.exclude_internal && is_internal(&topic.name))
+    });
+    Ok(topics)
+}
+
+/// As [`chosen`]; a `--topic` that is none is an error, except with `--if-exists`.
+pub(super) async fn existing(
+    arguments: &TopicsArguments,
+    cluster: &Cluster,
+) -> Result<Vec<TopicListing>, ToolError> {
+    let topics = chosen(arguments, cluster).await?;
+    match arguments.topic.as_deref() {
+        Some(topic) if topics.is_empty() && !topic.is_empty() && !arguments.if_exists => Err(
+            ToolError::failed(format!("Topic '{topic}' does not exist as expected")),
+        ),
+        _ => Ok(topics),
+    }
+}

@@ -1,0 +1,47 @@
+//! The limits of a request, and why one is rejected.
+
+use highwater_replication::primitives::ReadError;
+
+/// Elements of arrays that one request may have, all together. Decoded they take a few hundred bytes each; Kafka's own
+/// largest requests name a partition per element.
+pub(super) const MAX_ELEMENTS: usize = 1_000_000;
+
+/// The longest string in bytes, also where its length is a varint.
+pub(super) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
+
+/// Why a request cannot be what it claims to be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum ShapeError {
+    /// A field reaches past the end.
+    #[error("request ends within a field")]
+    TooShort,
+    /// A count that the rest of the request cannot hold.
+    #[error("array of {count} elements in {left_bytes} bytes")]
+    ArrayTooLong {
+        /// Elements claimed.
+        count: usize,
+        /// Bytes left.
+        left_bytes: usize,
+    },
+    /// More than the elements that one request may have.
+    #[error("more than {MAX_ELEMENTS} array elements")]
+    TooManyElements,
+    /// More than the bytes that a string may have.
+    #[error("string of {0} bytes")]
+    TextTooLong(usize),
+    /// A varint of more than five bytes.
+    #[error("varint is too long")]
+    VarintTooLong,
+    /// The tagged field with this number has bytes left after its value.
+    #[error("tagged field {0} is longer than its value")]
+    TaggedFieldTooLong(u32),
+}
+
+impl From<ReadError> for ShapeError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Truncated => Self::TooShort,
+            ReadError::VarintTooLong | ReadError::VarintOverflow => Self::VarintTooLong,
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The types that describe the layout of a request.
+
+/// The request of one API.
+pub(super) struct RequestShape {
+    pub(super) api_key: i16,
+    /// The first version with compact lengths and tagged fields; `i16::MAX` without one.
+    pub(super) flexible_from: i16,
+    pub(super) fields: &'static [Field],
+}
+
+/// A field, in the versions that have it.
+pub(super) struct Field {
+    pub(super) versions: (i16, i16),
+    /// The number of a tagged field. Tagged fields are present in flexible versions only.
+    pub(super) tag: Option<u32>,
+    pub(super) shape: Shape,
+}
+
+/// How a value is encoded.
+pub(super) enum Shape {
+    /// So many bytes.
+    Fixed(usize),
+    /// A string: its length in two bytes or as a varint, then the bytes. Null is a negative length.
+    Text,
+    /// Bytes or records: their length in four bytes or as a varint, then the bytes. Null is a negative length.
+    Binary,
+    /// A count in four bytes or as a varint, then the elements. Null is a negative count.
+    Array(&'static Shape),
+    /// Fields, then tagged fields.
+    Struct(&'static [Field]),
+    /// A byte that is negative for null, then a struct.
+    Nullable(&'static [Field]),
+}
+
+pub(super) const fn request(
+    api_key: i16,
+    flexible_from: i16,
+    fields: &'static [Field],
+) -> RequestShape {
+    RequestShape {
+        api_key,
+        flexible_from,
+        fields,
+    }
+}
+
+pub(super) const fn always(shape: Shape) -> Field {
+    from(0, shape)
+}
+
+pub(super) const fn from(version: i16, shape: Shape) -> Field {
+    between(version, i16::MAX, shape)
+}
+
+pub(super) const fn between(first: i16, last: i16, shape: Shape) -> Field {
+    Field {
+        versions: (first, last),
+        tag: None,
+        shape,
+    }
+}
+
+pub(super) const fn tagged(tag: u32, shape: Shape) -> Field {
+    Field {
+        versions: (0, i16::MAX),
+        tag: Some(tag),
+        shape,
+    }
+}

@@ -8,6 +8,7 @@ pub mod index;
 mod leader_epoch_cache;
 pub mod log;
 pub mod log_config;
+mod log_dir;
 pub mod log_manager;
 mod mapped_file;
 pub mod producer_state;

@@ -27,6 +27,7 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
+use highwater_host::fs;
 use memmap2::{Advice, Mmap, MmapOptions};
 
 const PAGE_BYTES: usize = 4096;
@@ -116,7 +117,7 @@ impl MappedFile {
     /// Makes an empty file; whatever was there is gone. The descriptor is closed again.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.close();
-        File::create(self.path()).map(drop)
+        fs::create(self.path()).map(drop)
     }
 
     /// The open file, for reading and writing.
@@ -124,13 +125,10 @@ impl MappedFile {
         if let Some(file) = self.file.load_full() {
             return Ok(file);
         }
-        let file = Arc::new(
-            File::options()
-                .read(true)
-                .write(true)
-                .create(false)
-                .open(self.path())?,
-        );
+        let file = Arc::new(fs::open_with(
+            self.path(),
+            File::options().read(true).write(true).create(false),
+        )?);
         // Asked after the file was opened: whoever takes the path away has said so before.
         if self.is_retired.load(Ordering::SeqCst) {
             return Err(io::ErrorKind::NotFound.into());
@@ -143,12 +141,14 @@ impl MappedFile {
     /// Opens the file for appending, making it when it is absent.
     pub(crate) fn open_or_create(&self) -> io::Result<()> {
         if self.file.load().is_none() {
-            let file = File::options()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .open(self.path())?;
+            let file = fs::open_with(
+                self.path(),
+                File::options()
+                    .read(true)
+                    .write(true)
+                    .create(true)
+                    .truncate(false),
+            )?;
             self.file.store(Some(Arc::new(file)));
             self.is_open.store(true, Ordering::SeqCst);
         }
@@ -197,7 +197,7 @@ impl MappedFile {
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         match self.file() {
             Err(_) if self.is_retired.load(Ordering::SeqCst) && self.is_open() => Ok(()),
-            file => file?.sync_data().map_err(SyncError::Failed),
+            file => fs::sync_data(&*file?).map_err(SyncError::Failed),
         }
     }
 

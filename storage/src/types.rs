@@ -140,6 +140,19 @@ newtype!(
     BrokerEpoch(i64)
 );
 
+/// Who appends; decides which checks a batch goes through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AppendOrigin {
+    /// A Produce request.
+    Client,
+    /// The group or transaction coordinator, markers included.
+    Coordinator,
+    /// The metadata log.
+    Controller,
+    /// A follower: offsets and epochs are taken as they are.
+    Replication,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

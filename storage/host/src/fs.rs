@@ -24,6 +24,14 @@ pub fn create(path: impl AsRef<Path>) -> io::Result<File> {
     )
 }
 
+/// Creates a file that must not exist yet, and opens it for reading and writing.
+pub fn create_new(path: impl AsRef<Path>) -> io::Result<File> {
+    open_with(
+        path,
+        File::options().read(true).write(true).create_new(true),
+    )
+}
+
 /// Reads a whole file.
 pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use super::{Durability, read_text, sync_dir, write_atomically};
+use highwater_host::fs;
+
+use super::file::{Durability, read_text, sync_dir, write_atomically};
 use crate::errors::StorageError;
 
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
@@ -42,7 +44,7 @@ impl CleanShutdownMark {
     /// Removes the mark, durably, before any log is opened: a crash from here on is one.
     pub(crate) fn remove(log_dir: &Path) -> Result<(), StorageError> {
         let path = log_dir.join(CLEAN_SHUTDOWN);
-        match std::fs::remove_file(&path) {
+        match fs::remove_file(&path) {
             Ok(()) => sync_dir(log_dir).map_err(|error| StorageError::io("sync", log_dir, error)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(StorageError::io("remove", &path, error)),

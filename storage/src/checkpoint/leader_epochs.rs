@@ -1,10 +1,11 @@
 //! `leader-epoch-checkpoint` in a partition's directory: where each epoch begins.
 
 use std::fmt::Write as _;
-use std::fs::File;
 use std::path::Path;
 
-use super::{Durability, counted_lines, read_text, sync_dir, write_atomically};
+use highwater_host::fs;
+
+use super::file::{Durability, counted_lines, read_text, sync_dir, write_atomically};
 use crate::errors::StorageError;
 
 const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
@@ -49,8 +50,8 @@ pub(crate) fn write_leader_epochs(
 /// Forces the file that is there to disk.
 pub(crate) fn sync_leader_epochs(partition_dir: &Path) -> Result<(), StorageError> {
     let path = partition_dir.join(LEADER_EPOCH_CHECKPOINT);
-    File::open(&path)
-        .and_then(|file| file.sync_data())
+    fs::open(&path)
+        .and_then(|file| fs::sync_data(&file))
         .and_then(|()| sync_dir(partition_dir))
         .map_err(|error| StorageError::io("flush", &path, error))
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Durability, read_text, write_atomically};
+use super::file::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicId;
 

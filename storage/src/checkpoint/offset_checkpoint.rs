@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use super::{Durability, counted_lines, read_text, write_atomically};
+use super::file::{Durability, counted_lines, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -42,11 +42,6 @@ impl OffsetCheckpoint {
             name,
             offsets: Mutex::new(offsets),
         }
-    }
-
-    /// The partitions in the file.
-    pub(crate) fn partitions(&self) -> Vec<TopicPartition> {
-        self.offsets.lock().keys().cloned().collect()
     }
 
     /// The partition's offset in the file.

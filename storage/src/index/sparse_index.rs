@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use highwater_host::fs;
 use parking_lot::{Mutex, RwLock};
 
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent};
@@ -293,16 +294,16 @@ impl<E: Entry> SparseIndex<E> {
         let path = self.path();
         let mut new_path = path.clone().into_os_string();
         new_path.push(".tmp");
-        let written = std::fs::write(&new_path, &bytes);
+        let written = fs::write(&new_path, &bytes);
         let _replacing = self.replacing.write();
         let written = written
-            .and_then(|()| std::fs::rename(&new_path, &path))
+            .and_then(|()| fs::rename(&new_path, &path))
             .map(|()| entries.len());
         let entries_in_file = match written {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(index = %path.display(), %error, "going on without the index");
                 for path in [Path::new(&new_path), &path] {
-                    match std::fs::remove_file(path) {
+                    match fs::remove_file(path) {
                         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                         _ => {}
                     }

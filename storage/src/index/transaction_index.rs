@@ -4,6 +4,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use highwater_host::fs;
 use parking_lot::Mutex;
 
 use crate::mapped_file::{MappedFile, SyncError, unless_absent};
@@ -120,7 +121,7 @@ impl TransactionIndex {
     /// The index of a new segment: empty, whatever file lies there.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.file.close();
-        match std::fs::remove_file(self.path()) {
+        match fs::remove_file(self.path()) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -144,7 +145,7 @@ impl TransactionIndex {
     }
 
     fn read(&self) -> io::Result<Vec<AbortedTxn>> {
-        let bytes = match std::fs::read(self.path()) {
+        let bytes = match fs::read(self.path()) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(error),
@@ -216,8 +217,8 @@ impl TransactionIndex {
         let mut new_path = path.clone().into_os_string();
         new_path.push(".tmp");
         let mut state = self.state.lock();
-        std::fs::write(&new_path, &bytes)?;
-        std::fs::rename(&new_path, &path)?;
+        fs::write(&new_path, &bytes)?;
+        fs::rename(&new_path, &path)?;
         self.file.close();
         *state = State {
             entries: Some(Arc::new(new.to_vec())),

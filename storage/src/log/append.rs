@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use super::{AppendInfo, AppendOrigin, Log, Writer};
 use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::BatchMetadata;
@@ -14,8 +15,6 @@ use crate::record_batch::{
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
-
-use super::{AppendInfo, AppendOrigin, Log, Writer};
 
 impl Log {
     /// Appends one batch as the partition's leader: checks it, gives it offsets and `leader_epoch`, and writes it
@@ -223,13 +222,13 @@ impl Log {
         parts: &mut [IoSlice<'_>],
     ) -> Result<(), StorageError> {
         if writer.tail_is_dirty {
-            active.cut_unpublished()?;
+            active.truncate_unpublished()?;
             writer.tail_is_dirty = false;
         }
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
             self.log_dir.note_error(error);
-            writer.tail_is_dirty = active.cut_unpublished().is_err();
+            writer.tail_is_dirty = active.truncate_unpublished().is_err();
         })
     }
 

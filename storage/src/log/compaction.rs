@@ -8,6 +8,12 @@
 use std::io::IoSlice;
 use std::sync::Arc;
 
+use highwater_host::fs;
+
+use super::Log;
+use super::compaction_types::{CompactionError, DirtyRange};
+use super::swap::groups;
+use super::throttle::Throttle;
 use crate::errors::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::log_config::LogConfig;
@@ -15,54 +21,15 @@ use crate::record_batch::compaction::{
     CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, index_records,
 };
 use crate::record_batch::{BatchHeader, DecompressLimits, verify_crc};
-use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, SegmentList, file_name};
-
-use super::Log;
-use super::swap::groups;
-use super::throttle::{Stopped, Throttle};
+use crate::segment::list::SegmentList;
+use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, file_name};
 
 /// What is written together.
 const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
-/// How much of a log is due for compaction.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Filth {
-    /// The first offset that was not compacted yet.
-    first_dirty_offset: i64,
-    /// The first offset that must not be compacted yet.
-    first_uncleanable_offset: i64,
-    /// How often the log had been truncated when these offsets were read.
-    truncations: u64,
-    /// The share of dirty bytes among those that may be compacted.
-    pub(crate) dirty_ratio: f64,
-}
-
-/// Why a pass ended early.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum CompactionError {
-    /// A batch cannot be read: no pass can succeed.
-    #[error("{0}")]
-    Damaged(String),
-    /// The segments changed meanwhile; another pass may succeed.
-    #[error("the segments have changed during the pass")]
-    Outdated,
-    /// The broker stops.
-    #[error("the broker stops")]
-    Stopped,
-    /// The disk said no; another pass may succeed.
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-}
-
-impl From<Stopped> for CompactionError {
-    fn from(_: Stopped) -> Self {
-        Self::Stopped
-    }
-}
-
 impl Log {
     /// How much is due, if enough is.
-    pub(crate) fn filth(&self, now_ms: i64) -> Result<Option<Filth>, StorageError> {
+    pub(crate) fn dirty_range(&self, now_ms: i64) -> Result<Option<DirtyRange>, StorageError> {
         let config = self.config.load_full();
         if !config.cleanup_policy.compact || self.check_open().is_err() {
             return Ok(None);
@@ -95,7 +62,7 @@ impl Log {
         }
         let dirty_ratio = dirty_bytes as f64 / (clean_bytes + dirty_bytes) as f64;
         let is_due = is_overdue || dirty_ratio > config.min_cleanable_dirty_ratio;
-        Ok(is_due.then_some(Filth {
+        Ok(is_due.then_some(DirtyRange {
             first_dirty_offset,
             first_uncleanable_offset,
             truncations,
@@ -130,7 +97,7 @@ impl Log {
     /// One pass, with at most `map_bytes` for the keys, reading and writing as fast as `throttle` allows.
     pub(crate) fn compact(
         &self,
-        filth: &Filth,
+        dirty: &DirtyRange,
         map_bytes: usize,
         throttle: &Throttle,
         now_ms: i64,
@@ -143,7 +110,7 @@ impl Log {
         let aborted = aborted_transactions(&segments)?;
         let mut map = OffsetMap::new(map_bytes);
         let notes = KeyNotes {
-            filth,
+            dirty,
             limits,
             aborted: &aborted,
             throttle,
@@ -152,10 +119,10 @@ impl Log {
         let noted = notes
             .take(&segments, &mut map)
             .inspect_err(|_| self.fail_if_unreadable());
-        drop(self.lock_unless_truncated(filth.truncations)?);
+        drop(self.lock_unless_truncated(dirty.truncations)?);
         noted?;
         let end_offset = map.latest_offset() + 1;
-        if end_offset <= filth.first_dirty_offset && map.is_empty() {
+        if end_offset <= dirty.first_dirty_offset && map.is_empty() {
             return Err(CompactionError::Damaged(
                 "not even one batch fits the map of keys".to_owned(),
             ));
@@ -168,7 +135,7 @@ impl Log {
         );
         let mut pass = Pass {
             log: self,
-            truncations: filth.truncations,
+            truncations: dirty.truncations,
             config: &config,
             rules,
             transactions: TransactionFilter::new(aborted),
@@ -181,8 +148,8 @@ impl Log {
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
         // Tombstones may have filled the map before the dirty part; they are gone now.
-        let end_offset = end_offset.max(filth.first_dirty_offset);
-        let _rewriting = self.lock_unless_truncated(filth.truncations)?;
+        let end_offset = end_offset.max(dirty.first_dirty_offset);
+        let _rewriting = self.lock_unless_truncated(dirty.truncations)?;
         self.log_dir
             .cleaner_offsets
             .set(&self.topic_partition, end_offset)?;
@@ -199,7 +166,7 @@ impl Log {
 /// Of the clean part, the tombstones that this pass drops are noted. So older values of their keys go with them even
 /// if the checkpoint is wrong about what was compacted, which cannot be seen once a truncated log has grown past it.
 struct KeyNotes<'a> {
-    filth: &'a Filth,
+    dirty: &'a DirtyRange,
     limits: DecompressLimits,
     aborted: &'a [AbortedTxn],
     now_ms: i64,
@@ -209,8 +176,8 @@ struct KeyNotes<'a> {
 impl KeyNotes<'_> {
     /// Fills `map` as far as it goes.
     fn take(&self, segments: &SegmentList, map: &mut OffsetMap) -> Result<(), CompactionError> {
-        let start = self.filth.first_dirty_offset;
-        let first_uncleanable_offset = self.filth.first_uncleanable_offset;
+        let start = self.dirty.first_dirty_offset;
+        let first_uncleanable_offset = self.dirty.first_uncleanable_offset;
         let mut transactions = TransactionFilter::new(self.aborted.iter().copied());
         for segment in segments.as_slice() {
             if segment.base_offset() >= first_uncleanable_offset {
@@ -294,7 +261,7 @@ impl Pass<'_> {
         if result.is_err() && self.log.failure().is_none() {
             for kind in LOG_FIRST {
                 let name = file_name(first.base_offset(), kind);
-                let _ = std::fs::remove_file(self.log.dir.join(format!("{name}{CLEANED_SUFFIX}")));
+                let _ = fs::remove_file(self.log.dir.join(format!("{name}{CLEANED_SUFFIX}")));
             }
         }
         result

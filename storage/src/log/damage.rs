@@ -3,17 +3,17 @@
 //! Only a torn tail beyond the recovery point is dropped. Everything else goes to a `.damaged` file in the partition's
 //! directory, which the broker neither reads nor removes while the partition exists.
 
-use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use highwater_host::fs;
+
+use super::listing::remove;
+use super::old_format::refuse_old_format;
 use crate::checkpoint::sync_dir;
 use crate::errors::StorageError;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 use crate::segment::{LOG_LAST, Segment, file_name};
-
-use super::listing::remove;
-use super::old_format::refuse_old_format;
 
 /// Where the valid batches of a segment end, before its file does.
 #[derive(Debug)]
@@ -77,17 +77,17 @@ impl Damage {
             segment = %segment.path().display(), position = self.position, size = segment.size(),
             offset = self.offset, damage = %self.reason, "truncating a torn tail"
         );
-        segment.cut_to(self.position)
+        segment.truncate_to(self.position)
     }
 
     /// Truncates the segment at the damage, once a copy of the rest is on disk.
     pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
         let kept = unused_name(&segment.path())?;
-        let copied = File::create_new(&kept).and_then(|mut file| {
-            let mut from = File::open(segment.path())?;
+        let copied = fs::create_new(&kept).and_then(|mut file| {
+            let mut from = fs::open(segment.path())?;
             from.seek(SeekFrom::Start(self.position.into()))?;
             io::copy(&mut from, &mut file)?;
-            file.sync_data()?;
+            fs::sync_data(&file)?;
             kept.parent().map_or(Ok(()), sync_dir)
         });
         if let Err(error) = copied {
@@ -99,7 +99,7 @@ impl Damage {
             offset = self.offset, damage = %self.reason, kept_in = %kept.display(),
             "truncating a damaged segment; the removed bytes are kept"
         );
-        segment.cut_to(self.position)
+        segment.truncate_to(self.position)
     }
 }
 
@@ -127,7 +127,7 @@ pub(super) fn keep_file(path: &Path, reason: &str) -> Result<(), StorageError> {
         remove(path)?;
     } else {
         let kept = unused_name(path)?;
-        std::fs::rename(path, &kept).map_err(failed)?;
+        fs::rename(path, &kept).map_err(failed)?;
         tracing::error!(file = %path.display(), reason, kept_in = %kept.display(), "a file cannot be used; it is kept");
     }
     path.parent().map_or(Ok(()), sync_dir).map_err(failed)

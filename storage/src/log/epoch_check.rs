@@ -8,7 +8,8 @@ use std::sync::Arc;
 use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
 use crate::record_batch::BatchHeader;
-use crate::segment::{Segment, SegmentList};
+use crate::segment::Segment;
+use crate::segment::list::SegmentList;
 use crate::types::{LeaderEpoch, TopicPartition};
 
 /// The batches of a log from its start offset to its end offset.

@@ -3,12 +3,11 @@
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use super::Log;
 use crate::errors::StorageError;
 use crate::log_config::LogConfig;
 use crate::mapped_file::SyncError;
 use crate::segment::Segment;
-
-use super::Log;
 
 impl Log {
     /// Forces everything to disk and moves the recovery point to the log's end.
@@ -191,7 +190,7 @@ impl Log {
             let mut writer = self.writer.lock();
             let active = self.active_segment()?;
             if writer.tail_is_dirty {
-                active.cut_unpublished()?;
+                active.truncate_unpublished()?;
                 writer.tail_is_dirty = false;
             }
             if let Some(max) = writer.index_builder.max_timestamp() {

@@ -4,13 +4,12 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::listing::Listing;
 use crate::errors::{ReadError, StorageError};
 use crate::log_config::LogConfig;
-use crate::log_manager::LogDir;
+use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
-
-use super::listing::Listing;
 
 /// Fails unless the segments of a log that is not open reach `recovery_point` without a hole. Changes no file.
 pub(crate) fn check_complete(

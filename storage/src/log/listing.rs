@@ -1,10 +1,12 @@
 //! The files in a partition's directory, and finishing what a crash interrupted there.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use highwater_host::fs;
+
+use super::old_format::refuse_old_format;
 use crate::checkpoint::{PARTITION_METADATA, sync_dir};
 use crate::errors::StorageError;
 use crate::producer_state::snapshot_file;
@@ -13,8 +15,6 @@ use crate::segment::{
     CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX,
     TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
 };
-
-use super::old_format::refuse_old_format;
 
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 
@@ -103,7 +103,7 @@ impl Listing {
             }
             // Renamed last, so that the next start can do all this again.
             sync_dir(dir)
-                .and_then(|()| std::fs::rename(&swap, &log))
+                .and_then(|()| fs::rename(&swap, &log))
                 .and_then(|()| sync_dir(dir))
                 .map_err(|error| StorageError::io("rename", &swap, error))?;
             self.logs.insert(base_offset);
@@ -116,7 +116,7 @@ impl Listing {
             if is_of_old_log || !self.logs.contains(&base_offset) {
                 remove(&swap)?;
             } else {
-                std::fs::rename(&swap, dir.join(name))
+                fs::rename(&swap, dir.join(name))
                     .map_err(|error| StorageError::io("rename", &swap, error))?;
                 self.txn_indexes.insert(base_offset);
             }
@@ -162,7 +162,7 @@ impl Listing {
 /// offset, or `base_offset` if it is empty.
 fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
     let failed = |error| StorageError::io("read", path, error);
-    let file = File::open(path).map_err(failed)?;
+    let file = fs::open(path).map_err(failed)?;
     let size = file.metadata().map_err(failed)?.len();
     let (mut position, mut last_offset) = (0, base_offset);
     while position < size {
@@ -188,7 +188,7 @@ fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
 
 /// Removes a file, if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
-    match std::fs::remove_file(path) {
+    match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(StorageError::io("remove", path, error))
         }

@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
+use super::{Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
 use crate::record_batch::{BatchHeader, DecompressLimits, decode_records};
-use crate::segment::{Found, Segment};
+use crate::segment::Segment;
+use crate::segment::scan::Found;
 use crate::types::LeaderEpoch;
-
-use super::{Log, TimestampedOffset};
 
 impl Log {
     /// The first record, in order of offsets, whose timestamp is at least `target_ms`, if it lies below

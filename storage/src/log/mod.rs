@@ -9,6 +9,7 @@
 mod append;
 mod checkpoints;
 mod compaction;
+mod compaction_types;
 mod damage;
 mod epoch_check;
 mod flush;
@@ -16,12 +17,13 @@ mod holes;
 mod listing;
 mod lookup;
 mod old_format;
-mod open;
+pub(crate) mod open;
 mod producers;
 mod read;
 mod recovery;
 mod retention;
 mod roll;
+mod roll_clock;
 mod swap;
 mod throttle;
 mod truncate;
@@ -32,24 +34,24 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+pub(crate) use compaction_types::{CompactionError, DirtyRange};
+pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
+use roll_clock::RollClock;
+pub(crate) use throttle::Throttle;
+pub use types::{AppendInfo, LogRead, ProducerStateView, TimestampedOffset};
 
 use crate::checkpoint::{Durability, write_partition_metadata};
 use crate::errors::StorageError;
+pub use crate::index::AbortedTxn;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
-use crate::log_manager::LogDir;
+use crate::log_dir::LogDir;
 use crate::producer_state::ProducerStateManager;
-use crate::segment::{IndexBuilder, Segment, SegmentList};
+use crate::segment::list::SegmentList;
+use crate::segment::{IndexBuilder, Segment};
+pub use crate::types::AppendOrigin;
 use crate::types::{LeaderEpoch, TopicId, TopicPartition};
-
-pub use crate::index::AbortedTxn;
-pub(crate) use compaction::{CompactionError, Filth};
-pub(crate) use holes::check_complete;
-pub(crate) use open::OpenLog;
-use roll::RollClock;
-pub(crate) use throttle::Throttle;
-pub use types::{AppendInfo, AppendOrigin, LogRead, ProducerStateView, TimestampedOffset};
 
 /// `first_unstable_offset` when no transaction is open.
 const NO_UNSTABLE_OFFSET: i64 = i64::MAX;

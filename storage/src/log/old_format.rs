@@ -1,8 +1,9 @@
 //! Recognises message formats 0 and 1 (Apache Kafka before 0.11), so that recovery does not mistake them for damage.
 
-use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
+
+use highwater_host::fs;
 
 use crate::errors::StorageError;
 
@@ -31,7 +32,7 @@ pub(super) fn refuse_old_format(path: &Path, position: u32) -> Result<(), Storag
 
 /// The checksum tells an old message from zeros, and from a batch whose magic byte is damaged.
 fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
-    let mut file = File::open(path)?;
+    let mut file = fs::open(path)?;
     file.seek(SeekFrom::Start(position.into()))?;
     let mut prefix = [0; PREFIX_BYTES];
     file.read_exact(&mut prefix)?;

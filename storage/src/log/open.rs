@@ -9,24 +9,24 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 
-use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
-use crate::errors::StorageError;
-use crate::index::AbortedTxn;
-use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::log_config::LogConfig;
-use crate::log_manager::LogDir;
-use crate::producer_state::ProducerStateManager;
-use crate::segment::{IndexBuilder, Segment, SegmentList};
-use crate::types::TopicPartition;
-
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
 use super::holes::report_holes;
 use super::listing::{Listing, remove};
 use super::producers::{Replay, aborted};
 use super::recovery::{Tail, Trust, recover_segment};
-use super::roll::RollClock;
+use super::roll_clock::RollClock;
 use super::{Log, NO_UNSTABLE_OFFSET, Writer};
+use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
+use crate::errors::StorageError;
+use crate::index::AbortedTxn;
+use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::log_config::LogConfig;
+use crate::log_dir::LogDir;
+use crate::producer_state::ProducerStateManager;
+use crate::segment::list::SegmentList;
+use crate::segment::{IndexBuilder, Segment};
+use crate::types::TopicPartition;
 
 /// What is needed to open a log.
 #[derive(Debug)]

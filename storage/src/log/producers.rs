@@ -3,6 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use highwater_host::fs;
+
+use super::damage::keep_file;
+use super::listing::remove;
+use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::checkpoint::sync_dir;
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
@@ -10,11 +15,8 @@ use crate::producer_state::{
     BatchMetadata, CompletedTxn, HistoryScan, ProducerStateManager, SequenceCheck, snapshot_file,
 };
 use crate::record_batch::BatchHeader;
-use crate::segment::{Segment, SegmentList};
-
-use super::damage::keep_file;
-use super::listing::remove;
-use super::{AppendOrigin, Log, ProducerStateView, Writer};
+use crate::segment::Segment;
+use crate::segment::list::SegmentList;
 
 impl Log {
     /// Judges a batch by its producer's state. Gives the original of a duplicate.
@@ -97,7 +99,7 @@ impl Log {
                     .into_iter()
                     .filter(|(offset, _)| is_obsolete(*offset))
                 {
-                    if let Err(error) = std::fs::remove_file(&path) {
+                    if let Err(error) = fs::remove_file(&path) {
                         tracing::warn!(snapshot = %path.display(), %error, "cannot remove an old producer snapshot");
                     }
                 }

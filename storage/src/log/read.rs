@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::{Log, LogRead};
 use crate::errors::{ReadError, StorageError};
 use crate::mapped_file::read_errors::check_intact;
-use crate::segment::{Segment, SegmentList};
-
-use super::{Log, LogRead};
+use crate::segment::Segment;
+use crate::segment::list::SegmentList;
 
 impl Log {
     /// Whole batches from the one that holds `fetch_offset` on, all below `upper_bound_offset` and from one

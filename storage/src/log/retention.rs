@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::Log;
 use crate::errors::StorageError;
 use crate::log_config::LogConfig;
-use crate::segment::{Segment, SegmentList};
-
-use super::Log;
+use crate::segment::Segment;
+use crate::segment::list::SegmentList;
 
 impl Log {
     /// Moves the log's start up (DeleteRecords). On disk when it returns. Gives the log's start; an offset below it

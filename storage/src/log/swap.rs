@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 
+use super::{CompactionError, Log, Rewrites};
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::log_config::LogConfig;
-use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment, SegmentList};
-
-use super::{CompactionError, Log, Rewrites};
+use crate::segment::list::SegmentList;
+use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment};
 
 impl Log {
     /// Takes the rewriting lock, if the log is open and was truncated exactly `truncations` times.

@@ -1,5 +1,10 @@
 //! Keeps what compaction reads and writes below a rate, and ends it when the broker stops.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a condition variable waits by the clock of the operating system"
+)]
+
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};

@@ -4,18 +4,19 @@
 //! the newest to the oldest, so that a crash at any point leaves a prefix of the log. An error in this second part
 //! takes the log offline, because its files are no longer what it has in memory.
 
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::errors::{ReadError, StorageError};
-use crate::segment::{IndexBuilder, LOG_FIRST, LOG_SUFFIX, Segment, SegmentList, file_name};
+use highwater_host::fs;
 
 use super::producers::Replay;
-use super::roll::RollClock;
+use super::roll_clock::RollClock;
 use super::{Log, Writer};
+use crate::errors::{ReadError, StorageError};
+use crate::segment::list::SegmentList;
+use crate::segment::{IndexBuilder, LOG_FIRST, LOG_SUFFIX, Segment, file_name};
 
 /// Added to a file that is not in place yet; the next start removes it.
 const TEMPORARY_SUFFIX: &str = ".tmp";
@@ -45,7 +46,7 @@ impl Log {
                 tracing::info!(topic_partition = %self.topic_partition, offset, log_end_offset, "truncating");
             }
             rewrites.truncations += 1;
-            self.cut_segments(&mut writer, offset)
+            self.truncate_segments(&mut writer, offset)
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
         let mut epochs = self.epochs.write();
@@ -54,7 +55,7 @@ impl Log {
         epochs.flush()
     }
 
-    fn cut_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
+    fn truncate_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         let Some(last) = segments.as_slice().get(segments.floor(offset)) else {
             return Err(StorageError::corrupt(&*self.dir, "no segment"));
@@ -87,17 +88,17 @@ impl Log {
         let name = file_name(segment.base_offset(), LOG_SUFFIX);
         let temporary = self.dir.join(format!("{name}{TEMPORARY_SUFFIX}"));
         let copy = || -> io::Result<()> {
-            let mut to = File::create(&temporary)?;
-            let mut from = io::Read::take(File::open(segment.path())?, u64::from(end));
+            let mut to = fs::create(&temporary)?;
+            let mut from = io::Read::take(fs::open(segment.path())?, u64::from(end));
             let copied = io::copy(&mut from, &mut to)?;
             if copied != u64::from(end) {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             // Some of it may be below the recovery point.
-            to.sync_data()
+            fs::sync_data(&to)
         };
         copy().map_err(|error| {
-            let _ = std::fs::remove_file(&temporary);
+            let _ = fs::remove_file(&temporary);
             StorageError::io("truncate", segment.path(), error)
         })?;
         Ok(temporary)
@@ -158,7 +159,7 @@ impl Log {
             .to_vec();
         txns.retain(|txn| txn.last_offset < end_offset);
         old.retire()?;
-        std::fs::rename(copy, old.path())
+        fs::rename(copy, old.path())
             .map_err(|error| StorageError::io("truncate", old.path(), error))?;
         let new = Segment::open(&self.dir, old.base_offset(), &self.config.load())?;
         new.txn_index

@@ -6,19 +6,6 @@ use crate::errors::StorageError;
 use crate::mapped_file;
 use crate::types::LeaderEpoch;
 
-/// Who appends; decides which checks a batch goes through.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AppendOrigin {
-    /// A Produce request.
-    Client,
-    /// The group or transaction coordinator, markers included.
-    Coordinator,
-    /// The metadata log.
-    Controller,
-    /// A follower: offsets and epochs are taken as they are.
-    Replication,
-}
-
 /// What an append did.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppendInfo {

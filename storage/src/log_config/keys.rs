@@ -1,8 +1,7 @@
 //! What a topic key is, and how its values are read and checked.
 
-use super::table::TOPIC_CONFIG_KEYS;
+use super::types::{ConfigError, LogConfig};
 use super::value::{ConfigType, ConfigValue};
-use super::{ConfigError, LogConfig};
 
 /// A broker key that gives a topic key its default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,11 +132,6 @@ impl TopicConfigKey {
             reason,
         }
     }
-}
-
-/// The key called `name`.
-pub fn topic_config_key(name: &str) -> Option<&'static TopicConfigKey> {
-    TOPIC_CONFIG_KEYS.iter().find(|key| key.name == name)
 }
 
 /// How a refused value is quoted: the faulty item of a list, else the text as given.

@@ -1,8 +1,8 @@
 //! The table of topic keys.
 
 use super::keys::{BrokerSynonym, Limits, Support, TopicConfigKey};
+use super::types::{CleanupPolicy, CompressionType, LogConfig, MessageTimestampType};
 use super::value::{ConfigType, ConfigValue};
-use super::{CleanupPolicy, CompressionType, LogConfig, MessageTimestampType};
 
 const NO_TIERED_STORAGE: &str = "there is no tiered storage";
 
@@ -472,3 +472,8 @@ pub static TOPIC_CONFIG_KEYS: &[TopicConfigKey] = &[
         apply: set!(Int, segment_bytes as u32),
     },
 ];
+
+/// The key called `name`.
+pub fn topic_config_key(name: &str) -> Option<&'static TopicConfigKey> {
+    TOPIC_CONFIG_KEYS.iter().find(|key| key.name == name)
+}

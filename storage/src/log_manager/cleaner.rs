@@ -1,8 +1,7 @@
 //! Choosing the log that needs compaction most.
 
-use crate::log::CompactionError;
-
 use super::LogManager;
+use crate::log::CompactionError;
 
 impl LogManager {
     /// Changes how many bytes compaction may read and write in a second
@@ -16,26 +15,26 @@ impl LogManager {
         self.cleaner_throttle.stop();
     }
 
-    /// Compacts the filthiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
+    /// Compacts the dirtiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
     /// a thread of its own.
     pub fn run_cleaner(&self, now_ms: i64) -> bool {
         if !self.settings.cleaner_enabled {
             return false;
         }
-        let mut filthiest = None;
+        let mut dirtiest = None;
         for log in self.logs() {
             if self.uncleanable.lock().contains(log.topic_partition()) {
                 continue;
             }
-            match log.filth(now_ms) {
-                Ok(Some(filth)) => {
-                    if filthiest
+            match log.dirty_range(now_ms) {
+                Ok(Some(dirty)) => {
+                    if dirtiest
                         .as_ref()
-                        .is_none_or(|(_, known): &(_, crate::log::Filth)| {
-                            filth.dirty_ratio > known.dirty_ratio
+                        .is_none_or(|(_, known): &(_, crate::log::DirtyRange)| {
+                            dirty.dirty_ratio > known.dirty_ratio
                         })
                     {
-                        filthiest = Some((log, filth));
+                        dirtiest = Some((log, dirty));
                     }
                 }
                 Ok(None) => {}
@@ -44,11 +43,11 @@ impl LogManager {
                 }
             }
         }
-        let Some((log, filth)) = filthiest else {
+        let Some((log, dirty)) = dirtiest else {
             return false;
         };
         let map_bytes = self.settings.cleaner_dedupe_buffer_bytes;
-        match log.compact(&filth, map_bytes, &self.cleaner_throttle, now_ms) {
+        match log.compact(&dirty, map_bytes, &self.cleaner_throttle, now_ms) {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,
             Err(CompactionError::Damaged(reason)) => {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use highwater_host::fs;
+
 use super::names::{Fate, unique_dir_name};
 use super::{LogManager, forget_checkpoints};
 use crate::errors::StorageError;
@@ -30,7 +32,7 @@ impl LogManager {
         let to = aside
             .log_dir()
             .join(unique_dir_name(topic_partition, Fate::Stray));
-        std::fs::rename(&from, &to).map_err(|error| StorageError::io("rename", &from, error))?;
+        fs::rename(&from, &to).map_err(|error| StorageError::io("rename", &from, error))?;
         let place = aside.log_dir();
         let log_dir = self.dirs.iter().find(|dir| *dir.path() == *place);
         log_dir.map_or(Ok(()), |log_dir| {

@@ -1,87 +1,37 @@
 //! All of a broker's logs: opening them on a few threads, making and deleting them, checkpoints, and the sweeps
 //! that the server calls with the time.
 
-mod clean_check;
 mod cleaner;
 mod contents;
 mod duplicates;
-mod log_dir;
+mod loading;
 mod names;
 mod sweeps;
+mod types;
 mod unloaded;
 mod unusable;
 
-use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::panic::AssertUnwindSafe;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use highwater_host::fs;
+use names::{Fate, unique_dir_name};
 use parking_lot::{Mutex, RwLock};
-
-use crate::errors::StorageError;
-use crate::log::{Log, OpenLog, Throttle};
-use crate::log_config::LogConfig;
-use crate::types::{TopicId, TopicPartition};
+pub use types::{LogDirStatus, LogManagerSettings, UnusableLogDir};
 
 pub use crate::checkpoint::MetaProperties;
-#[cfg(test)]
-pub(crate) use log_dir::Disk;
-use log_dir::FailureListener;
-pub(crate) use log_dir::LogDir;
-pub use log_dir::is_in_use;
-use names::{DirName, Fate, parse_dir_name, unique_dir_name};
-pub use unusable::UnusableLogDir;
+use crate::errors::StorageError;
+use crate::log::open::OpenLog;
+use crate::log::{Log, Throttle};
+use crate::log_config::LogConfig;
+pub use crate::log_dir::is_in_use;
+use crate::log_dir::{FailureListener, LogDir};
+use crate::types::{TopicId, TopicPartition};
 
 /// The metadata log's topic; it is opened before the others, which need what is in it.
 const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
-
-/// What a manager needs to know; the broker's keys in brackets.
-#[derive(Debug, Clone)]
-pub struct LogManagerSettings {
-    /// The log directories (`log.dirs`).
-    pub log_dirs: Vec<PathBuf>,
-    /// Threads per directory for opening logs (`num.recovery.threads.per.data.dir`).
-    pub recovery_threads_per_dir: usize,
-    /// When an idle producer is forgotten (`producer.id.expiration.ms`).
-    pub producer_id_expiration_ms: i64,
-    /// Whether compaction runs (`log.cleaner.enable`).
-    pub cleaner_enabled: bool,
-    /// Memory for compaction's key map (`log.cleaner.dedupe.buffer.size`).
-    pub cleaner_dedupe_buffer_bytes: usize,
-    /// What compaction may read and write in a second (`log.cleaner.io.max.bytes.per.second`).
-    pub cleaner_io_max_bytes_per_second: f64,
-}
-
-impl Default for LogManagerSettings {
-    fn default() -> Self {
-        Self {
-            log_dirs: Vec::new(),
-            recovery_threads_per_dir: 2,
-            producer_id_expiration_ms: 86_400_000,
-            cleaner_enabled: true,
-            cleaner_dedupe_buffer_bytes: 128 << 20,
-            cleaner_io_max_bytes_per_second: f64::MAX,
-        }
-    }
-}
-
-/// One of `log.dirs` as found at start.
-#[derive(Debug, Clone)]
-pub struct LogDirStatus {
-    /// The directory.
-    pub path: PathBuf,
-    /// Whether the last stop was clean and no flushed record is known to be missing, see
-    /// [`LogManager::verify_clean_shutdown`].
-    pub was_clean: bool,
-    /// The broker epoch at the last clean stop, -1 when unknown.
-    pub previous_broker_epoch: i64,
-    /// Size of the file system in bytes, 0 when unknown.
-    pub total_bytes: u64,
-    /// Free bytes of it that the broker may use.
-    pub usable_bytes: u64,
-}
 
 /// All of a broker's logs.
 #[derive(Debug)]
@@ -172,115 +122,6 @@ impl LogManager {
         self.dirs
             .iter()
             .try_for_each(|log_dir| log_dir.take_mark_off())
-    }
-
-    /// Opens every log in the directories, but not the metadata log, on a few threads. A log that cannot be
-    /// opened is reported, and offline until the next start; the others are not affected.
-    ///
-    /// Gives the logs of partitions that are in use from another directory already: which one counts is for the caller
-    /// to [`settle`](LogManager::settle).
-    #[must_use = "another log may be the one that counts"]
-    pub fn load_logs(
-        &self,
-        config_of: &(dyn Fn(&str) -> LogConfig + Sync),
-        now_ms: i64,
-    ) -> Vec<Arc<Log>> {
-        let found: Vec<_> = self
-            .dirs
-            .iter()
-            .flat_map(|log_dir| {
-                self.find_logs(log_dir)
-                    .into_iter()
-                    .map(move |log| (log_dir, log))
-            })
-            .collect();
-        if let Err(error) = self.take_marks_off() {
-            for (_, (topic_partition, _)) in &found {
-                self.put_offline(topic_partition, error.clone());
-            }
-            return Vec::new();
-        }
-        let threads = (self.settings.recovery_threads_per_dir.max(1) * self.dirs.len())
-            .min(found.len())
-            .max(1);
-        let next = AtomicUsize::new(0);
-        let work = || {
-            let mut opened = Vec::new();
-            while let Some((log_dir, (topic_partition, dir))) =
-                found.get(next.fetch_add(1, Ordering::Relaxed))
-            {
-                let config = config_of(&topic_partition.topic);
-                let open = || self.open_log(log_dir, topic_partition, dir, config, now_ms);
-                // Whatever is wrong with one log, the others come up.
-                let result = std::panic::catch_unwind(AssertUnwindSafe(open))
-                    .unwrap_or_else(|_| Err(StorageError::corrupt(dir, "opening it panicked")));
-                match result {
-                    Ok(log) => opened.push((topic_partition.clone(), Arc::new(log))),
-                    Err(error) => self.put_offline(topic_partition, error),
-                }
-            }
-            opened
-        };
-        let opened: Vec<_> = if threads == 1 {
-            work()
-        } else {
-            std::thread::scope(|scope| {
-                let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-                workers
-                    .into_iter()
-                    .flat_map(|worker| worker.join().unwrap_or_default())
-                    .collect()
-            })
-        };
-        let mut logs = self.logs.write();
-        let mut second = Vec::new();
-        for (topic_partition, log) in opened {
-            match logs.entry(topic_partition) {
-                Entry::Occupied(_) => second.push(log),
-                Entry::Vacant(free) => {
-                    free.insert(log);
-                }
-            }
-        }
-        drop(logs);
-        self.lower_high_watermark_checkpoints();
-        second
-    }
-
-    /// The partitions' directories in a log directory. What was deleted before is put on the list to be removed.
-    fn find_logs(&self, log_dir: &Arc<LogDir>) -> Vec<(TopicPartition, PathBuf)> {
-        let path = log_dir.path();
-        let entries = match std::fs::read_dir(path) {
-            Ok(entries) => entries,
-            Err(error) => {
-                tracing::error!(log_dir = %path.display(), %error, "cannot list the log directory");
-                return Vec::new();
-            }
-        };
-        let mut found = Vec::new();
-        for entry in entries.flatten() {
-            if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                continue;
-            }
-            let name = entry.file_name();
-            match name.to_str().map(parse_dir_name) {
-                Some(DirName::Partition(topic_partition)) => {
-                    if &*topic_partition.topic != CLUSTER_METADATA_TOPIC {
-                        found.push((topic_partition, entry.path()));
-                    }
-                }
-                Some(DirName::Deleted) => log_dir.unlink_later(vec![entry.path()], 0),
-                Some(DirName::Other) | None => {
-                    tracing::warn!(dir = %entry.path().display(), "not a partition's directory, ignoring it");
-                }
-            }
-        }
-        found
-    }
-
-    fn put_offline(&self, topic_partition: &TopicPartition, error: StorageError) {
-        tracing::error!(%topic_partition, %error, "cannot open the log, the partition is offline");
-        self.offline.lock().insert(topic_partition.clone(), error);
     }
 
     fn open_log(
@@ -398,7 +239,7 @@ impl LogManager {
         // A new partition must not begin where an old one of the same name did.
         forget_checkpoints(log_dir, topic_partition)?;
         log_dir.high_watermarks.lower(topic_partition, 0)?;
-        std::fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;
+        fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;
         log_dir.note_change();
         let log = OpenLog {
             topic_partition: topic_partition.clone(),
@@ -415,7 +256,7 @@ impl LogManager {
         .open();
         log.inspect_err(|_| {
             // Half a directory would be in the way of the next try.
-            let _ = std::fs::remove_dir_all(&dir);
+            let _ = fs::remove_dir_all(&dir);
         })
     }
 
@@ -487,8 +328,7 @@ impl LogManager {
             }
             was_found = true;
             let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
-            std::fs::rename(&from, &to)
-                .map_err(|error| StorageError::io("rename", &from, error))?;
+            fs::rename(&from, &to).map_err(|error| StorageError::io("rename", &from, error))?;
             log_dir.note_change();
             if fate == Fate::Deleted {
                 log_dir.unlink_later(vec![to], delay_ms);

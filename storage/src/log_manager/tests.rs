@@ -1,9 +1,8 @@
 mod checkpoints;
 
 use super::*;
-use crate::log::AppendOrigin;
 use crate::record_batch::RecordBatchBuilder;
-use crate::types::LeaderEpoch;
+use crate::types::{AppendOrigin, LeaderEpoch};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 
@@ -404,7 +403,7 @@ fn new_logs_go_to_the_directories_in_turn() {
 }
 
 #[test]
-fn the_cleaner_compacts_the_filthiest_log() {
+fn the_cleaner_compacts_the_dirtiest_log() {
     let dir = tempfile::tempdir().expect("a directory");
     let logs = open(&[dir.path()]);
     let overrides = [

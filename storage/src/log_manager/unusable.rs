@@ -1,20 +1,12 @@
 //! Log directories that the broker is started without: what lies in them must not be made anew elsewhere.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use super::{LogManager, log_dir};
+use super::{LogManager, UnusableLogDir};
 use crate::checkpoint::CleanShutdownMark;
 use crate::errors::StorageError;
+use crate::log_dir;
 use crate::types::TopicPartition;
-
-/// One of `log.dirs` that could not be used at start. What lies in it is offline.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnusableLogDir {
-    /// The directory.
-    pub path: PathBuf,
-    /// What is wrong with it.
-    pub reason: String,
-}
 
 impl LogManager {
     /// Whether a log directory could be opened: without locking it.

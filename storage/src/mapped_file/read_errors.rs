@@ -84,6 +84,10 @@ pub(super) fn unregister(map: &[u8]) {
 
 /// Marks the map that holds `address`, if there is one, and returns its addresses once it may be replaced. Runs in the
 /// signal handler, so it neither allocates nor logs.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "a signal handler must not enter the runtime for its clock"
+)]
 pub(super) fn on_fault(address: usize) -> Option<Range<usize>> {
     let range = {
         let mut maps = maps();

@@ -8,12 +8,11 @@ use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
 use crate::errors::AppendError;
-use crate::log::AppendOrigin;
 use crate::record_batch::{
     BATCH_HEADER_BYTES, BatchHeader, ControlRecord, EndTransactionMarker, NO_PRODUCER_EPOCH,
     NO_SEQUENCE, RawRecord, increment_sequence,
 };
-use crate::types::TopicPartition;
+use crate::types::{AppendOrigin, TopicPartition};
 
 /// What is to be done with a batch that passed the checks.
 #[derive(Debug, Clone, PartialEq, Eq)]

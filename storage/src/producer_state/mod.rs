@@ -10,6 +10,7 @@
 //!
 //! [applied]: ProducerStateManager::apply
 
+mod compaction;
 mod entry;
 mod history;
 mod manager;

@@ -1,8 +1,9 @@
 //! Producer snapshots as files: `<offset, 20 digits>.snapshot` in the partition's directory.
 
-use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
+
+use highwater_host::fs;
 
 use super::snapshot::ProducerSnapshot;
 use crate::errors::StorageError;
@@ -28,7 +29,7 @@ pub fn snapshot_offset(file_name: &str) -> Option<i64> {
 pub fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
     let failed = |error| StorageError::io("list", dir, error);
     let mut snapshots = Vec::new();
-    for file in fs::read_dir(dir).map_err(failed)? {
+    for file in std::fs::read_dir(dir).map_err(failed)? {
         let file = file.map_err(failed)?;
         if let Some(offset) = file.file_name().to_str().and_then(snapshot_offset) {
             snapshots.push((offset, file.path()));
@@ -52,9 +53,9 @@ pub fn write_snapshot(
 ) -> Result<PathBuf, StorageError> {
     let path = dir.join(snapshot_file_name(offset));
     let unfinished = path.with_extension("snapshot.tmp");
-    let written = File::create(&unfinished).and_then(|mut file| {
+    let written = fs::create(&unfinished).and_then(|mut file| {
         file.write_all(&snapshot.encode())?;
-        if sync { file.sync_all() } else { Ok(()) }
+        if sync { fs::sync_all(&file) } else { Ok(()) }
     });
     written.map_err(|error| StorageError::io("write", &unfinished, error))?;
     fs::rename(&unfinished, &path).map_err(|error| StorageError::io("rename to", &path, error))?;

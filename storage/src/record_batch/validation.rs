@@ -14,8 +14,8 @@ use super::header::{
 use super::record::RawRecord;
 use super::scan::{InflatingSource, ScannedRecord, SliceSource, scan_records};
 use crate::errors::{AppendError, RecordError};
-use crate::log::AppendOrigin;
 use crate::log_config::{CompressionType, LogConfig, MessageTimestampType};
+use crate::types::AppendOrigin;
 
 /// Smallest size field that any format version has: Kafka's bound for bytes that could be a batch.
 const MIN_RECORD_OVERHEAD_BYTES: i32 = 14;

@@ -11,7 +11,7 @@ use super::tests::{ALL_CODECS, append_fields, record_fields, some_bytes};
 use super::varint::{put_varint, put_varlong};
 use super::*;
 use crate::errors::AppendError;
-use crate::log::AppendOrigin;
+use crate::types::AppendOrigin;
 
 const NOW_MS: i64 = 1_700_000_000_000;
 const HOUR_MS: i64 = 3_600_000;

@@ -2,9 +2,9 @@
 
 mod file_names;
 mod index_builder;
-mod list;
+pub(crate) mod list;
 mod max_timestamp;
-mod scan;
+pub(crate) mod scan;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -13,6 +13,12 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
+pub(crate) use file_names::{
+    CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_FIRST, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX,
+    TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
+};
+use highwater_host::fs;
+pub(crate) use index_builder::IndexBuilder;
 use parking_lot::Mutex;
 
 use crate::errors::StorageError;
@@ -20,14 +26,6 @@ use crate::index::{OffsetIndex, TimeEntry, TimeIndex, TransactionIndex};
 use crate::log_config::LogConfig;
 use crate::mapped_file::read_errors::unreadable;
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_full, will_need};
-
-pub(crate) use file_names::{
-    CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_FIRST, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX,
-    TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
-};
-pub(crate) use index_builder::IndexBuilder;
-pub(crate) use list::SegmentList;
-pub(crate) use scan::Found;
 
 /// How much is read ahead of a reader of old data, which mostly goes on to the end.
 const READ_AHEAD_BYTES: usize = 8 << 20;
@@ -175,16 +173,16 @@ impl Segment {
         }
     }
 
-    /// Cuts off what a failed append may have left behind the published end.
-    pub(crate) fn cut_unpublished(&self) -> Result<(), StorageError> {
+    /// Removes what a failed append may have left behind the published end.
+    pub(crate) fn truncate_unpublished(&self) -> Result<(), StorageError> {
         self.check_readable()?;
         self.log
             .set_len(u64::from(self.size()))
             .map_err(|error| StorageError::io("cut", self.path(), error))
     }
 
-    /// Cuts the segment to `size`; only while nobody reads, as when a log is opened.
-    pub(crate) fn cut_to(&mut self, size: u32) -> Result<(), StorageError> {
+    /// Truncates the segment to `size`; only while nobody reads, as when a log is opened.
+    pub(crate) fn truncate_to(&mut self, size: u32) -> Result<(), StorageError> {
         self.check_readable()?;
         self.log.close();
         self.log
@@ -377,10 +375,7 @@ impl Segment {
     /// Makes the files as old as those of `other`, which they replace.
     pub(crate) fn copy_modified_time(&self, other: &Self) -> io::Result<()> {
         let modified = std::fs::metadata(other.path())?.modified()?;
-        std::fs::File::options()
-            .write(true)
-            .open(self.path())?
-            .set_modified(modified)
+        fs::open_with(self.path(), std::fs::File::options().write(true))?.set_modified(modified)
     }
 
     /// Gives the files of a segment with names in `from` names in `to`. `order` says which goes when.
@@ -394,7 +389,7 @@ impl Segment {
         for kind in order {
             let name = file_name(base_offset, kind);
             let old = dir.join(format!("{name}{from}"));
-            match std::fs::rename(&old, dir.join(format!("{name}{to}"))) {
+            match fs::rename(&old, dir.join(format!("{name}{to}"))) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     return Err(StorageError::io("rename", &old, error));
                 }
@@ -421,8 +416,7 @@ impl Segment {
         for path in self.files() {
             let mut to = path.clone().into_os_string();
             to.push(DELETED_SUFFIX);
-            std::fs::rename(&path, &to)
-                .map_err(|error| StorageError::io("rename", &path, error))?;
+            fs::rename(&path, &to).map_err(|error| StorageError::io("rename", &path, error))?;
             renamed.push(PathBuf::from(to));
         }
         Ok(renamed)

@@ -59,8 +59,8 @@ fn a_wrong_checkpoint_that_the_log_has_grown_past_brings_no_key_back() {
         for now_ms in [NOW_MS, NOW_MS + DAY_MS] {
             fill(&log, 30);
             let mut passes = 0;
-            while let Some(filth) = log.filth(now_ms).expect("readable") {
-                log.compact(&filth, map_bytes, &Throttle::new(f64::MAX), now_ms)
+            while let Some(dirty) = log.dirty_range(now_ms).expect("readable") {
+                log.compact(&dirty, map_bytes, &Throttle::new(f64::MAX), now_ms)
                     .expect("compacted");
                 passes += 1;
                 assert!(passes < 9, "no progress");
@@ -92,15 +92,15 @@ fn a_checkpoint_beyond_the_rolled_segments_is_dropped_at_open() {
 fn a_pass_that_began_before_a_truncation_or_a_deletion_changes_nothing() {
     let fixture = Fixture::new(compacted());
     let log = fixture.open();
-    let compact = |filth| log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
+    let compact = |dirty| log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
     fill(&log, 40);
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     log.truncate_to(15).expect("truncated");
-    assert!(matches!(compact(filth), Err(CompactionError::Outdated)));
+    assert!(matches!(compact(dirty), Err(CompactionError::Outdated)));
     assert_eq!((table(&log).1, checkpoint(&log)), (15, 0));
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     log.abandon();
-    assert!(matches!(compact(filth), Err(CompactionError::Storage(_))));
+    assert!(matches!(compact(dirty), Err(CompactionError::Storage(_))));
     assert_eq!(checkpoint(&log), 0);
 }
 
@@ -115,7 +115,7 @@ fn a_batch_with_a_wrong_checksum_is_not_compacted() {
     let mut bytes = std::fs::read(&path).expect("read");
     bytes[first.len() - 2] ^= 2;
     std::fs::write(&path, bytes).expect("written");
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
-    let result = log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
+    let result = log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
     assert!(matches!(result, Err(CompactionError::Damaged(_))));
 }

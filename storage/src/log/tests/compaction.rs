@@ -79,10 +79,10 @@ fn stray_snapshots(log: &Log) -> Vec<i64> {
 }
 
 pub(super) fn pass(log: &Log, now_ms: i64) -> bool {
-    match log.filth(now_ms).expect("readable") {
+    match log.dirty_range(now_ms).expect("readable") {
         None => false,
-        Some(filth) => {
-            log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), now_ms)
+        Some(dirty) => {
+            log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), now_ms)
                 .expect("compacted");
             true
         }
@@ -184,15 +184,15 @@ fn young_records_wait_and_old_ones_are_overdue() {
     for round in 0..20u8 {
         append(&log, &keyed(&[(1, Some(round))])).expect("appended");
     }
-    assert!(log.filth(NOW_MS + 500).expect("readable").is_none());
-    assert!(log.filth(NOW_MS + 1001).expect("readable").is_some());
+    assert!(log.dirty_range(NOW_MS + 500).expect("readable").is_none());
+    assert!(log.dirty_range(NOW_MS + 1001).expect("readable").is_some());
     log.set_config(LogConfig {
         min_cleanable_dirty_ratio: 1.0,
         max_compaction_lag_ms: 1000,
         ..compacted()
     });
-    assert!(log.filth(NOW_MS + 1000).expect("readable").is_none());
-    assert!(log.filth(NOW_MS + 1001).expect("readable").is_some());
+    assert!(log.dirty_range(NOW_MS + 1000).expect("readable").is_none());
+    assert!(log.dirty_range(NOW_MS + 1001).expect("readable").is_some());
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn nothing_beyond_the_stable_offset_is_compacted() {
         )
         .expect("appended");
     }
-    assert!(log.filth(NOW_MS).expect("readable").is_none());
+    assert!(log.dirty_range(NOW_MS).expect("readable").is_none());
     log.set_high_watermark(9);
     assert!(pass(&log, NOW_MS));
     let offsets: Vec<_> = read_all(&log, 0)
@@ -306,9 +306,9 @@ fn a_damaged_segment_ends_compaction_but_not_the_log() {
     drop(log);
     let log = fixture.open_with(true, 30);
     log.set_high_watermark(30);
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     assert!(matches!(
-        log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS),
+        log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS),
         Err(CompactionError::Damaged(_))
     ));
     assert!(files(&fixture.dir(), ".cleaned").is_empty());
@@ -324,8 +324,8 @@ fn a_pass_with_little_memory_goes_on_in_the_next_one() {
     }
     let before = table(&log).0;
     let mut passes = 0;
-    while let Some(filth) = log.filth(NOW_MS).expect("readable") {
-        log.compact(&filth, 64 * 6, &Throttle::new(f64::MAX), NOW_MS)
+    while let Some(dirty) = log.dirty_range(NOW_MS).expect("readable") {
+        log.compact(&dirty, 64 * 6, &Throttle::new(f64::MAX), NOW_MS)
             .expect("compacted");
         assert_eq!(table(&log).0, before);
         passes += 1;
@@ -342,10 +342,10 @@ fn a_pass_keeps_to_its_rate_and_ends_when_told() {
         append(&log, &keyed(&[(round % 20, Some(round))])).expect("appended");
     }
     let before = log.size_in_bytes();
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     let slow = Throttle::new(1.0);
     std::thread::scope(|scope| {
-        let compacting = scope.spawn(|| log.compact(&filth, 1 << 20, &slow, NOW_MS));
+        let compacting = scope.spawn(|| log.compact(&dirty, 1 << 20, &slow, NOW_MS));
         std::thread::sleep(std::time::Duration::from_millis(50));
         slow.stop();
         let stopped = compacting.join().expect("no panic");
@@ -354,7 +354,7 @@ fn a_pass_keeps_to_its_rate_and_ends_when_told() {
     assert_eq!(log.size_in_bytes(), before);
     // All but the active segment is read twice, and part of it written: about 6 KB.
     let began = std::time::Instant::now();
-    log.compact(&filth, 1 << 20, &Throttle::new(before as f64 * 5.0), NOW_MS)
+    log.compact(&dirty, 1 << 20, &Throttle::new(before as f64 * 5.0), NOW_MS)
         .expect("compacted");
     assert!(began.elapsed() >= std::time::Duration::from_millis(300));
     assert!(log.size_in_bytes() < before);
@@ -366,11 +366,11 @@ fn append_and_stop_while_writing(log: &Log, fixture: &Fixture) {
     for round in 0..40u8 {
         append(log, &keyed(&[(round % 20, Some(round))])).expect("appended");
     }
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     let before = table(log);
     let throttle = Throttle::new(log.size_in_bytes() as f64);
     std::thread::scope(|scope| {
-        let compacting = scope.spawn(|| log.compact(&filth, 1 << 20, &throttle, NOW_MS));
+        let compacting = scope.spawn(|| log.compact(&dirty, 1 << 20, &throttle, NOW_MS));
         while files(&fixture.dir(), ".cleaned").is_empty() {
             assert!(!compacting.is_finished());
             std::thread::sleep(std::time::Duration::from_millis(1));

@@ -66,8 +66,8 @@ fn write(log: &Log) {
                 log.enforce_retention(NOW_MS).expect("retention");
             }
             80 => {
-                if let Some(filth) = log.filth(NOW_MS).expect("readable") {
-                    log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+                if let Some(dirty) = log.dirty_range(NOW_MS).expect("readable") {
+                    log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
                         .expect("compacted");
                 }
                 log.log_dir.unlink_deleted(i64::MAX);

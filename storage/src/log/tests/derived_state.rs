@@ -2,6 +2,8 @@
 //!
 //! `HIGHWATER_LOG_SEEDS=n` runs more seeds, `HIGHWATER_LOG_SEED=n` one.
 
+#![allow(clippy::print_stdout, reason = "a failed run shows its steps")]
+
 mod checks;
 
 use std::collections::BTreeMap;
@@ -229,11 +231,11 @@ impl Run {
     }
 
     fn compact(&mut self) {
-        let filth = self.log.filth(self.now_ms).expect("readable");
-        println!("compact {filth:?}");
-        if let Some(filth) = filth {
+        let dirty = self.log.dirty_range(self.now_ms).expect("readable");
+        println!("compact {dirty:?}");
+        if let Some(dirty) = dirty {
             self.log
-                .compact(&filth, 1 << 12, &Throttle::new(f64::MAX), self.now_ms)
+                .compact(&dirty, 1 << 12, &Throttle::new(f64::MAX), self.now_ms)
                 .expect("compacted");
             self.compacted_below = self.log.active_segment().expect("some").base_offset();
         }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::*;
 use crate::errors::{ReadError, StorageError};
-use crate::log_manager::Disk;
+use crate::log_dir::Disk;
 use crate::mapped_file::SyncError;
 use crate::segment::Segment;
 
@@ -201,16 +201,16 @@ fn compaction_whose_flush_fails_leaves_the_log_as_it_was() {
         append(&log, &builder.build().expect("a batch")).expect("appended");
     }
     let before = log.size_in_bytes();
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     disk.fail_next();
     assert!(
-        log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+        log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
             .is_err()
     );
     assert_eq!(log.size_in_bytes(), before);
     assert!(log.failure().is_none());
     assert!(files(&fixture.dir(), ".cleaned").is_empty());
-    log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+    log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
         .expect("compacted");
     assert!(log.size_in_bytes() < before);
 }

@@ -13,6 +13,7 @@ mod kept;
 mod model;
 mod mutation;
 mod read_errors;
+mod retention;
 mod synced_names;
 mod verbs;
 
@@ -20,13 +21,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-
 pub(crate) use failed_flush::FaultyDisk;
 
-use super::{AppendInfo, AppendOrigin, Log, OpenLog, Throttle};
+use super::open::OpenLog;
+use super::{AppendInfo, AppendOrigin, Log, Throttle};
 use crate::errors::AppendError;
 use crate::log_config::LogConfig;
-use crate::log_manager::{LogDir, LogManager, LogManagerSettings};
+use crate::log_dir::LogDir;
+use crate::log_manager::{LogManager, LogManagerSettings};
 use crate::record_batch::{Batches, DecompressLimits, RecordBatchBuilder, decode_records};
 use crate::types::{LeaderEpoch, TopicPartition};
 

@@ -66,8 +66,8 @@ fn every_use_of_a_shortened_segment_fails_and_takes_that_log_offline() {
         |log| log.truncate_to(15).is_err(),
         |log| append(log, &record(COUNT)).is_err(),
         |log| {
-            let filth = log.filth(NOW_MS).expect("known").expect("due");
-            log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+            let dirty = log.dirty_range(NOW_MS).expect("known").expect("due");
+            log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
                 .is_err()
         },
     ];

@@ -97,10 +97,10 @@ fn no_old_segment_goes_before_the_swap_file_is_on_disk() {
     let (disk, fixture, log) = filled();
     let before = table(&log).0;
     log.flush().expect("flushed");
-    let filth = log.filth(NOW_MS).expect("readable").expect("due");
+    let dirty = log.dirty_range(NOW_MS).expect("readable").expect("due");
     disk.fail_next_directory();
     assert!(
-        log.compact(&filth, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
+        log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
             .is_err()
     );
     assert!(log.failure().is_some());

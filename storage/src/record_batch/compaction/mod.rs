@@ -22,7 +22,6 @@ mod transactions;
 use std::collections::HashMap;
 
 use bytes::Bytes;
-
 pub use offset_map::OffsetMap;
 pub use transactions::TransactionFilter;
 
@@ -31,7 +30,6 @@ use super::codec::{Compression, CompressionCodec, DecompressLimits, decompress};
 use super::error::BatchError;
 use super::header::{BATCH_HEADER_BYTES, BatchHeader, TimestampType};
 use super::record::RawRecord;
-use crate::producer_state::ProducerStateManager;
 
 /// Where a producer that is still known was last heard of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,31 +54,6 @@ pub struct CompactionRules {
 }
 
 impl CompactionRules {
-    /// Rules with the producers that `producers` knows now.
-    pub fn new(
-        now_ms: i64,
-        delete_retention_ms: i64,
-        limits: DecompressLimits,
-        producers: &ProducerStateManager,
-    ) -> Self {
-        let producers = producers
-            .entries()
-            .map(|(producer_id, entry)| {
-                let last = LastProducerRecord {
-                    producer_epoch: entry.producer_epoch,
-                    last_data_offset: entry.last_data_offset(),
-                };
-                (producer_id, last)
-            })
-            .collect();
-        Self {
-            now_ms,
-            delete_retention_ms,
-            limits,
-            producers,
-        }
-    }
-
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
         header.has_producer_id()
             && self.producers.get(&header.producer_id).is_some_and(|last| {

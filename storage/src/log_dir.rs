@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use highwater_host::fs;
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, fcntl_lock, flock};
 
@@ -27,13 +28,13 @@ pub(crate) trait Disk: fmt::Debug + Send + Sync {
 
     /// Forces the names in a directory to disk.
     fn sync_dir(&self, dir: &Path) -> Result<(), SyncError> {
-        File::open(dir)?.sync_all().map_err(SyncError::Failed)
+        fs::sync_all(&fs::open(dir)?).map_err(SyncError::Failed)
     }
 }
 
 /// Who is told that a log has failed. It is called while locks of the log may be held, so it must not wait.
 #[derive(Clone)]
-pub(super) struct FailureListener(pub(super) Arc<dyn Fn(&TopicPartition) + Send + Sync>);
+pub(crate) struct FailureListener(pub(crate) Arc<dyn Fn(&TopicPartition) + Send + Sync>);
 
 impl fmt::Debug for FailureListener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -100,7 +101,7 @@ impl LogDir {
 
     /// As [`Self::open`], on a disk of its own.
     pub(crate) fn open_on(path: &Path, disk: Box<dyn Disk>) -> Result<Self, StorageError> {
-        std::fs::create_dir_all(path).map_err(|error| StorageError::io("create", path, error))?;
+        fs::create_dir_all(path).map_err(|error| StorageError::io("create", path, error))?;
         let lock = lock(path)?;
         let clean_mark = CleanShutdownMark::read(path)?;
         Ok(Self {
@@ -129,7 +130,7 @@ impl LogDir {
 
     /// A partition's directory was created or renamed. The next sweep syncs that, or the first flush of a new
     /// partition if it comes sooner, so that thousands of new partitions share one sync.
-    pub(super) fn note_change(&self) {
+    pub(crate) fn note_change(&self) {
         self.changes.fetch_add(1, Ordering::AcqRel);
     }
 
@@ -144,7 +145,7 @@ impl LogDir {
     }
 
     /// From now on `listener` is told of logs that fail; only the first one is.
-    pub(super) fn watch_failures(&self, listener: FailureListener) {
+    pub(crate) fn watch_failures(&self, listener: FailureListener) {
         let _ = self.failure_listener.set(listener);
     }
 
@@ -240,8 +241,8 @@ impl LogDir {
         };
         for item in due {
             let result = match std::fs::symlink_metadata(&item.path) {
-                Ok(metadata) if metadata.is_dir() => std::fs::remove_dir_all(&item.path),
-                Ok(_) => std::fs::remove_file(&item.path),
+                Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(&item.path),
+                Ok(_) => fs::remove_file(&item.path),
                 Err(error) => Err(error),
             };
             match result {
@@ -281,15 +282,17 @@ impl Drop for LogDir {
 ///
 /// # Errors
 /// When it cannot be opened or made.
-pub(super) fn open_lock_file(dir: &Path) -> Result<File, StorageError> {
+pub(crate) fn open_lock_file(dir: &Path) -> Result<File, StorageError> {
     let path = dir.join(LOCK_FILE);
-    File::options()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(&path)
-        .map_err(|error| StorageError::io("open", &path, error))
+    fs::open_with(
+        &path,
+        File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false),
+    )
+    .map_err(|error| StorageError::io("open", &path, error))
 }
 
 /// Whether a broker uses this directory now; not for a process that uses it itself, whose lock would end.

@@ -1,0 +1,82 @@
+//! Replacing a small file atomically, and reading it.
+
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use highwater_host::fs;
+
+use crate::errors::StorageError;
+
+/// How sure a small file must be once it is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Durability {
+    /// Survives a power cut.
+    Synced,
+    /// Survives the end of this process.
+    Cached,
+}
+
+/// Writes `text` as the file `name` in `dir`, in one step.
+pub(crate) fn write_atomically(
+    dir: &Path,
+    name: &str,
+    text: &[u8],
+    durability: Durability,
+) -> Result<(), StorageError> {
+    let path = dir.join(name);
+    let temporary = dir.join(format!("{name}.tmp"));
+    let write = || -> io::Result<()> {
+        let mut file = fs::create(&temporary)?;
+        file.write_all(text)?;
+        if durability == Durability::Synced {
+            fs::sync_data(&file)?;
+        }
+        drop(file);
+        fs::rename(&temporary, &path)?;
+        if durability == Durability::Synced {
+            sync_dir(dir)?;
+        }
+        Ok(())
+    };
+    write().map_err(|error| {
+        // The old file is still good; the half-written one would only take space.
+        let _ = fs::remove_file(&temporary);
+        StorageError::io("write", &path, error)
+    })
+}
+
+/// Forces the names in `dir` to disk.
+pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
+    fs::sync_all(&fs::open(dir)?)
+}
+
+/// The file's text; None when there is none.
+pub(crate) fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+            Err(StorageError::corrupt(path, "not a text"))
+        }
+        Err(error) => Err(StorageError::io("read", path, error)),
+    }
+}
+
+/// The body of a file that begins with a version and a count of lines, as Kafka's checkpoints do.
+pub(super) fn counted_lines<'a>(path: &Path, text: &'a str) -> Result<Vec<&'a str>, StorageError> {
+    let corrupt = |reason: &str| StorageError::corrupt(path, reason);
+    let mut lines = text.lines();
+    let version = lines.next().ok_or_else(|| corrupt("empty"))?;
+    if version.trim() != "0" {
+        return Err(corrupt("unknown version"));
+    }
+    let count: usize = lines
+        .next()
+        .and_then(|line| line.trim().parse().ok())
+        .ok_or_else(|| corrupt("no count of entries"))?;
+    let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+    if lines.len() != count {
+        return Err(corrupt("the count of entries is not the number of lines"));
+    }
+    Ok(lines)
+}

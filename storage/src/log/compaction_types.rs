@@ -1,0 +1,40 @@
+//! What a compaction is to cover, and why it can end early.
+
+use super::throttle::Stopped;
+use crate::errors::StorageError;
+
+/// How much of a log is due for compaction.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct DirtyRange {
+    /// The first offset that was not compacted yet.
+    pub(super) first_dirty_offset: i64,
+    /// The first offset that must not be compacted yet.
+    pub(super) first_uncleanable_offset: i64,
+    /// How often the log had been truncated when these offsets were read.
+    pub(super) truncations: u64,
+    /// The share of dirty bytes among those that may be compacted.
+    pub(crate) dirty_ratio: f64,
+}
+
+/// Why a pass ended early.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CompactionError {
+    /// A batch cannot be read: no pass can succeed.
+    #[error("{0}")]
+    Damaged(String),
+    /// The segments changed meanwhile; another pass may succeed.
+    #[error("the segments have changed during the pass")]
+    Outdated,
+    /// The broker stops.
+    #[error("the broker stops")]
+    Stopped,
+    /// The disk said no; another pass may succeed.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
+
+impl From<Stopped> for CompactionError {
+    fn from(_: Stopped) -> Self {
+        Self::Stopped
+    }
+}

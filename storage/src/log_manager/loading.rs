@@ -1,0 +1,128 @@
+//! Finding all logs at start and opening them on a few threads.
+
+use std::collections::hash_map::Entry;
+use std::panic::AssertUnwindSafe;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::names::{DirName, parse_dir_name};
+use super::{CLUSTER_METADATA_TOPIC, LogManager};
+use crate::errors::StorageError;
+use crate::log::Log;
+use crate::log_config::LogConfig;
+use crate::log_dir::LogDir;
+use crate::types::TopicPartition;
+
+impl LogManager {
+    /// Opens every log in the directories, but not the metadata log, on a few threads. A log that cannot be
+    /// opened is reported, and offline until the next start; the others are not affected.
+    ///
+    /// Gives the logs of partitions that are in use from another directory already: which one counts is for the caller
+    /// to [`settle`](LogManager::settle).
+    #[must_use = "another log may be the one that counts"]
+    pub fn load_logs(
+        &self,
+        config_of: &(dyn Fn(&str) -> LogConfig + Sync),
+        now_ms: i64,
+    ) -> Vec<Arc<Log>> {
+        let found: Vec<_> = self
+            .dirs
+            .iter()
+            .flat_map(|log_dir| {
+                self.find_logs(log_dir)
+                    .into_iter()
+                    .map(move |log| (log_dir, log))
+            })
+            .collect();
+        if let Err(error) = self.take_marks_off() {
+            for (_, (topic_partition, _)) in &found {
+                self.put_offline(topic_partition, error.clone());
+            }
+            return Vec::new();
+        }
+        let threads = (self.settings.recovery_threads_per_dir.max(1) * self.dirs.len())
+            .min(found.len())
+            .max(1);
+        let next = AtomicUsize::new(0);
+        let work = || {
+            let mut opened = Vec::new();
+            while let Some((log_dir, (topic_partition, dir))) =
+                found.get(next.fetch_add(1, Ordering::Relaxed))
+            {
+                let config = config_of(&topic_partition.topic);
+                let open = || self.open_log(log_dir, topic_partition, dir, config, now_ms);
+                // Whatever is wrong with one log, the others come up.
+                let result = std::panic::catch_unwind(AssertUnwindSafe(open))
+                    .unwrap_or_else(|_| Err(StorageError::corrupt(dir, "opening it panicked")));
+                match result {
+                    Ok(log) => opened.push((topic_partition.clone(), Arc::new(log))),
+                    Err(error) => self.put_offline(topic_partition, error),
+                }
+            }
+            opened
+        };
+        let opened: Vec<_> = if threads == 1 {
+            work()
+        } else {
+            std::thread::scope(|scope| {
+                let workers: Vec<_> = (0..threads)
+                    .map(|_| scope.spawn(highwater_host::inherit(work)))
+                    .collect();
+                workers
+                    .into_iter()
+                    .flat_map(|worker| worker.join().unwrap_or_default())
+                    .collect()
+            })
+        };
+        let mut logs = self.logs.write();
+        let mut second = Vec::new();
+        for (topic_partition, log) in opened {
+            match logs.entry(topic_partition) {
+                Entry::Occupied(_) => second.push(log),
+                Entry::Vacant(free) => {
+                    free.insert(log);
+                }
+            }
+        }
+        drop(logs);
+        self.lower_high_watermark_checkpoints();
+        second
+    }
+
+    /// The partitions' directories in a log directory. What was deleted before is put on the list to be removed.
+    fn find_logs(&self, log_dir: &Arc<LogDir>) -> Vec<(TopicPartition, PathBuf)> {
+        let path = log_dir.path();
+        let entries = match std::fs::read_dir(path) {
+            Ok(entries) => entries,
+            Err(error) => {
+                tracing::error!(log_dir = %path.display(), %error, "cannot list the log directory");
+                return Vec::new();
+            }
+        };
+        let mut found = Vec::new();
+        for entry in entries.flatten() {
+            if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                continue;
+            }
+            let name = entry.file_name();
+            match name.to_str().map(parse_dir_name) {
+                Some(DirName::Partition(topic_partition)) => {
+                    if &*topic_partition.topic != CLUSTER_METADATA_TOPIC {
+                        found.push((topic_partition, entry.path()));
+                    }
+                }
+                Some(DirName::Deleted) => log_dir.unlink_later(vec![entry.path()], 0),
+                Some(DirName::Other) | None => {
+                    tracing::warn!(dir = %entry.path().display(), "not a partition's directory, ignoring it");
+                }
+            }
+        }
+        found
+    }
+
+    fn put_offline(&self, topic_partition: &TopicPartition, error: StorageError) {
+        tracing::error!(%topic_partition, %error, "cannot open the log, the partition is offline");
+        self.offline.lock().insert(topic_partition.clone(), error);
+    }
+}

@@ -14,12 +14,15 @@ pub const MIGRATING_DIRECTORY: Uuid = Uuid::from_u128(2);
 
 /// One replica of a broker, as the broker finds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReplicaPlace {
+pub struct ReplicaLocation {
     /// The log directory in which it lies; `None` when it cannot be used there.
     pub lies_in: Option<Uuid>,
     /// Whether the broker has no other log directory.
     pub is_only_directory: bool,
 }
+
+/// Another name of [`ReplicaLocation`].
+pub type ReplicaPlace = ReplicaLocation;
 
 /// What a broker has to tell the controller of where its replica lies; `None` when the controller knows.
 ///
@@ -29,7 +32,7 @@ pub struct ReplicaPlace {
 pub fn wanted_directory(
     partition: &PartitionImage,
     broker: BrokerId,
-    place: ReplicaPlace,
+    place: ReplicaLocation,
 ) -> Option<Uuid> {
     let known = partition.directory_of(broker);
     match place.lies_in {

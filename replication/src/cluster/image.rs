@@ -3,7 +3,7 @@
 //! The maps of topics and configurations are persistent trees: a new version shares all but the changed paths with
 //! the one before it, so that a change costs the same with 10,000 partitions as with one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use highwater_storage::types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoc
 use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
 use uuid::Uuid;
 
-use super::inert::{InertKey, InertRecord};
+use super::inert::{InertKey, InertKind, InertRecord};
 use super::records::{Endpoint, FeatureRange};
 
 /// The feature whose level says which metadata records may be used.
@@ -360,4 +360,24 @@ pub(super) fn unify_collision_chars(name: &str) -> String {
 /// Whether a name may collide with another.
 pub(super) fn has_collision_chars(name: &str) -> bool {
     name.contains(['.', '_'])
+}
+
+impl ClusterImage {
+    /// The kinds of records that are kept and not acted on.
+    pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
+        let is_there = |kind: &InertKind| {
+            let first = InertKey::first_of(*kind);
+            let next = self.inert.range(first..).next();
+            next.is_some_and(|(key, _)| key.kind() == *kind)
+        };
+        InertKind::ALL.into_iter().filter(is_there).collect()
+    }
+
+    pub(super) fn apply_inert(&mut self, record: &InertRecord) {
+        let inert = std::sync::Arc::make_mut(&mut self.inert);
+        match record.removes {
+            true => inert.remove(&record.key),
+            false => inert.insert(record.key.clone(), record.clone()),
+        };
+    }
 }

@@ -3,10 +3,7 @@
 //! written, in the image and in snapshots, so that a later release finds them; nothing looks into them but to tell
 //! which of them replaces or removes which.
 
-use std::collections::BTreeSet;
-
 use super::codec::{Field, Reader, RecordError};
-use super::image::ClusterImage;
 
 const DELEGATION_TOKEN: i16 = 10;
 const USER_SCRAM_CREDENTIAL: i16 = 11;
@@ -38,7 +35,7 @@ pub struct InertKey {
 }
 
 impl InertKind {
-    const ALL: [Self; 4] = [
+    pub(super) const ALL: [Self; 4] = [
         Self::AccessControlEntry,
         Self::ClientQuota,
         Self::UserScramCredential,
@@ -47,6 +44,14 @@ impl InertKind {
 }
 
 impl InertKey {
+    /// The lowest key of this kind.
+    pub(super) fn first_of(kind: InertKind) -> Self {
+        Self {
+            kind,
+            subject: Vec::new(),
+        }
+    }
+
     /// What kind of thing it is about.
     pub fn kind(&self) -> InertKind {
         self.kind
@@ -58,9 +63,9 @@ impl InertKey {
 pub struct InertRecord {
     api_key: i16,
     version: i16,
-    key: InertKey,
+    pub(super) key: InertKey,
     /// Whether it ends what an earlier one began.
-    removes: bool,
+    pub(super) removes: bool,
     body: Vec<u8>,
 }
 
@@ -176,28 +181,5 @@ impl Field for QuotaEntity {
         Option::<String>::decode(version, reader)?;
         reader.tagged_fields(|_, _| Ok(false))?;
         Ok(Self)
-    }
-}
-
-impl ClusterImage {
-    /// The kinds of records that are kept and not acted on.
-    pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
-        let is_there = |kind: &InertKind| {
-            let first = InertKey {
-                kind: *kind,
-                subject: Vec::new(),
-            };
-            let next = self.inert.range(first..).next();
-            next.is_some_and(|(key, _)| key.kind == *kind)
-        };
-        InertKind::ALL.into_iter().filter(is_there).collect()
-    }
-
-    pub(super) fn apply_inert(&mut self, record: &InertRecord) {
-        let inert = std::sync::Arc::make_mut(&mut self.inert);
-        match record.removes {
-            true => inert.remove(&record.key),
-            false => inert.insert(record.key.clone(), record.clone()),
-        };
     }
 }

@@ -3,7 +3,7 @@
 use highwater_storage::types::{BrokerId, LeaderEpoch, PartitionEpoch};
 use uuid::Uuid;
 
-use super::apply::ApplyError;
+use super::apply_error::ApplyError;
 use super::directories::UNASSIGNED_DIRECTORY;
 use super::image::PartitionImage;
 use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};

@@ -6,6 +6,7 @@
 
 pub mod alter_partition;
 pub mod apply;
+mod apply_error;
 pub mod assign_dirs;
 pub mod broker_changes;
 pub mod brokers;
@@ -31,6 +32,7 @@ mod placement;
 pub mod producer_ids;
 mod racks;
 pub mod reassign;
+mod record_struct;
 pub mod records;
 pub mod registration;
 pub mod replay;

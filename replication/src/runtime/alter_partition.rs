@@ -12,7 +12,7 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 use super::BoxFuture;
-use super::partition::Partition;
+use super::partition::role::Partition;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
 

@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 use super::error::PartitionError;
 use super::offset_watch::Registration;
-use super::partition::Partition;
+use super::partition::role::Partition;
 use crate::state::commit::CommitStatus;
 
 /// Waits until the high watermark of a partition covers an append.

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
@@ -171,13 +170,6 @@ impl ReplicaContext {
             brokers: &**image,
         })
     }
-}
-
-/// The time of day, in ms since 1970: what a log rolls its segments by.
-pub(super) fn time_of_day_ms() -> i64 {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    let since_1970 = since_1970.unwrap_or_default();
-    i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX)
 }
 
 impl BrokerDirectory for ClusterImage {

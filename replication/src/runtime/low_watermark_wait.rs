@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 
 use super::error::PartitionError;
 use super::offset_watch::Registration;
-use super::partition::Partition;
+use super::partition::role::Partition;
 
 /// Waits until no live replica of a partition has records before an offset.
 #[derive(Debug)]

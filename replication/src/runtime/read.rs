@@ -1,13 +1,14 @@
 //! Reading a partition: for fetches, offset look-ups and epoch look-ups.
 
+use std::sync::Arc;
+
 use highwater_storage::record_batch::Batches;
 use highwater_storage::{AbortedTxn, BrokerId, LeaderEpoch, LogRead, TimestampedOffset};
 
-use std::sync::Arc;
-
 use super::error::PartitionError;
 use super::low_watermark_wait::LowWatermarkWait;
-use super::partition::{Partition, PartitionView, RoleView};
+use super::partition::role::Partition;
+use super::partition::view::{PartitionView, RoleView};
 use crate::state::fetch_position::{PositionVerdict, judge_position};
 
 /// Up to where a reader may see.

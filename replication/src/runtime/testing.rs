@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{
     AppendOrigin, BrokerId, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, PartitionEpoch,
@@ -11,7 +12,7 @@ use highwater_storage::{
 };
 use uuid::Uuid;
 
-use super::context::{ReplicaContext, time_of_day_ms};
+use super::context::ReplicaContext;
 use super::leader_endpoint::{FetchPartition, FetchRequest};
 use super::partition::{Appended, FetcherChange, FollowerRead, Leadership, Partition};
 use super::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
@@ -123,7 +124,7 @@ impl Fixture {
         let topic_id = TopicId(Uuid::from_u128(7));
         let settings = TopicSettings::from(config.clone());
         let log = logs
-            .get_or_create(&topic_partition, Some(topic_id), config, time_of_day_ms())
+            .get_or_create(&topic_partition, Some(topic_id), config, clock::now_ms())
             .expect("made");
         let context = Arc::new(ReplicaContext::new(broker));
         context.set_image(image(&[]));

@@ -75,7 +75,7 @@ mod tests {
         })
     }
 
-    fn cut(offset: i64, is_complete: bool) -> Truncation {
+    fn truncate_to(offset: i64, is_complete: bool) -> Truncation {
         Truncation {
             offset,
             is_complete,
@@ -85,48 +85,54 @@ mod tests {
     #[test]
     fn kip_101_a_follower_that_is_ahead_in_the_leaders_epoch_cuts_to_the_leaders_end() {
         let log = Epochs(vec![(1, 0)], 0, 4);
-        assert_eq!(truncation(end(1, 2), &log), cut(2, true));
+        assert_eq!(truncation(end(1, 2), &log), truncate_to(2, true));
     }
 
     #[test]
     fn kip_279_the_common_epoch_ends_where_it_ends_in_the_shorter_log() {
         // Leader e0[0..19] e2[20..29]; follower e0[0..9] e1[10..19].
         let log = Epochs(vec![(0, 0), (1, 10)], 0, 20);
-        assert_eq!(truncation(end(0, 20), &log), cut(10, true));
+        assert_eq!(truncation(end(0, 20), &log), truncate_to(10, true));
     }
 
     #[test]
     fn an_epoch_that_the_follower_lacks_needs_another_round() {
         // Leader e0[0..6] e2[7..11] e5[12..20]; follower e0[0..4] e1[5..9] e3[10..14] e4[15..19].
         let log = Epochs(vec![(0, 0), (1, 5), (3, 10), (4, 15)], 0, 20);
-        assert_eq!(truncation(end(2, 12), &log), cut(10, false));
+        assert_eq!(truncation(end(2, 12), &log), truncate_to(10, false));
         let log = Epochs(vec![(0, 0), (1, 5)], 0, 10);
-        assert_eq!(truncation(end(0, 7), &log), cut(5, true));
+        assert_eq!(truncation(end(0, 7), &log), truncate_to(5, true));
     }
 
     #[test]
     fn without_a_common_epoch_everything_goes() {
         // Leader e1[0..0] e2[1..3]; follower e3[0..2].
         let log = Epochs(vec![(3, 0)], 0, 3);
-        assert_eq!(truncation(end(2, 4), &log), cut(0, true));
+        assert_eq!(truncation(end(2, 4), &log), truncate_to(0, true));
     }
 
     #[test]
     fn an_epoch_that_wrote_nothing_is_cut_off_at_the_log_end() {
         // The follower was elected in epoch 3 and wrote nothing; the leader has 2 up to 9.
         let log = Epochs(vec![(2, 0), (3, 5)], 0, 5);
-        assert_eq!(truncation(end(2, 9), &log), cut(5, true));
+        assert_eq!(truncation(end(2, 9), &log), truncate_to(5, true));
     }
 
     #[test]
     fn a_log_without_epochs_cuts_to_the_leaders_end_but_never_grows() {
-        assert_eq!(truncation(end(4, 7), &Epochs(vec![], 0, 9)), cut(7, true));
-        assert_eq!(truncation(end(4, 7), &Epochs(vec![], 0, 5)), cut(5, true));
+        assert_eq!(
+            truncation(end(4, 7), &Epochs(vec![], 0, 9)),
+            truncate_to(7, true)
+        );
+        assert_eq!(
+            truncation(end(4, 7), &Epochs(vec![], 0, 5)),
+            truncate_to(5, true)
+        );
     }
 
     #[test]
     fn with_no_answer_only_what_is_committed_stays() {
         let log = Epochs(vec![(1, 0)], 6, 9);
-        assert_eq!(truncation(None, &log), cut(6, true));
+        assert_eq!(truncation(None, &log), truncate_to(6, true));
     }
 }

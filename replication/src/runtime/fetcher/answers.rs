@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use highwater_host::clock;
 use highwater_storage::{LeaderEpoch, StorageError};
 
 use super::followed::key_of;
 use super::session::Key;
 use super::task::{Fetcher, blocking};
-use crate::runtime::context::time_of_day_ms;
 use crate::runtime::leader_endpoint::{
     FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset, TopicIdPartition,
 };
@@ -102,7 +102,7 @@ impl Fetcher {
             &fetched.records,
             fetched.high_watermark,
             fetched.log_start_offset,
-            time_of_day_ms(),
+            clock::now_ms(),
         );
         match appended {
             Ok(appended) => {

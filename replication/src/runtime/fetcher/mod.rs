@@ -13,13 +13,13 @@ mod task;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use highwater_storage::{BrokerId, LeaderEpoch, StorageError, TopicId};
+use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
@@ -27,15 +27,13 @@ use tokio::task::JoinSet;
 use self::followed::{FollowedPartitions, key_of};
 use self::session::Key;
 use self::task::Fetcher;
+pub use self::task::StorageErrorHandler;
 use super::context::ReplicaContext;
 use super::leader_endpoint::LeaderEndpointFactory;
 use super::partition::Partition;
 
 /// How long a fetcher rests that has panicked.
-const REST_AFTER_PANIC: Duration = Duration::from_secs(1);
-
-/// Told when a partition's log cannot be written any more. May block.
-pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
+const BACKOFF_AFTER_PANIC: Duration = Duration::from_secs(1);
 
 /// The fetchers of a broker.
 pub struct ReplicaFetcherManager {
@@ -191,7 +189,7 @@ async fn run(fetcher: impl Fn() -> Fetcher) {
         if end.await.is_ok() {
             return;
         }
-        tokio::time::sleep(REST_AFTER_PANIC).await;
+        tokio::time::sleep(BACKOFF_AFTER_PANIC).await;
     }
 }
 

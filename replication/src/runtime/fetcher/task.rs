@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::task;
-use highwater_storage::{BrokerEpoch, BrokerId};
+use highwater_storage::{BrokerEpoch, BrokerId, StorageError};
 
-use super::StorageErrorHandler;
 use super::followed::{FollowedPartitions, key_of};
 use super::session::{FetchSession, Wanted};
 use crate::runtime::context::ReplicaContext;
@@ -18,7 +17,11 @@ use crate::state::follower::FollowerState;
 
 /// How long a fetch that the leader has may go on when partitions were added meanwhile. It is
 /// longer than an answer with records takes, and much shorter than the leader may park a fetch.
-const ADDITION_PATIENCE: Duration = Duration::from_millis(20);
+const ADDITION_TIMEOUT: Duration = Duration::from_millis(20);
+
+/// Told when a partition's log cannot be written any more. May block.
+pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
+
 /// How long a fetcher rests when all that it could fetch is throttled, in ms.
 const THROTTLE_REST_MS: i64 = 200;
 /// The first rest after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
@@ -159,7 +162,7 @@ impl Fetcher {
             biased;
             answer = &mut fetch => answer,
             () = self.followed.added_since(additions) => {
-                match tokio::time::timeout(ADDITION_PATIENCE, &mut fetch).await {
+                match tokio::time::timeout(ADDITION_TIMEOUT, &mut fetch).await {
                     Ok(answer) => answer,
                     Err(_) => return Outcome::GivenUp,
                 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_storage::BrokerEpoch;
+use highwater_storage::{BrokerEpoch, StorageError};
 use tokio::sync::Notify;
 
 use super::super::BoxFuture;

@@ -11,7 +11,7 @@ use highwater_storage::{AppendError, LeaderEpoch, Log, StorageError};
 use parking_lot::MutexGuard;
 use thiserror::Error;
 
-use super::{Partition, Role};
+use super::role::{Partition, Role};
 use crate::state::follower::{
     FetchPosition, FollowerState, follower_high_watermark, follower_log_start_offset,
 };

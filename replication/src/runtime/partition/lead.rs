@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use highwater_storage::{AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch};
 
-use super::{Partition, PartitionView, Role, RoleView};
+use super::role::{Partition, Role};
+use super::view::{PartitionView, RoleView};
 use crate::runtime::commit_wait::CommitWait;
 use crate::runtime::error::PartitionError;
 use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
@@ -255,7 +256,7 @@ impl Partition {
         read_log_end_offset: i64,
         request: PartitionReadRequest,
     ) -> Result<(), PartitionError> {
-        let (aftermath, low_watermark) = {
+        let (deferred, low_watermark) = {
             let mut role = self.role.lock();
             let offsets = self.offsets();
             let leader = self.leader_of_mut(&mut role)?;
@@ -280,16 +281,16 @@ impl Partition {
             let low_watermark = (self.low_watermark_watch.waiting() > 0)
                 .then(|| self.low_watermark_of(leader, offsets.log_start_offset));
             self.log_proposal(leader, &effects);
-            let aftermath = self.carry_out(effects);
-            if aftermath.wake_all {
+            let deferred = self.carry_out(effects);
+            if deferred.wake_all {
                 self.publish(&role);
             }
-            (aftermath, low_watermark)
+            (deferred, low_watermark)
         };
         if let Some(low_watermark) = low_watermark {
             self.low_watermark_watch.advance(low_watermark);
         }
-        self.finish(aftermath);
+        self.finish(deferred);
         Ok(())
     }
 
@@ -374,20 +375,20 @@ impl Partition {
     /// Runs an event of the leader and carries its effects out; nothing when this broker does not
     /// lead.
     fn lead(self: &Arc<Self>, event: impl FnOnce(&mut LeaderState, &Self) -> LeaderEffects) {
-        let aftermath = {
+        let deferred = {
             let mut role = self.role.lock();
             let Some(leader) = role.replica.as_leader_mut() else {
                 return;
             };
             let effects = event(leader, self);
             self.log_proposal(leader, &effects);
-            let aftermath = self.carry_out(effects);
-            if aftermath.wake_all {
+            let deferred = self.carry_out(effects);
+            if deferred.wake_all {
                 self.publish(&role);
             }
-            aftermath
+            deferred
         };
-        self.finish(aftermath);
+        self.finish(deferred);
     }
 
     fn leads_followers(&self) -> bool {

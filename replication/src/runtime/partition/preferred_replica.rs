@@ -2,7 +2,7 @@
 
 use highwater_storage::BrokerId;
 
-use super::Partition;
+use super::role::Partition;
 use crate::cluster::ClusterImage;
 use crate::state::leader::LeaderState;
 use crate::state::leadership::Moment;

@@ -1,13 +1,16 @@
+use std::sync::Arc;
 use std::task::Poll;
 
-use highwater_storage::LeaderEpoch;
+use highwater_storage::{BrokerId, LeaderEpoch};
 use tokio::sync::Notify;
 
 use super::super::read::{OffsetQuery, PartitionReadRequest, ReadIsolation};
 use super::super::testing::*;
 use super::*;
+use crate::runtime::error::PartitionError;
 use crate::state::commit::Acks;
 use crate::state::fencing::EpochFence;
+use crate::state::isr::IsrProposal;
 
 mod following;
 mod leading;

@@ -16,7 +16,9 @@ use uuid::Uuid;
 use super::ReplicaManager;
 use super::hosted::Replica;
 use crate::cluster::assign_dirs::DirectoryAssignment;
-use crate::cluster::directories::{LOST_DIRECTORY, ReplicaPlace, is_unassigned, wanted_directory};
+use crate::cluster::directories::{
+    LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
+};
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
 use crate::runtime::partition::Partition;
@@ -54,7 +56,7 @@ impl ReplicaManager {
                     Replica::Offline { .. } => None,
                     Replica::Online(online) => self.place_of(online, partition, ids),
                 };
-                let place = ReplicaPlace {
+                let place = ReplicaLocation {
                     lies_in: place,
                     is_only_directory: ids.len() == 1,
                 };

@@ -4,6 +4,7 @@ mod directories;
 mod hosted;
 mod hosting;
 mod loading;
+mod peers;
 mod replicating;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +14,9 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use highwater_storage::{BrokerId, LogManager, TopicId};
 use parking_lot::{Mutex, RwLock};
+pub use peers::Peers;
 use tokio::sync::Notify;
+use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use self::hosted::Hosted;
@@ -21,12 +24,10 @@ use super::context::ReplicaContext;
 use super::error::PartitionError;
 use super::fetcher::ReplicaFetcherManager;
 use super::partition::{Leadership, Partition};
+pub use super::topic_settings::LogDefaults;
 use super::topic_settings::TopicSettings;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
-
-pub use super::topic_settings::LogDefaults;
-pub use replicating::Peers;
 
 /// Hosts partitions: makes and deletes their logs, tells them who leads, and has them follow.
 #[derive(Debug)]
@@ -39,7 +40,7 @@ pub struct ReplicaManager {
     changes: Mutex<()>,
     /// Once there is a way to other brokers.
     fetchers: OnceLock<ReplicaFetcherManager>,
-    tasks: Mutex<replicating::Tasks>,
+    tasks: Mutex<JoinSet<()>>,
     directory_ids: OnceLock<BTreeMap<PathBuf, Uuid>>,
     /// Replicas whose logs this broker once had and has no more.
     missing: Mutex<BTreeSet<(TopicId, i32)>>,

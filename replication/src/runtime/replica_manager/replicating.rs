@@ -6,26 +6,12 @@ use std::time::Duration;
 
 use highwater_storage::StorageError;
 use tokio::runtime::Handle;
-use tokio::task::JoinSet;
 
 use super::ReplicaManager;
-use crate::runtime::alter_partition::AlterPartitionChannel;
+use super::peers::Peers;
 use crate::runtime::fetcher::{FetcherSummary, ReplicaFetcherManager, StorageErrorHandler};
-use crate::runtime::leader_endpoint::LeaderEndpointFactory;
 use crate::runtime::partition::{Partition, RoleView};
 use crate::runtime::settings::ReplicaSettings;
-
-/// The tasks that run beside the fetchers.
-pub(super) type Tasks = JoinSet<()>;
-
-/// The ways to the other nodes.
-#[derive(Debug, Clone)]
-pub struct Peers {
-    /// To the brokers that lead what we follow.
-    pub endpoints: Arc<dyn LeaderEndpointFactory>,
-    /// To the active controller.
-    pub controller: Arc<dyn AlterPartitionChannel>,
-}
 
 impl ReplicaManager {
     /// Begins to replicate, on `runtime`: to follow, once the epoch of this broker's run is told

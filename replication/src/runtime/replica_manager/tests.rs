@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use highwater_host::clock;
 use highwater_storage::{AppendOrigin, LeaderEpoch, LogManagerSettings, TopicPartition};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
@@ -28,7 +29,6 @@ use crate::cluster::broker_changes::{fence_broker, unfence_broker};
 use crate::cluster::records::{ConfigRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
 use crate::cluster::topic_rules::ReplicationDefaults;
 use crate::cluster::{ClusterError, MetadataRecord};
-use crate::runtime::context::time_of_day_ms;
 use crate::runtime::settings::ReplicaSettings;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::commit::Acks;
@@ -85,7 +85,7 @@ impl Cluster {
             let defaults = LogDefaults::from([("min.insync.replicas", "2".to_owned())]);
             let logs = Arc::new(logs.expect("opened"));
             let replicas = Arc::new(ReplicaManager::new(broker, logs, defaults));
-            replicas.load(&image, time_of_day_ms());
+            replicas.load(&image, clock::now_ms());
             let epoch = image.broker(broker).expect("registered").epoch;
             replicas.context().set_broker_epoch(epoch);
             let settings = ReplicaSettings {
@@ -177,8 +177,7 @@ impl Cluster {
         let unheard = self.0.unheard.lock().remove(&broker);
         let image = Arc::clone(&self.0.image.lock());
         if let Some(delta) = unheard {
-            self.replicas(broker)
-                .apply(&image, &delta, time_of_day_ms());
+            self.replicas(broker).apply(&image, &delta, clock::now_ms());
         }
     }
 
@@ -207,7 +206,7 @@ impl Cluster {
             &batch(0, -1, 1),
             acks,
             AppendOrigin::Client,
-            time_of_day_ms(),
+            clock::now_ms(),
         )
     }
 
@@ -265,7 +264,7 @@ impl Shared {
                 let mut unheard = self.unheard.lock();
                 unheard.entry(*broker).or_default().merge(delta.clone());
             } else {
-                node.replicas.apply(&image, &delta, time_of_day_ms());
+                node.replicas.apply(&image, &delta, clock::now_ms());
             }
         }
     }

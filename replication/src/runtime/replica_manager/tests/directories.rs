@@ -142,7 +142,7 @@ impl Disks {
             .expect("made");
         for _ in 0..records {
             let (epoch, origin) = (LeaderEpoch(0), AppendOrigin::Client);
-            log.append_as_leader(&batch(0, -1, 1), epoch, origin, time_of_day_ms())
+            log.append_as_leader(&batch(0, -1, 1), epoch, origin, clock::now_ms())
                 .expect("appended");
         }
     }
@@ -161,7 +161,7 @@ impl Disks {
             (ids.into_iter()).filter(|(path, _)| names.iter().any(|name| self.path(name) == *path));
         let ids = in_use.map(|(path, id)| (path, Uuid::from_u128(id)));
         replicas.set_directory_ids(ids.collect());
-        replicas.load(&Arc::new(image), time_of_day_ms());
+        replicas.load(&Arc::new(image), clock::now_ms());
         replicas
     }
 

@@ -1,0 +1,77 @@
+//! A snapshot of a partition that is read without its lock.
+
+use std::ops::Deref;
+
+use highwater_storage::LeaderEpoch;
+
+use crate::runtime::error::PartitionError;
+use crate::state::leader::LeaderState;
+use crate::state::leadership::Leadership;
+
+/// What a partition is at one time, for those who do not take its lock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionView {
+    /// Who leads, and which replicas there are.
+    pub leadership: Leadership,
+    /// What this broker's replica is.
+    pub role: RoleView,
+}
+
+/// What this broker's replica of a partition is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RoleView {
+    /// Nothing yet, or nothing any more.
+    None,
+    /// The leader.
+    Leader {
+        /// The leader epoch since which it leads without a break.
+        led_since: LeaderEpoch,
+        /// The log end offset when the present leader epoch began.
+        epoch_start_offset: i64,
+        /// Size of the maximal in-sync replicas.
+        maximal_isr: usize,
+        /// `min.insync.replicas`, capped by the number of replicas.
+        effective_min_isr: usize,
+        /// How many replicas can be in sync: all but the observers.
+        potential_isr: usize,
+        /// Whether there are other replicas.
+        has_followers: bool,
+    },
+    /// A follower, or an observer, or waiting for a leader.
+    Follower,
+}
+
+impl Deref for PartitionView {
+    type Target = Leadership;
+
+    fn deref(&self) -> &Leadership {
+        &self.leadership
+    }
+}
+
+impl PartitionView {
+    /// Whether this broker leads the partition.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        matches!(self.role, RoleView::Leader { .. })
+    }
+
+    /// The refusal of what only a leader does.
+    pub(super) fn not_leader(&self) -> PartitionError {
+        PartitionError::NotLeader {
+            leader: self.leader,
+            leader_epoch: self.leader_epoch,
+        }
+    }
+}
+
+pub(super) fn role_view(leader: &LeaderState) -> RoleView {
+    RoleView::Leader {
+        led_since: leader.led_since(),
+        epoch_start_offset: leader.epoch_start_offset(),
+        maximal_isr: leader.isr().maximal_len(),
+        effective_min_isr: leader.effective_min_isr(),
+        potential_isr: leader.potential_isr(),
+        has_followers: !leader.followers().is_empty(),
+    }
+}

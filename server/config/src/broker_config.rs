@@ -6,10 +6,12 @@ use std::path::PathBuf;
 
 use highwater_storage::LogConfig;
 
-use super::layers::Layers;
-use super::listeners::{ListenerKeys, Listeners};
-use super::node::check_node_id;
-use super::{ConfigError, ListenerConfig, QuorumConfig, StaticConfig};
+use crate::error::ConfigError;
+use crate::layers::Layers;
+use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
+use crate::node::check_node_id;
+use crate::roles::QuorumConfig;
+use crate::static_config::StaticConfig;
 
 macro_rules! broker_config {
     ($($field:ident: $type:ty = $key:literal,)*) => {
@@ -307,7 +309,7 @@ fn log_dirs(layers: &Layers<'_>) -> Result<Vec<PathBuf>, ConfigError> {
     Ok(dirs.into_iter().map(PathBuf::from).collect())
 }
 
-/// The metadata log lies in the first data directory; another place is not served yet.
+/// The metadata log is in the first data directory; another place is not served yet.
 fn check_metadata_log_dir(layers: &Layers<'_>, log_dirs: &[PathBuf]) -> Result<(), ConfigError> {
     const KEY: &str = "metadata.log.dir";
     match layers
@@ -392,7 +394,7 @@ fn http_listeners(layers: &Layers<'_>) -> Result<Vec<HttpAddress>, ConfigError> 
         .collect()
 }
 
-/// What the broker's keys say about topics, judged by the table of topic keys.
+/// What the broker's keys say about topics, validated by the table of topic keys.
 fn topic_defaults(layers: &Layers<'_>) -> Result<BTreeMap<&'static str, String>, ConfigError> {
     use highwater_storage::ConfigError as TopicConfigError;
     LogConfig::defaults_from_broker(|key| layers.text(key)).map_err(|error| match error {

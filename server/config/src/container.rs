@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use super::ConfigError;
+use crate::error::ConfigError;
 
 /// Where a properties file may be mounted: the place of Apache Kafka's image, and ours.
 const FILES: [&str; 2] = [
@@ -20,7 +20,7 @@ const HTTP: &str = "0.0.0.0:9644";
 ///
 /// # Errors
 /// [`ConfigError::TwoFiles`]: which of them counts is not to be guessed; [`ConfigError::UnreadableFile`] when it cannot
-/// be told whether one is there: a node that went on would run without what is mounted for it.
+/// be determined whether one is there: a node that went on would run without what is mounted for it.
 pub fn container_file(root: &Path) -> Result<Option<PathBuf>, ConfigError> {
     let [kafkas, ours] = FILES.map(|file| root.join(file.trim_start_matches('/')));
     match (is_there(&kafkas)?, is_there(&ours)?) {

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::{Allowed, ConfigKey, ConfigType, Support, keys};
+use crate::key::{Allowed, ConfigKey, Support};
+use crate::keys;
+use crate::value::ConfigType;
 
 /// The documentation in Markdown: one table for each group, and lists of what does not act.
 pub fn markdown() -> String {

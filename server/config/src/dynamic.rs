@@ -6,11 +6,13 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use highwater_storage::log_config::topic_config_key;
 
-use super::layers::{Entries, Layers};
-use super::{
-    BrokerConfig, ConfigError, ConfigKey, ConfigType, ConfigValue, StaticConfig, Support,
-    UpdateMode, keys,
-};
+use crate::broker_config::BrokerConfig;
+use crate::error::ConfigError;
+use crate::key::{ConfigKey, Support, UpdateMode};
+use crate::keys;
+use crate::layers::{Entries, Layers};
+use crate::static_config::StaticConfig;
+use crate::value::{ConfigType, ConfigValue};
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +48,7 @@ impl ConfigSource {
     }
 }
 
-/// A key that gives the value, directly or when nothing stronger does.
+/// A key that sets the value, directly or when nothing stronger does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
     /// The key.
@@ -74,7 +76,7 @@ pub struct BrokerConfigEntry {
     pub config_type: Option<ConfigType>,
     /// What the key does; empty for a key that is not in the table.
     pub documentation: &'static str,
-    /// The keys and sources that give the value, the strongest first.
+    /// The keys and sources that set the value, the strongest first.
     pub synonyms: Vec<ConfigSynonym>,
 }
 

@@ -73,7 +73,7 @@ fn bad_overrides_have_no_effect_and_do_not_undo_the_good_ones() {
 #[test]
 fn changes_are_judged_as_kafka_judges_them() {
     let config = dynamic(&[]);
-    let judge = |scope, key: &str, value: &str| {
+    let validate = |scope, key: &str, value: &str| {
         config.validate(
             scope,
             &map(&[(key, value)]),
@@ -81,24 +81,24 @@ fn changes_are_judged_as_kafka_judges_them() {
         )
     };
     let all = DynamicScope::AllBrokers;
-    assert_eq!(judge(all, "log.retention.ms", "900000"), Ok(()));
+    assert_eq!(validate(all, "log.retention.ms", "900000"), Ok(()));
     assert_eq!(
-        judge(all, "log.retention.foo", "3"),
+        validate(all, "log.retention.foo", "3"),
         Ok(()),
         "unknown keys are kept"
     );
-    assert_eq!(judge(all, "num.io.threads", "9"), Ok(()));
+    assert_eq!(validate(all, "num.io.threads", "9"), Ok(()));
     assert_eq!(
-        judge(all, "node.id", "7"),
+        validate(all, "node.id", "7"),
         Err("Cannot update these configs dynamically: [node.id]".to_owned())
     );
-    assert!(judge(all, "log.retention.ms", "abc").is_err());
-    assert!(judge(all, "log.retention.ms", "0").is_err());
-    assert!(judge(all, "min.insync.replicas", "0").is_err());
+    assert!(validate(all, "log.retention.ms", "abc").is_err());
+    assert!(validate(all, "log.retention.ms", "0").is_err());
+    assert!(validate(all, "min.insync.replicas", "0").is_err());
     let rate = "leader.replication.throttled.rate";
-    assert_eq!(judge(DynamicScope::Broker, rate, "5"), Ok(()));
+    assert_eq!(validate(DynamicScope::Broker, rate, "5"), Ok(()));
     let unsupported = "replica.alter.log.dirs.io.max.bytes.per.second";
-    let set = judge(DynamicScope::Broker, unsupported, "5");
+    let set = validate(DynamicScope::Broker, unsupported, "5");
     assert!(set.is_err_and(|error| error.contains("not supported yet")));
     let taken_away = config.validate(
         DynamicScope::Broker,

@@ -19,12 +19,12 @@ const NOT_KEYS: [&str; 15] = [
     "KAFKA_VERSION",
 ];
 
-/// What the names of variables that give keys begin with.
+/// What the names of variables that set keys begin with.
 pub const VARIABLE_PREFIX: &str = "KAFKA_";
 
 /// The configuration entries in these environment variables, sorted by key.
 ///
-/// `KAFKA_NODE_ID` gives `node.id`: the prefix goes, the rest becomes lower case, `_` becomes `.`, `__` becomes `_`
+/// `KAFKA_NODE_ID` sets `node.id`: the prefix goes, the rest becomes lower case, `_` becomes `.`, `__` becomes `_`
 /// and `___` becomes `-`. Variables that Kafka's own scripts use (`KAFKA_HEAP_OPTS` and the like) are left out.
 pub fn environment_properties(
     variables: impl IntoIterator<Item = (String, String)>,

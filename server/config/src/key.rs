@@ -1,61 +1,7 @@
 //! What is known about one configuration key.
 
-use super::{ConfigError, ConfigValue};
-
-/// Type of a value, as Kafka declares it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConfigType {
-    /// `true` or `false`, in any case.
-    Boolean,
-    /// Text, Kafka's `STRING`.
-    Text,
-    /// Whole number of 16 bits.
-    Short,
-    /// Whole number of 32 bits.
-    Int,
-    /// Whole number of 64 bits.
-    Long,
-    /// Number with a fraction.
-    Double,
-    /// Texts separated by commas.
-    List,
-    /// Name of a Java class.
-    Class,
-    /// Text that is never shown.
-    Password,
-}
-
-impl ConfigType {
-    /// Kafka's name of the type, as DescribeConfigs and the documentation give it.
-    pub fn name(self) -> &'static str {
-        match self {
-            ConfigType::Boolean => "boolean",
-            ConfigType::Text => "string",
-            ConfigType::Short => "short",
-            ConfigType::Int => "int",
-            ConfigType::Long => "long",
-            ConfigType::Double => "double",
-            ConfigType::List => "list",
-            ConfigType::Class => "class",
-            ConfigType::Password => "password",
-        }
-    }
-
-    /// The code of the type in a DescribeConfigs response (KIP-569).
-    pub fn describe_code(self) -> i8 {
-        match self {
-            ConfigType::Boolean => 1,
-            ConfigType::Text => 2,
-            ConfigType::Int => 3,
-            ConfigType::Short => 4,
-            ConfigType::Long => 5,
-            ConfigType::Double => 6,
-            ConfigType::List => 7,
-            ConfigType::Class => 8,
-            ConfigType::Password => 9,
-        }
-    }
-}
+use crate::error::ConfigError;
+use crate::value::{ConfigType, ConfigValue};
 
 /// Which values of the right type are accepted.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -246,11 +192,24 @@ impl ConfigKey {
         self.config_type == ConfigType::Password
     }
 
+    /// The value as a message may show it.
+    pub(super) fn redact<'a>(&self, value: &'a str) -> &'a str {
+        if self.is_sensitive() {
+            "(hidden)"
+        } else {
+            value
+        }
+    }
+
     /// The value of `text`, if it has the right type and is one of those allowed.
     pub fn parse(&self, text: &str) -> Result<ConfigValue, ConfigError> {
         let value = ConfigValue::parse(self.config_type, text)
             .filter(|value| self.allows(value))
-            .ok_or_else(|| ConfigError::invalid(self.name, text.trim(), self.expectation()))?;
+            .ok_or_else(|| ConfigError::InvalidValue {
+                key: self.name.to_owned(),
+                value: self.redact(text.trim()).to_owned(),
+                allowed: self.expectation(),
+            })?;
         Ok(value)
     }
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{ConfigError, ConfigValue, keys};
+use crate::error::ConfigError;
+use crate::keys;
+use crate::value::ConfigValue;
 
 /// Entries of one source; several of them make a configuration.
 pub(super) type Entries = BTreeMap<String, String>;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{ConfigError, ProcessRoles};
+use crate::error::ConfigError;
+use crate::roles::ProcessRoles;
 
 /// Kafka's security protocols.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -58,7 +59,7 @@ impl fmt::Display for SecurityProtocol {
     }
 }
 
-/// One listener: where it listens and what clients are told.
+/// One listener: where it listens and what is advertised to clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListenerConfig {
     /// Name, in upper case.
@@ -69,9 +70,9 @@ pub struct ListenerConfig {
     pub host: String,
     /// Port to bind; 0 for a free one.
     pub port: u16,
-    /// Host that clients are told.
+    /// Host that is advertised to clients.
     pub advertised_host: String,
-    /// Port that clients are told; 0 for the one that was bound.
+    /// Port that is advertised to clients; 0 for the one that was bound.
     pub advertised_port: u16,
 }
 

@@ -45,7 +45,7 @@ fn resolve_all(
 }
 
 #[test]
-fn a_listener_is_advertised_as_it_is_bound_unless_told_otherwise() {
+fn a_listener_is_advertised_as_it_is_bound_by_default() {
     let listeners = resolve(
         "plaintext://127.0.0.1:0,OUT://[::1]:9093",
         None,

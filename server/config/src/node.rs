@@ -1,7 +1,7 @@
 //! Who this node is.
 
-use super::ConfigError;
-use super::layers::Layers;
+use crate::error::ConfigError;
+use crate::layers::Layers;
 
 pub(super) fn check_node_id(layers: &Layers<'_>) -> Result<(), ConfigError> {
     let broker_id = layers.get::<i32>("broker.id")?;

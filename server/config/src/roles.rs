@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::ConfigError;
-use super::layers::Layers;
+use crate::error::ConfigError;
+use crate::layers::Layers;
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";

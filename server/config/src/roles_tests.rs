@@ -13,7 +13,7 @@ fn quorum(entries: &[(&str, &str)]) -> Result<QuorumConfig, String> {
 }
 
 #[test]
-fn a_node_is_broker_and_only_controller_unless_told_otherwise() {
+fn a_node_is_broker_and_only_controller_by_default() {
     let quorum = quorum(&[]).expect("the defaults");
     assert_eq!(
         quorum.roles,

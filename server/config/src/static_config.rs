@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::{
-    ConfigError, Support, container_defaults, environment_properties, keys, parse_properties,
-};
+use crate::container::container_defaults;
+use crate::environment::environment_properties;
+use crate::error::ConfigError;
+use crate::key::Support;
+use crate::keys;
+use crate::properties::parse_properties;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -137,10 +140,11 @@ fn read(
 ) -> Result<BTreeMap<String, String>, ConfigError> {
     let mut entries = BTreeMap::new();
     if let Some(path) = file {
-        let bytes = std::fs::read(path).map_err(|error| ConfigError::UnreadableFile {
-            path: path.to_owned(),
-            reason: error.to_string(),
-        })?;
+        let bytes =
+            highwater_host::fs::read(path).map_err(|error| ConfigError::UnreadableFile {
+                path: path.to_owned(),
+                reason: error.to_string(),
+            })?;
         let parsed =
             parse_properties(&bytes).map_err(|(line, reason)| ConfigError::MalformedFile {
                 path: path.to_owned(),

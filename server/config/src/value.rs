@@ -2,7 +2,60 @@
 
 use std::fmt;
 
-use super::ConfigType;
+/// Type of a value, as Kafka declares it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConfigType {
+    /// `true` or `false`, in any case.
+    Boolean,
+    /// Text, Kafka's `STRING`.
+    Text,
+    /// Whole number of 16 bits.
+    Short,
+    /// Whole number of 32 bits.
+    Int,
+    /// Whole number of 64 bits.
+    Long,
+    /// Number with a fraction.
+    Double,
+    /// Texts separated by commas.
+    List,
+    /// Name of a Java class.
+    Class,
+    /// Text that is never shown.
+    Password,
+}
+
+impl ConfigType {
+    /// Kafka's name of the type, as DescribeConfigs and the documentation give it.
+    pub fn name(self) -> &'static str {
+        match self {
+            ConfigType::Boolean => "boolean",
+            ConfigType::Text => "string",
+            ConfigType::Short => "short",
+            ConfigType::Int => "int",
+            ConfigType::Long => "long",
+            ConfigType::Double => "double",
+            ConfigType::List => "list",
+            ConfigType::Class => "class",
+            ConfigType::Password => "password",
+        }
+    }
+
+    /// The code of the type in a DescribeConfigs response (KIP-569).
+    pub fn describe_code(self) -> i8 {
+        match self {
+            ConfigType::Boolean => 1,
+            ConfigType::Text => 2,
+            ConfigType::Int => 3,
+            ConfigType::Short => 4,
+            ConfigType::Long => 5,
+            ConfigType::Double => 6,
+            ConfigType::List => 7,
+            ConfigType::Class => 8,
+            ConfigType::Password => 9,
+        }
+    }
+}
 
 /// A parsed value.
 #[derive(Debug, Clone, PartialEq)]
@@ -64,7 +117,7 @@ impl ConfigValue {
         }
     }
 
-    /// The text that DescribeConfigs gives; `None` for null.
+    /// The text that DescribeConfigs returns; `None` for null.
     pub fn to_text(&self) -> Option<String> {
         match self {
             ConfigValue::Null => None,

@@ -1,7 +1,7 @@
 //! Keys: node, cluster and metadata log.
 
 use crate::key::ConfigKey;
-use crate::key::ConfigType::{Boolean, Int, List, Long, Text};
+use crate::value::ConfigType::{Int, List, Long, Text};
 
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("node.id", Int, None)
@@ -31,9 +31,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
         "Addresses by which a broker finds the controllers when it does not know \
              `controller.quorum.voters`.",
     ),
-    ConfigKey::new("controller.quorum.auto.join.enable", Boolean, Some("false"))
-        .not_supported_yet()
-        .doc("Whether a controller joins the quorum by itself."),
     ConfigKey::new("controller.quorum.election.timeout.ms", Int, Some("1000"))
         .at_least(0)
         .doc("The most that a controller waits for votes before it asks for them again."),
@@ -77,24 +74,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .doc("How long the leader gathers writes before it forces them to disk."),
     ConfigKey::new("controller.socket.timeout.ms", Int, Some("30000"))
         .doc("How long the controller waits for a broker."),
-    ConfigKey::new(
-        "controller.performance.sample.period.ms",
-        Long,
-        Some("60000"),
-    )
-    .at_least(100)
-    .internal()
-    .not_supported_yet()
-    .doc("How often the controller reports its performance."),
-    ConfigKey::new(
-        "controller.performance.always.log.threshold.ms",
-        Long,
-        Some("2000"),
-    )
-    .at_least(0)
-    .internal()
-    .not_supported_yet()
-    .doc("Controller work that takes longer than this is logged."),
     ConfigKey::new("broker.heartbeat.interval.ms", Int, Some("2000"))
         .doc("How often a broker tells the controller that it lives."),
     ConfigKey::new("broker.session.timeout.ms", Int, Some("9000"))
@@ -116,46 +95,4 @@ pub(super) const KEYS: &[ConfigKey] = &[
     )
     .at_least(1)
     .doc("Bytes of metadata records after which a snapshot is taken."),
-    ConfigKey::new(
-        "metadata.log.max.snapshot.interval.ms",
-        Long,
-        Some("3600000"),
-    )
-    .at_least(0)
-    .not_supported_yet()
-    .doc("Longest time between two metadata snapshots."),
-    ConfigKey::new("metadata.max.retention.bytes", Long, Some("104857600"))
-        .not_supported_yet()
-        .doc("Size up to which metadata is kept."),
-    ConfigKey::new("metadata.max.retention.ms", Long, Some("604800000"))
-        .not_supported_yet()
-        .doc("How long metadata is kept."),
-    ConfigKey::new("metadata.max.idle.interval.ms", Int, Some("500"))
-        .at_least(0)
-        .not_supported_yet()
-        .doc("How often the controller writes a no-op record when nothing happens."),
-    ConfigKey::new("internal.metadata.log.segment.bytes", Int, None)
-        .internal()
-        .not_supported_yet()
-        .doc("Segment size of the metadata log, for tests of Apache Kafka."),
-    ConfigKey::new(
-        "internal.metadata.max.batch.size.in.bytes",
-        Int,
-        Some("8388608"),
-    )
-    .internal()
-    .not_supported_yet()
-    .doc("Largest batch of the metadata log, for tests of Apache Kafka."),
-    ConfigKey::new("internal.metadata.delete.delay.millis", Long, Some("60000"))
-        .internal()
-        .not_supported_yet()
-        .doc("Delay before metadata files are deleted, for tests of Apache Kafka."),
-    ConfigKey::new("unstable.feature.versions.enable", Boolean, Some("false"))
-        .internal()
-        .not_supported_yet()
-        .doc("Offers feature versions that are still being developed."),
-    ConfigKey::new("config.providers", List, Some(""))
-        .cluster_wide()
-        .refused_unless_default()
-        .doc("Classes that fetch values from elsewhere."),
 ];

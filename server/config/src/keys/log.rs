@@ -1,7 +1,7 @@
 //! Keys: logs: directories, segments, retention, cleaning.
 
 use crate::key::ConfigKey;
-use crate::key::ConfigType::*;
+use crate::value::ConfigType::*;
 
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("log.dirs", List, None)
@@ -9,10 +9,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("log.dir", List, Some("/tmp/kafka-logs"))
         .default_here("./highwater-data")
         .doc("Directory that holds the data; used when `log.dirs` is absent."),
-    ConfigKey::new("cordoned.log.dirs", List, Some(""))
-        .per_broker()
-        .not_supported_yet()
-        .doc("Data directories that get no new partitions."),
     ConfigKey::new("log.segment.bytes", Int, Some("1073741824"))
         .at_least(1048576)
         .cluster_wide()
@@ -168,16 +164,9 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .at_least(1)
         .internal()
         .doc("As `log.segment.bytes`, without its lower bound; for tests."),
-    ConfigKey::new("log.dir.failure.timeout.ms", Long, Some("30000"))
-        .at_least(1)
-        .not_supported_yet()
-        .doc("How long a broker may fail to report a broken directory before it stops."),
     ConfigKey::new("num.recovery.threads.per.data.dir", Int, Some("2"))
         .at_least(1)
         .doc("Logs of one directory that are opened at the same time."),
-    ConfigKey::new("num.replica.alter.log.dirs.threads", Int, None)
-        .not_supported_yet()
-        .doc("Threads that move replicas between directories."),
     ConfigKey::new("message.max.bytes", Int, Some("1048588"))
         .at_least(0)
         .cluster_wide()
@@ -203,27 +192,4 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .between(-131072, 22)
         .cluster_wide()
         .doc("Level when batches are stored with zstd."),
-    ConfigKey::new("log.local.retention.bytes", Long, Some("-2"))
-        .at_least(-2)
-        .cluster_wide()
-        .refused_unless_default()
-        .doc(
-            "Size kept locally of a partition with remote storage; -2 takes `log.\
-             retention.bytes`.",
-        ),
-    ConfigKey::new("log.local.retention.ms", Long, Some("-2"))
-        .at_least(-2)
-        .cluster_wide()
-        .refused_unless_default()
-        .doc("Time records stay local with remote storage; -2 takes `log.retention.ms`."),
-    ConfigKey::new("log.remote.copy.lag.bytes", Long, Some("-1"))
-        .at_least(-1)
-        .cluster_wide()
-        .refused_unless_default()
-        .doc("Bytes that stay uncopied to remote storage."),
-    ConfigKey::new("log.remote.copy.lag.ms", Long, Some("0"))
-        .at_least(-1)
-        .cluster_wide()
-        .refused_unless_default()
-        .doc("Age that records must reach before they are copied to remote storage."),
 ];

@@ -7,48 +7,58 @@ mod metrics;
 mod network;
 mod producers;
 mod quotas;
-mod remote;
 mod replication;
-mod sasl;
-mod security;
-mod share_groups;
-mod ssl;
-mod streams_groups;
 mod topics;
+mod unsupported;
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
 pub(super) use replication::RACK_AWARE_REPLICA_SELECTOR;
 
-use super::ConfigKey;
+use crate::key::ConfigKey;
 
 /// Keys that belong together.
 #[derive(Debug, Clone, Copy)]
 pub struct KeyGroup {
     /// Title in the documentation.
     pub title: &'static str,
-    /// The keys, the most used first.
+    /// The keys, the most used first and the unsupported last.
     pub keys: &'static [ConfigKey],
+}
+
+/// Concatenates two lists of keys at compile time.
+macro_rules! concat_keys {
+    ($first:expr, $second:expr) => {
+        &concat::<{ $first.len() + $second.len() }>($first, $second)
+    };
+}
+
+const fn concat<const N: usize>(first: &[ConfigKey], second: &[ConfigKey]) -> [ConfigKey; N] {
+    let mut keys = [first[0]; N];
+    let (head, tail) = keys.split_at_mut(first.len());
+    head.copy_from_slice(first);
+    tail.copy_from_slice(second);
+    keys
 }
 
 /// All groups, in the order of the documentation.
 pub static GROUPS: &[KeyGroup] = &[
     KeyGroup {
         title: "Sockets and listeners",
-        keys: network::KEYS,
+        keys: concat_keys!(network::KEYS, unsupported::NETWORK),
     },
     KeyGroup {
         title: "Node, cluster and metadata log",
-        keys: cluster::KEYS,
+        keys: concat_keys!(cluster::KEYS, unsupported::CLUSTER),
     },
     KeyGroup {
         title: "Logs: directories, segments, retention, cleaning",
-        keys: log::KEYS,
+        keys: concat_keys!(log::KEYS, unsupported::LOG),
     },
     KeyGroup {
         title: "Topics",
-        keys: topics::KEYS,
+        keys: concat_keys!(topics::KEYS, unsupported::TOPICS),
     },
     KeyGroup {
         title: "Replication and fetching",
@@ -56,43 +66,43 @@ pub static GROUPS: &[KeyGroup] = &[
     },
     KeyGroup {
         title: "Idempotent producers and transactions",
-        keys: producers::KEYS,
+        keys: concat_keys!(producers::KEYS, unsupported::PRODUCERS),
     },
     KeyGroup {
         title: "Consumer groups and their offsets",
-        keys: groups::KEYS,
+        keys: concat_keys!(groups::KEYS, unsupported::GROUPS),
     },
     KeyGroup {
         title: "Streams groups",
-        keys: streams_groups::KEYS,
+        keys: unsupported::STREAMS_GROUPS,
     },
     KeyGroup {
         title: "Share groups",
-        keys: share_groups::KEYS,
+        keys: unsupported::SHARE_GROUPS,
     },
     KeyGroup {
         title: "Metrics and the HTTP port",
-        keys: metrics::KEYS,
+        keys: concat_keys!(metrics::KEYS, unsupported::METRICS),
     },
     KeyGroup {
         title: "Quotas",
-        keys: quotas::KEYS,
+        keys: concat_keys!(quotas::KEYS, unsupported::QUOTAS),
     },
     KeyGroup {
         title: "Remote (tiered) storage",
-        keys: remote::KEYS,
+        keys: unsupported::REMOTE,
     },
     KeyGroup {
         title: "Security",
-        keys: security::KEYS,
+        keys: unsupported::SECURITY,
     },
     KeyGroup {
         title: "TLS",
-        keys: ssl::KEYS,
+        keys: unsupported::SSL,
     },
     KeyGroup {
         title: "SASL",
-        keys: sasl::KEYS,
+        keys: unsupported::SASL,
     },
 ];
 

@@ -1,7 +1,7 @@
 //! Keys: sockets and listeners.
 
 use crate::key::ConfigKey;
-use crate::key::ConfigType::{Boolean, Int, List, Long, Text};
+use crate::value::ConfigType::{Int, List, Long, Text};
 
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("listeners", List, Some("PLAINTEXT://:9092"))
@@ -60,11 +60,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("max.connections.per.ip.overrides", Text, Some(""))
         .cluster_wide()
         .doc("Other limits for single addresses, as host:count,host:count."),
-    ConfigKey::new("max.connection.creation.rate", Int, Some("2147483647"))
-        .at_least(0)
-        .cluster_wide()
-        .not_supported_yet()
-        .doc("New connections a second."),
     ConfigKey::new("num.network.threads", Int, Some("3"))
         .at_least(1)
         .cluster_wide()
@@ -79,48 +74,11 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .at_least(1)
         .no_counterpart("each connection has its own bound")
         .doc("Requests that may wait before the network threads stop reading."),
-    ConfigKey::new("queued.max.request.bytes", Long, Some("-1"))
-        .not_supported_yet()
-        .doc("Bytes of requests that may wait before no more are read."),
-    ConfigKey::new(
-        "connection.failed.authentication.delay.ms",
-        Int,
-        Some("100"),
-    )
-    .at_least(0)
-    .not_supported_yet()
-    .doc("Delay before a connection is closed that failed to log in."),
-    ConfigKey::new("connections.max.reauth.ms", Long, Some("0"))
-        .not_supported_yet()
-        .doc("Longest life of a login before the client must log in again."),
-    ConfigKey::new("request.timeout.ms", Int, Some("30000"))
-        .not_supported_yet()
-        .doc("How long this broker waits for the response to a request of its own."),
     ConfigKey::new("socket.connection.setup.timeout.ms", Long, Some("10000"))
         .doc("How long this broker waits for a connection to a peer at first."),
-    ConfigKey::new(
-        "socket.connection.setup.timeout.max.ms",
-        Long,
-        Some("30000"),
-    )
-    .not_supported_yet()
-    .doc("How long this broker waits for a connection to a peer at most."),
     ConfigKey::new("background.threads", Int, Some("10"))
         .at_least(1)
         .cluster_wide()
         .no_counterpart("background work runs on the shared runtime")
         .doc("Threads for background work."),
-    ConfigKey::new(
-        "server.max.startup.time.ms",
-        Long,
-        Some("9223372036854775807"),
-    )
-    .at_least(0)
-    .internal()
-    .not_supported_yet()
-    .doc("How long the start may take."),
-    ConfigKey::new("unstable.api.versions.enable", Boolean, Some("false"))
-        .internal()
-        .not_supported_yet()
-        .doc("Offers API versions that are still being developed."),
 ];

@@ -1,7 +1,7 @@
 //! Keys: replication and fetching.
 
 use crate::key::ConfigKey;
-use crate::key::ConfigType::{Boolean, Int, Long, Text};
+use crate::value::ConfigType::{Boolean, Int, Long, Text};
 
 /// The replica selector under which consumers read from the leader, as without one.
 const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";

@@ -1,7 +1,7 @@
 //! Keys: topics.
 
 use crate::key::ConfigKey;
-use crate::key::ConfigType::{Boolean, Class, Int};
+use crate::value::ConfigType::{Boolean, Int};
 
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("auto.create.topics.enable", Boolean, Some("true"))
@@ -17,12 +17,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .at_least(1)
         .cluster_wide()
         .doc("In-sync replicas that a write with acks=all needs."),
-    ConfigKey::new("create.topic.policy.class.name", Class, None)
-        .refused_unless_default()
-        .doc("Class that judges the creation of topics."),
-    ConfigKey::new("alter.config.policy.class.name", Class, None)
-        .refused_unless_default()
-        .doc("Class that judges changes of configurations."),
     ConfigKey::new("max.request.partition.size.limit", Int, Some("2000"))
         .at_least(1)
         .doc("Partitions that one DescribeTopicPartitions response may hold."),

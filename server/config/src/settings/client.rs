@@ -9,7 +9,7 @@ use super::backoff::Backoff;
 /// How a client connects, how long it waits and how much it takes.
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
-    /// What the node is told that we are, in every request header.
+    /// The client id that is sent in every request header.
     pub client_id: StrBytes,
     /// How long a response may take; then the connection is closed, as in Kafka, since nobody can tell a slow node from
     /// a dead one.
@@ -20,7 +20,7 @@ pub struct ClientConfig {
     pub max_response_bytes: usize,
     /// Requests that may wait for their responses; further ones wait for their turn.
     pub max_in_flight: usize,
-    /// The rest between two attempts to connect (`reconnect.backoff.ms`, `reconnect.backoff.max.ms`).
+    /// The backoff between two attempts to connect (`reconnect.backoff.ms`, `reconnect.backoff.max.ms`).
     pub reconnect_backoff: Backoff,
     /// SO_RCVBUF; `None` leaves it to the operating system (-1 in the configuration).
     pub socket_receive_buffer_bytes: Option<usize>,

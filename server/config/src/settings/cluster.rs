@@ -21,7 +21,7 @@ pub struct QuorumSettings {
     /// `controller.quorum.request.timeout.ms`: the most that a message to another controller waits for its answer. No
     /// longer than a leader counts without a sign of life, however long this is.
     pub request_timeout: Duration,
-    /// `controller.quorum.retry.backoff.ms`: the first rest after a controller could not be reached.
+    /// `controller.quorum.retry.backoff.ms`: the first backoff after a controller could not be reached.
     pub retry_backoff: Duration,
     /// `controller.quorum.fetch.snapshot.max.bytes`: the most of a snapshot in one message.
     pub snapshot_max_bytes: u64,

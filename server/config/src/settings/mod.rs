@@ -3,6 +3,7 @@
 mod backoff;
 mod client;
 mod cluster;
+mod from_config;
 mod groups;
 mod network;
 

@@ -24,9 +24,9 @@ pub struct ListenerConfig {
     pub host: String,
     /// The port to bind to; 0 for a free one.
     pub port: u16,
-    /// The host that clients are told.
+    /// The host that is advertised to clients.
     pub advertised_host: String,
-    /// The port that clients are told; 0 for the one that is bound.
+    /// The port that is advertised to clients; 0 for the one that is bound.
     pub advertised_port: u16,
 }
 

@@ -9,12 +9,13 @@ use highwater_storage::LogManagerSettings;
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::keys::RACK_AWARE_REPLICA_SELECTOR;
-use super::{BrokerConfig, QuorumVoter};
-use crate::settings::{
-    ClientConfig, GroupConfig, LifecycleSettings, ListenerConfig, ListenerKind, NetworkConfig,
-    ObserverSettings, QuorumSettings,
-};
+use super::client::ClientConfig;
+use super::cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
+use super::groups::GroupConfig;
+use super::network::{ListenerConfig, ListenerKind, NetworkConfig};
+use crate::broker_config::BrokerConfig;
+use crate::keys::RACK_AWARE_REPLICA_SELECTOR;
+use crate::roles::QuorumVoter;
 
 impl BrokerConfig {
     /// The bounds and socket options of the network layer.
@@ -69,7 +70,7 @@ impl BrokerConfig {
     /// The listeners to open: those for clients and brokers, then those of the controller.
     pub fn network_listeners(&self) -> Vec<ListenerConfig> {
         let listener = |kind| {
-            move |listener: &super::ListenerConfig| ListenerConfig {
+            move |listener: &crate::ListenerConfig| ListenerConfig {
                 name: listener.name.clone(),
                 kind,
                 host: listener.host.clone(),

@@ -1,0 +1,63 @@
+//! Why a configuration is refused.
+
+use std::path::PathBuf;
+
+/// Why a configuration is refused.
+#[derive(Debug, thiserror::Error, PartialEq, Eq, Clone)]
+pub enum ConfigError {
+    /// The value of one key cannot be used.
+    #[error("invalid value '{value}' for {key}: {allowed}")]
+    InvalidValue {
+        /// The key.
+        key: String,
+        /// The value as given; hidden when the key is sensitive.
+        value: String,
+        /// What would be accepted instead.
+        allowed: String,
+    },
+    /// A key whose effect this version does not have, where going on without it would be dangerous.
+    #[error("{key}={value} is not supported yet: {reason}")]
+    NotSupported {
+        /// The key.
+        key: String,
+        /// The value as given; hidden when the key is sensitive.
+        value: String,
+        /// What is supported.
+        reason: String,
+    },
+    /// Two keys contradict each other.
+    #[error("{0}")]
+    Conflict(String),
+    /// `--override` without an equals sign.
+    #[error("--override {0}: key=value is expected")]
+    MalformedOverride(String),
+    /// The properties file cannot be read.
+    #[error("cannot read the configuration file {path}: {reason}")]
+    UnreadableFile {
+        /// The file.
+        path: PathBuf,
+        /// The operating system's reason.
+        reason: String,
+    },
+    /// In a container, two places have a properties file.
+    #[error("both {first} and {second} are there: mount one of them", first = first.display(), second = second.display())]
+    TwoFiles {
+        /// One of them.
+        first: PathBuf,
+        /// The other.
+        second: PathBuf,
+    },
+    /// The value of a variable that sets a key is not text.
+    #[error("the value of {0} is not UTF-8")]
+    VariableIsNotText(String),
+    /// The properties file has a bad escape.
+    #[error("{path}, line {line}: {reason}")]
+    MalformedFile {
+        /// The file.
+        path: PathBuf,
+        /// Line number, from 1.
+        line: usize,
+        /// What is wrong.
+        reason: String,
+    },
+}

@@ -1,0 +1,296 @@
+//! Keys that are parsed and described as in Apache Kafka, but whose feature does not exist here.
+//!
+//! A row is `name: type = default, options => documentation`. Default and options may be left out; the options are
+//! methods of [`ConfigKey`]. To support a key, move it to the file of its group.
+
+use crate::key::ConfigKey;
+use crate::value::ConfigType;
+
+macro_rules! table {
+    (@default) => { None };
+    (@default $default:literal) => { Some($default) };
+    ($($group:ident {
+        $($name:literal: $type:ident $(= $default:literal)? $(, $($option:ident $arguments:tt).+)? => $doc:literal;)*
+    })*) => {$(
+        pub(super) const $group: &[ConfigKey] = &[$(
+            ConfigKey::new($name, ConfigType::$type, table!(@default $($default)?))
+                .not_supported_yet()
+                $($(.$option $arguments)+)?
+                .doc($doc),
+        )*];
+    )*};
+}
+
+table! {
+    NETWORK {
+        "max.connection.creation.rate": Int = "2147483647", at_least(0).cluster_wide() => "New connections a second.";
+        "queued.max.request.bytes": Long = "-1" => "Bytes of requests that may wait before no more are read.";
+        "connection.failed.authentication.delay.ms": Int = "100", at_least(0) => "Delay before a connection is closed that failed to log in.";
+        "connections.max.reauth.ms": Long = "0" => "Longest life of a login before the client must log in again.";
+        "request.timeout.ms": Int = "30000" => "How long this broker waits for the response to a request of its own.";
+        "socket.connection.setup.timeout.max.ms": Long = "30000" => "How long this broker waits for a connection to a peer at most.";
+        "server.max.startup.time.ms": Long = "9223372036854775807", at_least(0).internal() => "How long the start may take.";
+        "unstable.api.versions.enable": Boolean = "false", internal() => "Offers API versions that are still being developed.";
+    }
+    CLUSTER {
+        "controller.quorum.auto.join.enable": Boolean = "false" => "Whether a controller joins the quorum by itself.";
+        "controller.performance.sample.period.ms": Long = "60000", at_least(100).internal() => "How often the controller reports its performance.";
+        "controller.performance.always.log.threshold.ms": Long = "2000", at_least(0).internal() => "Controller work that takes longer than this is logged.";
+        "metadata.log.max.snapshot.interval.ms": Long = "3600000", at_least(0) => "Longest time between two metadata snapshots.";
+        "metadata.max.retention.bytes": Long = "104857600" => "Size up to which metadata is kept.";
+        "metadata.max.retention.ms": Long = "604800000" => "How long metadata is kept.";
+        "metadata.max.idle.interval.ms": Int = "500", at_least(0) => "How often the controller writes a no-op record when nothing happens.";
+        "internal.metadata.log.segment.bytes": Int, internal() => "Segment size of the metadata log, for tests of Apache Kafka.";
+        "internal.metadata.max.batch.size.in.bytes": Int = "8388608", internal() => "Largest batch of the metadata log, for tests of Apache Kafka.";
+        "internal.metadata.delete.delay.millis": Long = "60000", internal() => "Delay before metadata files are deleted, for tests of Apache Kafka.";
+        "unstable.feature.versions.enable": Boolean = "false", internal() => "Offers feature versions that are still being developed.";
+        "config.providers": List = "", cluster_wide().refused_unless_default() => "Classes that fetch values from elsewhere.";
+    }
+    LOG {
+        "cordoned.log.dirs": List = "", per_broker() => "Data directories that get no new partitions.";
+        "log.dir.failure.timeout.ms": Long = "30000", at_least(1) => "How long a broker may fail to report a broken directory before it stops.";
+        "num.replica.alter.log.dirs.threads": Int => "Threads that move replicas between directories.";
+        "log.local.retention.bytes": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Size kept locally of a partition with remote storage; -2 takes `log.retention.bytes`.";
+        "log.local.retention.ms": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Time records stay local with remote storage; -2 takes `log.retention.ms`.";
+        "log.remote.copy.lag.bytes": Long = "-1", at_least(-1).cluster_wide().refused_unless_default() => "Bytes that stay uncopied to remote storage.";
+        "log.remote.copy.lag.ms": Long = "0", at_least(-1).cluster_wide().refused_unless_default() => "Age that records must reach before they are copied to remote storage.";
+    }
+    TOPICS {
+        "create.topic.policy.class.name": Class, refused_unless_default() => "Class that judges the creation of topics.";
+        "alter.config.policy.class.name": Class, refused_unless_default() => "Class that judges changes of configurations.";
+    }
+    PRODUCERS {
+        "transactional.id.expiration.ms": Int = "604800000", at_least(1) => "An unused transactional id is forgotten after this time.";
+        "transaction.max.timeout.ms": Int = "900000", at_least(1) => "Longest transaction time-out a producer may ask for.";
+        "transaction.partition.verification.enable": Boolean = "true", cluster_wide() => "Whether a transactional write is checked against the coordinator.";
+        "transaction.two.phase.commit.enable": Boolean = "false" => "Whether transactions may be part of a two-phase commit elsewhere.";
+        "transaction.state.log.replication.factor": Short = "3", default_here("1").at_least(1) => "Replicas of `__transaction_state`.";
+        "transaction.state.log.num.partitions": Int = "50", at_least(1) => "Partitions of `__transaction_state`.";
+        "transaction.state.log.min.isr": Int = "2", default_here("1").at_least(1) => "min.insync.replicas of `__transaction_state`.";
+        "transaction.state.log.segment.bytes": Int = "104857600", at_least(1) => "Segment size of `__transaction_state`.";
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms": Int = "10000", at_least(1) => "How often overdue transactions are looked for.";
+        "transaction.remove.expired.transaction.cleanup.interval.ms": Int = "3600000", at_least(1) => "How often expired transactional ids are looked for.";
+        "add.partitions.to.txn.retry.backoff.ms": Int = "20", at_least(1) => "First wait of the broker before it asks the coordinator again.";
+        "add.partitions.to.txn.retry.backoff.max.ms": Int = "100", at_least(0) => "Longest wait of the broker before it asks the coordinator again.";
+    }
+    GROUPS {
+        "group.coordinator.rebalance.protocols": List = "classic,consumer,streams", default_here("classic").list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served.";
+        "group.coordinator.append.linger.ms": Int = "-1", at_least(-1) => "How long the group coordinator gathers writes; -1 adapts to the load.";
+        "group.consumer.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a new-protocol group.";
+        "group.consumer.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a new-protocol group may set.";
+        "group.consumer.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a new-protocol group may set.";
+        "group.consumer.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of new-protocol groups.";
+        "group.consumer.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a new-protocol group may set.";
+        "group.consumer.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a new-protocol group may set.";
+        "group.consumer.max.size": Int = "2147483647", at_least(1) => "Most members of one new-protocol group.";
+        "group.consumer.assignors": List = "uniform,range" => "Assignors of new-protocol groups; the first is the default.";
+        "group.consumer.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a new-protocol group.";
+        "group.consumer.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
+        "group.consumer.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
+        "group.consumer.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
+        "group.consumer.migration.policy": Text = "bidirectional", one_of_ignoring_case(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]) => "Whether groups may move between the classic and the new protocol while in use.";
+        "group.consumer.regex.refresh.interval.ms": Int = "600000", at_least(10000).internal() => "How often topic patterns of subscriptions are looked up again.";
+    }
+    STREAMS_GROUPS {
+        "group.streams.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a streams group.";
+        "group.streams.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a streams group may set.";
+        "group.streams.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a streams group may set.";
+        "group.streams.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of streams groups.";
+        "group.streams.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a streams group may set.";
+        "group.streams.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a streams group may set.";
+        "group.streams.max.size": Int = "2147483647", at_least(1) => "Most members of one streams group.";
+        "group.streams.num.standby.replicas": Int = "0", at_least(0) => "Standby replicas of each stateful task.";
+        "group.streams.max.standby.replicas": Int = "2", at_least(0) => "Upper bound of a group's own number of standby replicas.";
+        "group.streams.num.warmup.replicas": Int = "2", at_least(0).internal() => "Warm-up replicas of a streams group.";
+        "group.streams.max.warmup.replicas": Int = "20", at_least(0).internal() => "Upper bound of a group's own number of warm-up replicas.";
+        "group.streams.initial.rebalance.delay.ms": Int = "3000", at_least(0) => "How long the first assignment of a streams group waits for more members.";
+        "group.streams.acceptable.recovery.lag": Long = "10000", at_least(0).internal() => "Lag up to which a task counts as caught up.";
+        "group.streams.assignors": List = "sticky" => "Assignors of streams groups.";
+        "group.streams.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a streams group.";
+        "group.streams.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
+        "group.streams.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
+        "group.streams.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
+        "group.streams.rack.aware.assignment.tags": List = "" => "Client tags over which standby replicas are spread.";
+        "group.streams.task.offset.interval.ms": Int = "60000", at_least(1).internal() => "How often members report the offsets of their tasks.";
+        "group.streams.min.task.offset.interval.ms": Int = "15000", at_least(1).internal() => "Lower bound of a group's own task offset interval.";
+        "group.streams.topology.description.plugin.class": Class => "Class that describes topologies.";
+    }
+    SHARE_GROUPS {
+        "group.share.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a share group.";
+        "group.share.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a share group may set.";
+        "group.share.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a share group may set.";
+        "group.share.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of share groups.";
+        "group.share.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a share group may set.";
+        "group.share.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a share group may set.";
+        "group.share.max.size": Int = "200", between(1, 1000) => "Most members of one share group.";
+        "group.share.max.share.sessions": Int = "2000", at_least(1) => "Share sessions of a broker.";
+        "group.share.delivery.count.limit": Int = "5", between(2, 10) => "Times a record is delivered before it is given up.";
+        "group.share.min.delivery.count.limit": Int = "2", between(2, 5) => "Lower bound of a group's own delivery limit.";
+        "group.share.max.delivery.count.limit": Int = "10", between(5, 25) => "Upper bound of a group's own delivery limit.";
+        "group.share.record.lock.duration.ms": Int = "30000", between(1000, 3600000) => "How long a delivered record is locked for its consumer.";
+        "group.share.min.record.lock.duration.ms": Int = "15000", between(1000, 30000) => "Lower bound of a group's own lock time.";
+        "group.share.max.record.lock.duration.ms": Int = "60000", between(30000, 3600000) => "Upper bound of a group's own lock time.";
+        "group.share.partition.max.record.locks": Int = "2000", between(100, 10000) => "Records of a partition that may be locked at the same time.";
+        "group.share.min.partition.max.record.locks": Int = "100", between(100, 2000) => "Lower bound of a group's own number of locks.";
+        "group.share.max.partition.max.record.locks": Int = "4000", between(2000, 10000) => "Upper bound of a group's own number of locks.";
+        "group.share.assignors": List = "simple" => "Assignors of share groups.";
+        "group.share.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a share group.";
+        "group.share.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
+        "group.share.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
+        "group.share.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
+        "group.share.initialize.retry.interval.ms": Int = "30000", at_least(1).internal() => "How long a failed set-up of a share partition waits before its next try.";
+        "group.share.persister.class.name": Text = "org.apache.kafka.server.share.persister.DefaultStatePersister", internal() => "Class that stores the state of share groups.";
+        "group.share.dlq.manager.class.name": Text = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", internal() => "Class that writes to dead-letter topics.";
+        "errors.deadletterqueue.auto.create.topics.enable": Boolean = "false", cluster_wide() => "Whether dead-letter topics of share groups are made when missing.";
+        "errors.deadletterqueue.topic.name.prefix": Text = "dlq.", cluster_wide() => "Prefix that names of dead-letter topics must have.";
+        "share.coordinator.state.topic.num.partitions": Int = "50", at_least(1) => "Partitions of `__share_group_state`.";
+        "share.coordinator.state.topic.replication.factor": Short = "3", default_here("1").at_least(1) => "Replicas of `__share_group_state`.";
+        "share.coordinator.state.topic.min.isr": Short = "2", default_here("1").at_least(1) => "min.insync.replicas of `__share_group_state`.";
+        "share.coordinator.state.topic.segment.bytes": Int = "104857600", at_least(1) => "Segment size of `__share_group_state`.";
+        "share.coordinator.state.topic.compression.codec": Int = "0" => "Codec of the batches in `__share_group_state`.";
+        "share.coordinator.state.topic.prune.interval.ms": Int = "300000", at_least(1).internal() => "How often superseded records of `__share_group_state` are removed.";
+        "share.coordinator.snapshot.update.records.per.snapshot": Int = "500", between(0, 500) => "Updates of share state between two snapshots.";
+        "share.coordinator.cold.partition.snapshot.interval.ms": Int = "300000", at_least(1).internal() => "How often share state without updates gets a snapshot.";
+        "share.coordinator.write.timeout.ms": Int = "5000", at_least(1) => "How long a write of share state may wait for its replicas.";
+        "share.coordinator.load.buffer.size": Int = "5242880", at_least(1) => "Bytes read at a time when share state is loaded.";
+        "share.coordinator.threads": Int = "1", at_least(1) => "Threads of the share coordinator.";
+        "share.coordinator.append.linger.ms": Int = "-1", at_least(-1) => "How long the share coordinator gathers writes; -1 adapts to the load.";
+        "share.coordinator.cached.buffer.max.bytes": Int = "1048588", at_least(524288).cluster_wide() => "Buffer the share coordinator keeps for its next write.";
+        "share.fetch.purgatory.purge.interval.requests": Int = "1000" => "How often finished share fetches are cleared from the purgatory.";
+    }
+    METRICS {
+        "metric.reporters": List = "org.apache.kafka.common.metrics.JmxReporter", cluster_wide() => "Classes that report metrics.";
+        "kafka.metrics.reporters": List = "" => "Classes that report the older metrics.";
+        "kafka.metrics.polling.interval.secs": Int = "10", at_least(1) => "How often the older reporters are called.";
+        "telemetry.max.bytes": Int = "1048576", at_least(1) => "Largest set of metrics a client may push.";
+    }
+    QUOTAS {
+        "quota.window.num": Int = "11", at_least(1) => "Samples kept for client quotas.";
+        "quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for client quotas.";
+        "alter.log.dirs.replication.quota.window.num": Int = "11", at_least(1) => "Samples kept for the quota on moves between directories.";
+        "alter.log.dirs.replication.quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for the quota on moves between directories.";
+        "controller.quota.window.num": Int = "11", at_least(1) => "Samples kept for the quota on controller changes.";
+        "controller.quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for the quota on controller changes.";
+        "client.quota.callback.class": Class, refused_unless_default() => "Class that decides on client quotas.";
+        "replica.alter.log.dirs.io.max.bytes.per.second": Long = "9223372036854775807", at_least(0).cluster_wide().internal() => "Bytes a second for moves between directories.";
+    }
+    REMOTE {
+        "remote.log.storage.system.enable": Boolean = "false", refused_unless_default() => "Whether closed segments move to remote storage.";
+        "remote.fetch.max.wait.ms": Int = "500", at_least(1).cluster_wide() => "How long a fetch may wait for remote storage.";
+        "remote.list.offsets.request.timeout.ms": Long = "30000", at_least(1).cluster_wide() => "How long a look-up by timestamp may wait for remote storage.";
+        "remote.log.index.file.cache.total.size.bytes": Long = "1073741824", at_least(1).cluster_wide() => "Disk space for cached remote indexes.";
+        "remote.log.index.file.cache.ttl.ms": Long = "900000", at_least(-1).internal() => "How long an unused remote index stays cached.";
+        "remote.log.manager.copier.thread.pool.size": Int = "10", at_least(1).cluster_wide() => "Threads that copy segments to remote storage.";
+        "remote.log.manager.copy.max.bytes.per.second": Long = "9223372036854775807", at_least(1).cluster_wide() => "Bytes a second copied to remote storage.";
+        "remote.log.manager.copy.quota.window.num": Int = "11", at_least(1) => "Samples kept for that quota.";
+        "remote.log.manager.copy.quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for that quota.";
+        "remote.log.manager.expiration.thread.pool.size": Int = "10", at_least(1).cluster_wide() => "Threads that delete expired remote segments.";
+        "remote.log.manager.fetch.max.bytes.per.second": Long = "9223372036854775807", at_least(1).cluster_wide() => "Bytes a second read from remote storage.";
+        "remote.log.manager.fetch.quota.window.num": Int = "11", at_least(1) => "Samples kept for that quota.";
+        "remote.log.manager.fetch.quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for that quota.";
+        "remote.log.manager.follower.thread.pool.size": Int = "2", at_least(1).cluster_wide() => "Threads of followers that read the highest remote offset.";
+        "remote.log.manager.task.interval.ms": Long = "30000", at_least(1) => "How often remote storage is worked on.";
+        "remote.log.manager.task.retry.backoff.ms": Long = "500", at_least(1).internal() => "First wait before failed remote work is tried again.";
+        "remote.log.manager.task.retry.backoff.max.ms": Long = "30000", at_least(1).internal() => "Longest wait before failed remote work is tried again.";
+        "remote.log.manager.task.retry.jitter": Double = "0.2", between_real(0.0, 0.5).internal() => "Random share of that wait.";
+        "remote.log.manager.thread.pool.size": Int = "2", at_least(1) => "Older name of `remote.log.manager.follower.thread.pool.size`.";
+        "remote.log.metadata.custom.metadata.max.bytes": Int = "128", at_least(0) => "Largest custom metadata of a remote segment.";
+        "remote.log.metadata.manager.class.name": Text = "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager", not_empty() => "Class that keeps the metadata of remote segments.";
+        "remote.log.metadata.manager.class.path": Text => "Where that class is found.";
+        "remote.log.metadata.manager.impl.prefix": Text = "rlmm.config.", not_empty() => "Prefix of that class's own keys.";
+        "remote.log.metadata.manager.listener.name": Text, not_empty() => "Listener that class connects to.";
+        "remote.log.reader.max.pending.tasks": Int = "100", at_least(1) => "Reads from remote storage that may wait.";
+        "remote.log.reader.threads": Int = "10", at_least(1).cluster_wide() => "Threads that read from remote storage.";
+        "remote.log.storage.manager.class.name": Text, not_empty() => "Class that stores remote segments.";
+        "remote.log.storage.manager.class.path": Text => "Where that class is found.";
+        "remote.log.storage.manager.impl.prefix": Text = "rsm.config.", not_empty() => "Prefix of that class's own keys.";
+        "follower.fetch.last.tiered.offset.enable": Boolean = "false", cluster_wide() => "Whether an empty follower begins after the last remote offset.";
+    }
+    SECURITY {
+        "authorizer.class.name": Text = "", refused_unless_default() => "Class that decides who may do what.";
+        "principal.builder.class": Class = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", per_broker().refused_unless_default() => "Class that turns a login into a principal.";
+        "security.providers": Text, refused_unless_default() => "Classes that add security algorithms.";
+        "delegation.token.secret.key": Password, refused_unless_default() => "Secret that signs delegation tokens.";
+        "delegation.token.max.lifetime.ms": Long = "604800000", at_least(1) => "Longest life of a delegation token.";
+        "delegation.token.expiry.time.ms": Long = "86400000", at_least(1) => "Life of a delegation token before it must be renewed.";
+        "delegation.token.expiry.check.interval.ms": Long = "3600000", at_least(1) => "How often expired delegation tokens are removed.";
+    }
+    SSL {
+        "ssl.keystore.location": Text, per_broker() => "File of the key store.";
+        "ssl.keystore.password": Password, per_broker() => "Password of the key store.";
+        "ssl.keystore.type": Text = "JKS", per_broker() => "Format of the key store.";
+        "ssl.keystore.key": Password, per_broker() => "Private key in PEM form.";
+        "ssl.keystore.certificate.chain": Password, per_broker() => "Certificate chain in PEM form.";
+        "ssl.key.password": Password, per_broker() => "Password of the private key.";
+        "ssl.truststore.location": Text, per_broker() => "File of the trust store.";
+        "ssl.truststore.password": Password, per_broker() => "Password of the trust store.";
+        "ssl.truststore.type": Text = "JKS", per_broker() => "Format of the trust store.";
+        "ssl.truststore.certificates": Password, per_broker() => "Trusted certificates in PEM form.";
+        "ssl.client.auth": Text = "none", one_of(&["required", "requested", "none"]).per_broker() => "Whether clients must show a certificate.";
+        "ssl.enabled.protocols": List = "TLSv1.2,TLSv1.3", per_broker() => "TLS versions that are offered.";
+        "ssl.protocol": Text = "TLSv1.3", per_broker() => "TLS version that is preferred.";
+        "ssl.cipher.suites": List = "", per_broker() => "Cipher suites that are offered.";
+        "ssl.provider": Text, per_broker() => "Security provider of TLS.";
+        "ssl.keymanager.algorithm": Text = "SunX509", per_broker() => "Algorithm of the key manager.";
+        "ssl.trustmanager.algorithm": Text = "PKIX", per_broker() => "Algorithm of the trust manager.";
+        "ssl.secure.random.implementation": Text, per_broker() => "Source of random numbers for TLS.";
+        "ssl.endpoint.identification.algorithm": Text = "https", per_broker() => "How a server's name is checked against its certificate.";
+        "ssl.engine.factory.class": Class, per_broker() => "Class that makes TLS engines.";
+        "ssl.principal.mapping.rules": Text = "DEFAULT" => "Rules that make principals of certificate names.";
+        "ssl.allow.dn.changes": Boolean = "false" => "Whether a new key store may carry another distinguished name.";
+        "ssl.allow.san.changes": Boolean = "false" => "Whether a new key store may lack alternative names of the old one.";
+    }
+    SASL {
+        "sasl.enabled.mechanisms": List = "GSSAPI", per_broker() => "SASL mechanisms offered to clients.";
+        "sasl.jaas.config": Password, per_broker() => "JAAS settings of SASL connections.";
+        "sasl.mechanism.inter.broker.protocol": Text = "GSSAPI", per_broker() => "SASL mechanism among brokers.";
+        "sasl.mechanism.controller.protocol": Text = "GSSAPI" => "SASL mechanism towards controllers.";
+        "sasl.server.callback.handler.class": Class => "Class that answers the server's SASL callbacks.";
+        "sasl.client.callback.handler.class": Class => "Class that answers the client's SASL callbacks.";
+        "sasl.login.callback.handler.class": Class => "Class that answers the login's SASL callbacks.";
+        "sasl.login.class": Class => "Class that logs in.";
+        "sasl.server.max.receive.size": Int = "524288" => "Largest SASL token.";
+        "sasl.kerberos.service.name": Text, per_broker() => "Kerberos name of the broker's service.";
+        "sasl.kerberos.kinit.cmd": Text = "/usr/bin/kinit", per_broker() => "Path of kinit.";
+        "sasl.kerberos.min.time.before.relogin": Long = "60000", per_broker() => "Least time between two Kerberos logins.";
+        "sasl.kerberos.principal.to.local.rules": List = "DEFAULT", per_broker() => "Rules that make short names of Kerberos principals.";
+        "sasl.kerberos.ticket.renew.jitter": Double = "0.05", per_broker() => "Random share of the Kerberos renewal time.";
+        "sasl.kerberos.ticket.renew.window.factor": Double = "0.8", per_broker() => "Share of a ticket's life after which it is renewed.";
+        "sasl.login.connect.timeout.ms": Int => "How long a connection to the login provider may take.";
+        "sasl.login.read.timeout.ms": Int => "How long the login provider may take to answer.";
+        "sasl.login.refresh.buffer.seconds": Short = "300", per_broker() => "Least time before expiry at which a login is renewed.";
+        "sasl.login.refresh.min.period.seconds": Short = "60", per_broker() => "Least time between two renewals of a login.";
+        "sasl.login.refresh.window.factor": Double = "0.8", per_broker() => "Share of a login's life after which it is renewed.";
+        "sasl.login.refresh.window.jitter": Double = "0.05", per_broker() => "Random share of the renewal time.";
+        "sasl.login.retry.backoff.ms": Long = "100" => "First wait before a failed login is tried again.";
+        "sasl.login.retry.backoff.max.ms": Long = "10000" => "Longest wait before a failed login is tried again.";
+        "sasl.oauthbearer.allow.unverified.audience": Boolean = "false" => "Whether tokens for any audience are taken.";
+        "sasl.oauthbearer.allow.unverified.issuer": Boolean = "false" => "Whether tokens of any issuer are taken.";
+        "sasl.oauthbearer.assertion.algorithm": Text = "RS256", one_of_ignoring_case(&["ES256", "RS256"]) => "Algorithm that signs assertions.";
+        "sasl.oauthbearer.assertion.claim.aud": Text => "Audience claim of assertions.";
+        "sasl.oauthbearer.assertion.claim.exp.seconds": Int = "300", between(0, 86400) => "Life of an assertion.";
+        "sasl.oauthbearer.assertion.claim.iss": Text => "Issuer claim of assertions.";
+        "sasl.oauthbearer.assertion.claim.jti.include": Boolean = "false" => "Whether assertions get an id.";
+        "sasl.oauthbearer.assertion.claim.nbf.seconds": Int = "60", between(0, 3600) => "How far back an assertion is valid.";
+        "sasl.oauthbearer.assertion.claim.sub": Text => "Subject claim of assertions.";
+        "sasl.oauthbearer.assertion.file": Text => "File with a ready assertion.";
+        "sasl.oauthbearer.assertion.private.key.file": Text => "File with the key that signs assertions.";
+        "sasl.oauthbearer.assertion.private.key.passphrase": Password => "Passphrase of that key.";
+        "sasl.oauthbearer.assertion.template.file": Text => "File with a template for assertions.";
+        "sasl.oauthbearer.client.credentials.client.id": Text => "Client id for the credentials grant.";
+        "sasl.oauthbearer.client.credentials.client.secret": Password => "Client secret for the credentials grant.";
+        "sasl.oauthbearer.clock.skew.seconds": Int = "30" => "Clock difference that is allowed.";
+        "sasl.oauthbearer.expected.audience": List = "" => "Audiences that tokens must name.";
+        "sasl.oauthbearer.expected.issuer": Text => "Issuer that tokens must name.";
+        "sasl.oauthbearer.jwks.endpoint.url": Text => "Where the provider's keys are found.";
+        "sasl.oauthbearer.jwks.endpoint.refresh.ms": Long = "3600000" => "How often the provider's keys are fetched.";
+        "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms": Long = "100" => "First wait before a failed fetch of keys is tried again.";
+        "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": Long = "10000" => "Longest wait before a failed fetch of keys is tried again.";
+        "sasl.oauthbearer.jwt.retriever.class": Class = "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever" => "Class that gets tokens.";
+        "sasl.oauthbearer.jwt.validator.class": Class = "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator" => "Class that checks tokens.";
+        "sasl.oauthbearer.scope": Text => "Scope asked for with a token.";
+        "sasl.oauthbearer.scope.claim.name": Text = "scope" => "Claim that holds the scope.";
+        "sasl.oauthbearer.sub.claim.name": Text = "sub" => "Claim that holds the subject.";
+        "sasl.oauthbearer.token.endpoint.url": Text => "Where tokens are got.";
+    }
+}

@@ -11,12 +11,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{ControllerError, ControllerNode, QuorumServer, QuorumStatus, QuorumView};
 
-/// What became of a request when it was judged.
+/// The outcome of a request: the records to write and the response.
 #[derive(Debug)]
 pub struct Decision<R> {
     /// What changes, all of it or nothing. May be empty.
     pub records: Vec<MetadataRecord>,
-    /// What the requester is told once the records are durable and published.
+    /// What the requester gets once the records are durable and published.
     pub response: R,
 }
 
@@ -30,23 +30,12 @@ impl<R> Decision<R> {
     }
 }
 
-/// Releases one request's response, or tells it why there is none.
-pub(super) type Release = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
-
-/// Decides a request against an image and the time in ms, or tells its requester why it is not decided.
-pub(super) type Judge = Box<
-    dyn FnOnce(
-            Result<(&ClusterImage, i64), ControllerError>,
-        ) -> Option<(Vec<MetadataRecord>, Release)>
-        + Send,
->;
-
 /// Submits requests to this node's controller and reads the latest image; every node has one, also a node without the
 /// controller role. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ControllerHandle {
     /// `None` without the controller role.
-    requests: Option<mpsc::Sender<Judge>>,
+    requests: Option<mpsc::Sender<Box<dyn ChangeRequest>>>,
     publisher: Arc<MetadataPublisher>,
     quorum: Arc<QuorumView>,
     broker_epoch: Arc<watch::Sender<BrokerEpoch>>,
@@ -67,7 +56,7 @@ impl ControllerHandle {
     }
 
     pub(super) fn new(
-        requests: mpsc::Sender<Judge>,
+        requests: mpsc::Sender<Box<dyn ChangeRequest>>,
         publisher: Arc<MetadataPublisher>,
         quorum: Arc<QuorumView>,
         server: Arc<QuorumServer>,
@@ -99,12 +88,12 @@ impl ControllerHandle {
         *self.broker_epoch.borrow()
     }
 
-    /// The epoch of this run of the broker, and word of each change.
+    /// The epoch of this run of the broker, as a watch.
     pub fn watch_broker_epoch(&self) -> watch::Receiver<BrokerEpoch> {
         self.broker_epoch.subscribe()
     }
 
-    /// Notes the epoch that this run of the broker was registered with.
+    /// Sets the epoch that this run of the broker was registered with.
     pub fn set_broker_epoch(&self, epoch: BrokerEpoch) {
         self.broker_epoch.send_replace(epoch);
     }
@@ -134,7 +123,7 @@ impl ControllerHandle {
         self.has_controller_role() && self.quorum.is_active()
     }
 
-    /// The active controller, and word of each change of it.
+    /// The active controller, as a watch of it.
     pub fn active_controller(&self) -> watch::Receiver<Option<ControllerNode>> {
         self.quorum.active_controller()
     }
@@ -144,49 +133,78 @@ impl ControllerHandle {
         self.quorum.status(now_ms)
     }
 
-    /// Has `judge` decide against the latest image, on the controller's thread and in the order of submission; waits
-    /// until its records are durable and published, then gives its response. `judge` also gets the time in ms. A node
-    /// that is not the active controller refuses with [`ControllerError::NotController`].
+    /// Runs `decide` on the latest image and the time in ms, on the controller's thread and in the order of submission;
+    /// waits until its records are durable and published, then returns its response. A node that is not the active
+    /// controller refuses with [`ControllerError::NotController`].
     ///
     /// Dropping the future does not take the request back.
     pub fn submit<R, F>(
         &self,
-        judge: F,
+        decide: F,
     ) -> impl Future<Output = Result<R, ControllerError>> + Send + 'static
     where
         R: Send + 'static,
         F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send + 'static,
     {
-        let (sender, receiver) = oneshot::channel::<Result<R, ControllerError>>();
-        let judge: Judge = Box::new(move |asked| {
-            let (image, now_ms) = match asked {
-                Ok(asked) => asked,
-                Err(error) => {
-                    // A requester that is gone does not read why.
-                    let _ = sender.send(Err(error));
-                    return None;
-                }
-            };
-            let Ok(decision) = catch_unwind(AssertUnwindSafe(|| judge(image, now_ms))) else {
-                // The panic hook has logged the message and the place.
-                let _ = sender.send(Err(ControllerError::Panicked));
-                return None;
-            };
-            let response = decision.response;
-            // A requester that is gone does not read its response.
-            let release: Release =
-                Box::new(move |result| drop(sender.send(result.map(|()| response))));
-            Some((decision.records, release))
-        });
+        let (sender, receiver) = oneshot::channel();
+        let request: Box<dyn ChangeRequest> = Box::new(Submitted { decide, sender });
         let requests = self.requests.clone().filter(|_| self.quorum.is_active());
         let leader = self.quorum.leader_id();
         async move {
             let requests = requests.ok_or(ControllerError::NotController { leader })?;
             requests
-                .send(judge)
+                .send(request)
                 .await
                 .map_err(|_| ControllerError::Stopping)?;
             receiver.await.unwrap_or(Err(ControllerError::Stopping))
         }
+    }
+}
+
+/// A submitted request in the queue of the controller's thread, which calls one of the two methods.
+pub(super) trait ChangeRequest: Send {
+    /// Returns the records to write and what to call afterwards; `None` if the request has been answered already.
+    fn decide(
+        self: Box<Self>,
+        image: &ClusterImage,
+        now_ms: i64,
+    ) -> Option<(Vec<MetadataRecord>, Release)>;
+
+    /// Answers with `error`, without deciding.
+    fn refuse(self: Box<Self>, error: ControllerError);
+}
+
+/// Sends a request's response once its records are published, or the error if they are not.
+pub(super) type Release = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
+
+struct Submitted<F, R> {
+    decide: F,
+    /// Sending fails only if the requester has stopped waiting, which is no error.
+    sender: oneshot::Sender<Result<R, ControllerError>>,
+}
+
+impl<F, R> ChangeRequest for Submitted<F, R>
+where
+    R: Send + 'static,
+    F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send,
+{
+    fn decide(
+        self: Box<Self>,
+        image: &ClusterImage,
+        now_ms: i64,
+    ) -> Option<(Vec<MetadataRecord>, Release)> {
+        let Self { decide, sender } = *self;
+        let decided = catch_unwind(AssertUnwindSafe(|| decide(image, now_ms)));
+        let Ok(Decision { records, response }) = decided else {
+            // The panic hook has logged the message and the location.
+            let _ = sender.send(Err(ControllerError::Panicked));
+            return None;
+        };
+        let release: Release = Box::new(|written| drop(sender.send(written.map(|()| response))));
+        Some((records, release))
+    }
+
+    fn refuse(self: Box<Self>, error: ControllerError) {
+        let _ = self.sender.send(Err(error));
     }
 }

@@ -13,7 +13,7 @@ use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use super::handle::{Judge, Release};
+use super::handle::{ChangeRequest, Release};
 use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
 use super::start::first_records;
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
@@ -71,7 +71,7 @@ pub(super) struct WriterState {
     begin_due: Option<Instant>,
     in_flight: Option<InFlight>,
     /// Requests that wait for the entry before them.
-    waiting: VecDeque<Judge>,
+    waiting: VecDeque<Box<dyn ChangeRequest>>,
     last_number: u64,
     is_stopping: bool,
     failed: Option<Arc<str>>,
@@ -156,11 +156,11 @@ impl Writer {
     /// Runs until it is told to stop; serves what was submitted before that.
     pub(super) async fn run(
         mut self,
-        mut requests: mpsc::Receiver<Judge>,
+        mut requests: mpsc::Receiver<Box<dyn ChangeRequest>>,
         mut events: mpsc::UnboundedReceiver<QuorumEvent>,
     ) {
         let mut reserve_due = clock::now() + RESERVE_PAUSE;
-        let mut judges = Vec::with_capacity(MAX_GROUP);
+        let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
             let is_waiting = self.state.in_flight.is_some();
             let begin_due = self.state.begin_due;
@@ -182,11 +182,11 @@ impl Writer {
                     }
                     None => break,
                 },
-                count = requests.recv_many(&mut judges, MAX_GROUP), if takes_requests => {
+                count = requests.recv_many(&mut received, MAX_GROUP), if takes_requests => {
                     if count == 0 {
                         break;
                     }
-                    self.state.waiting.extend(judges.drain(..));
+                    self.state.waiting.extend(received.drain(..));
                     self.advance();
                 }
                 () = begin => {
@@ -363,8 +363,8 @@ impl Writer {
     }
 
     fn refuse_waiting(&mut self, error: &ControllerError) {
-        for judge in self.state.waiting.drain(..) {
-            judge(Err(error.clone()));
+        for request in self.state.waiting.drain(..) {
+            request.refuse(error.clone());
         }
     }
 
@@ -411,10 +411,10 @@ impl Writer {
         let now_ms = now_ms();
         let mut group = Group::new(&self.image, self.state.role.epoch);
         while group.releases.len() < MAX_GROUP && group.batches.len() < MAX_GROUP_BYTES {
-            let Some(judge) = self.state.waiting.pop_front() else {
+            let Some(request) = self.state.waiting.pop_front() else {
                 break;
             };
-            let Some((records, release)) = judge(Ok((&group.image, now_ms))) else {
+            let Some((records, release)) = request.decide(&group.image, now_ms) else {
                 continue;
             };
             match group.add(&records, now_ms) {

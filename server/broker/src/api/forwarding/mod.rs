@@ -60,11 +60,11 @@ async fn send_envelope(
     match channel.call(&envelope).await {
         Ok(response) => open_envelope(ctx, response),
         Err(error @ ChannelError::TimedOut { .. }) => {
-            tracing::warn!(api_key = ctx.api_key, %error, "request was not handed on in time");
+            tracing::warn!(api_key = ctx.api_key, %error, "request was not forwarded in time");
             Err(ResponseError::RequestTimedOut)
         }
         Err(error) => {
-            tracing::error!(api_key = ctx.api_key, %error, "request could not be handed on");
+            tracing::error!(api_key = ctx.api_key, %error, "request could not be forwarded");
             Err(ResponseError::UnknownServerError)
         }
     }
@@ -99,7 +99,7 @@ fn open_envelope(
             tracing::error!(
                 api_key = ctx.api_key,
                 error_code = response.error_code,
-                "the controller does not take what this broker hands on"
+                "the controller rejected a forwarded request"
             );
             ResponseError::UnknownServerError
         })?;
@@ -109,7 +109,7 @@ fn open_envelope(
             api_key = ctx.api_key,
             correlation_id = ctx.correlation_id,
             ?answers,
-            "the controller answers another request than was handed on"
+            "the controller answers another request than was forwarded"
         );
         return Err(ResponseError::UnknownServerError);
     }

@@ -5,7 +5,9 @@ use super::*;
 #[test]
 fn forgotten_producer_may_go_on_with_any_sequence() {
     let options = BrokerOptions::new()
+        // Highwater expires producers when it checks retention.
         .set("log.initial.task.delay.ms", 100)
+        .set("log.retention.check.interval.ms", 200)
         .set("producer.id.expiration.ms", 5000)
         .set("producer.id.expiration.check.interval.ms", 100);
     for_each_broker_with(&options, |broker| {

@@ -145,7 +145,7 @@ impl Served {
                 let decoded = RequestKind::decode(key, &mut body, self.version);
                 decoded
                     .map(drop)
-                    .map_err(|error| DecodeError::Body(error.to_string()))
+                    .map_err(|error| DecodeError::Body(format!("{error:#}")))
             }
         }
     }
@@ -427,7 +427,7 @@ proptest! {
         if let Ok(mut body) = checked(shape.api_key, *version, Bytes::from(bytes)) {
             let decoded = RequestKind::decode(*key, &mut body, *version);
             if let Err(error) = decoded {
-                prop_assert!(!error.to_string().contains("ot enough bytes"), "{key:?} v{version}: {error}");
+                prop_assert!(!format!("{error:#}").contains("ot enough bytes"), "{key:?} v{version}: {error}");
             }
         }
     }

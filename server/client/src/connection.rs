@@ -5,20 +5,21 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use highwater_host::net::Stream;
 use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
+use super::endpoint::Endpoint;
 use super::request::{EncodedRequest, api, decode_response};
 use super::state::State;
 use super::{ClientConfig, ClientError};
 
 /// A connection to one node. Requests are pipelined; a response that is late or out of order closes it for all.
 pub struct Connection {
-    address: Arc<str>,
-    config: Arc<ClientConfig>,
+    endpoint: Endpoint,
     permits: Arc<Semaphore>,
     state: Mutex<State>,
 }
@@ -26,10 +27,13 @@ pub struct Connection {
 impl Connection {
     /// Takes over a connected socket. `address` is what errors call the node.
     pub fn new(stream: TcpStream, address: Arc<str>, config: Arc<ClientConfig>) -> Self {
+        Self::over(stream.into(), address, config)
+    }
+
+    pub(crate) fn over(stream: Stream, address: Arc<str>, config: Arc<ClientConfig>) -> Self {
         Connection {
-            address,
             permits: Arc::new(Semaphore::new(config.max_in_flight)),
-            config,
+            endpoint: Endpoint { address, config },
             state: Mutex::new(State::new(stream)),
         }
     }
@@ -50,20 +54,20 @@ impl Connection {
         decode_response::<R>(frame, version).map_err(|reason| {
             self.close(&format!("a response of {} does not parse", api::<R>()));
             ClientError::Decode {
-                address: self.address.clone(),
+                address: self.endpoint.address.clone(),
                 api: api::<R>(),
                 reason,
             }
         })
     }
 
-    /// As [`call`](Self::call), but gives the response frame as it came: header and body, without the length prefix.
+    /// As [`call`](Self::call), but returns the response frame as it came: header and body, without the length prefix.
     pub async fn exchange<R: Request>(
         &self,
         request: &R,
         version: i16,
     ) -> Result<Bytes, ClientError> {
-        let encoded = EncodedRequest::new(request, version, &self.config.client_id)?;
+        let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
         self.within_limit(api::<R>(), self.send(encoded)).await
     }
 
@@ -81,7 +85,7 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<(), ClientError> {
-        let encoded = EncodedRequest::new(request, version, &self.config.client_id)?;
+        let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
         let writing = async {
             let _permit = self.permit().await?;
             let ticket = self.state.lock().begin_unanswered(encoded)?;
@@ -101,13 +105,13 @@ impl Connection {
         api: &'static str,
         work: impl Future<Output = Result<T, ClientError>>,
     ) -> Result<T, ClientError> {
-        let limit = self.config.request_timeout;
+        let limit = self.endpoint.config.request_timeout;
         match timeout(limit, work).await {
             Ok(result) => result,
             Err(_) => {
                 self.close(&format!("{api} timed out"));
                 Err(ClientError::TimedOut {
-                    address: self.address.clone(),
+                    address: self.endpoint.address.clone(),
                     api,
                     timeout: limit,
                 })
@@ -117,7 +121,7 @@ impl Connection {
 
     async fn permit(&self) -> Result<OwnedSemaphorePermit, ClientError> {
         let permit = Arc::clone(&self.permits).acquire_owned().await;
-        permit.map_err(|_| self.closed_error("it takes no more requests"))
+        permit.map_err(|_| self.endpoint.closed_error("it takes no more requests"))
     }
 
     async fn send(&self, request: EncodedRequest) -> Result<Bytes, ClientError> {
@@ -131,20 +135,9 @@ impl Connection {
         poll_fn(|cx| pending.poll(cx)).await
     }
 
-    pub(super) fn config(&self) -> &ClientConfig {
-        &self.config
-    }
-
-    pub(super) fn closed_error(&self, reason: &str) -> ClientError {
-        ClientError::Closed {
-            address: self.address.clone(),
-            reason: reason.into(),
-        }
-    }
-
     /// Ends the connection. Requests that wait for a response get an error with `reason`.
     pub fn close(&self, reason: &str) {
-        let error = self.closed_error(reason);
+        let error = self.endpoint.closed_error(reason);
         self.state.lock().close(error);
     }
 
@@ -152,7 +145,7 @@ impl Connection {
     pub fn is_closed(&self) -> bool {
         let mut state = self.state.lock();
         if let Some(found) = state.find_silent_end() {
-            state.close(self.closed_error(found));
+            state.close(self.endpoint.closed_error(found));
         }
         state.is_closed()
     }
@@ -169,7 +162,7 @@ impl Pending<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes, ClientError>> {
         let connection = self.connection;
         let mut state = connection.state.lock();
-        let polled = state.poll_response(self.correlation_id, connection, cx);
+        let polled = state.poll_response(self.correlation_id, &connection.endpoint, cx);
         self.is_done = polled.is_ready();
         polled
     }
@@ -193,7 +186,7 @@ struct Writing<'a> {
 impl Writing<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ClientError>> {
         let mut state = self.connection.state.lock();
-        let polled = state.poll_written(self.ticket, self.connection, cx);
+        let polled = state.poll_written(self.ticket, &self.connection.endpoint, cx);
         self.is_done = polled.is_ready();
         polled
     }

@@ -6,6 +6,7 @@
 //! cost no hand-over between tasks, and a connection that nobody uses costs nothing.
 
 mod connection;
+mod endpoint;
 mod error;
 mod peer;
 mod request;

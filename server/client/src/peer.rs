@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
+use highwater_host::net::{self, Stream};
 use highwater_host::{clock, random};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Request, StrBytes};
-use socket2::SockRef;
-use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -81,7 +80,7 @@ impl Client {
     }
 
     /// As [`call`](Self::call), for a request that is another in each version: `make` gets the highest within
-    /// `versions` that the node serves. Gives that version with the response.
+    /// `versions` that the node serves. Returns that version with the response.
     pub async fn call_within<R: Request>(
         &self,
         versions: RangeInclusive<i16>,
@@ -93,7 +92,7 @@ impl Client {
         Ok((version, response))
     }
 
-    /// As [`call`](Self::call), but gives the version and the response frame as it came: header and body.
+    /// As [`call`](Self::call), but returns the version and the response frame as it came: header and body.
     pub async fn exchange<R: Request>(&self, request: &R) -> Result<(i16, Bytes), ClientError> {
         let negotiated = self.negotiated().await?;
         let version = self.version::<R>(&negotiated, encodable::<R>())?;
@@ -193,11 +192,11 @@ impl Client {
             }
             Err(error) => {
                 attempts.failures = attempts.failures.saturating_add(1);
-                let rest = self
+                let backoff = self
                     .config
                     .reconnect_backoff
                     .after(attempts.failures, random::u32());
-                attempts.not_before = Some(clock::now() + rest);
+                attempts.not_before = Some(clock::now() + backoff);
                 Err(error)
             }
         }
@@ -212,7 +211,7 @@ impl Client {
             .await
             .map_err(|_| failed("no connection in time".to_owned()))?
             .map_err(|error| failed(error.to_string()))?;
-        let connection = Connection::new(stream, self.address.clone(), Arc::clone(&self.config));
+        let connection = Connection::over(stream, self.address.clone(), Arc::clone(&self.config));
         let versions = self.api_versions(&connection).await?;
         Ok(Negotiated {
             connection,
@@ -220,27 +219,12 @@ impl Client {
         })
     }
 
-    async fn open(&self) -> std::io::Result<TcpStream> {
-        let mut last_error = std::io::Error::other("the host has no address");
-        for address in resolve(&self.host, self.port, Fallback::Recent).await? {
-            let socket = match address.is_ipv4() {
-                true => TcpSocket::new_v4()?,
-                false => TcpSocket::new_v6()?,
-            };
-            if let Some(bytes) = self.config.socket_receive_buffer_bytes {
-                // Before connecting: the window is agreed on then.
-                SockRef::from(&socket).set_recv_buffer_size(bytes)?;
-            }
-            match socket.connect(address).await {
-                Ok(stream) => {
-                    stream.set_nodelay(true)?;
-                    SockRef::from(&stream).set_keepalive(true)?;
-                    return Ok(stream);
-                }
-                Err(error) => last_error = error,
-            }
-        }
-        Err(last_error)
+    async fn open(&self) -> std::io::Result<Stream> {
+        let addresses = resolve(&self.host, self.port, Fallback::Recent).await?;
+        let stream = net::connect(&addresses, self.config.socket_receive_buffer_bytes).await?;
+        stream.enable_nodelay()?;
+        stream.enable_keepalive()?;
+        Ok(stream)
     }
 
     /// Asks which versions the node serves; a node that is older than the question names its own version of it

@@ -8,7 +8,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 
 use super::ClientError;
 
-/// Where the correlation id lies: behind the length prefix, the api key and the version.
+/// Where the correlation id is: behind the length prefix, the api key and the version.
 const CORRELATION_ID_POSITION: usize = 4 + 2 + 2;
 /// Bytes of the length prefix.
 const LENGTH_BYTES: usize = 4;

@@ -6,11 +6,12 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use highwater_host::clock;
+use highwater_host::net::{self, ResolverId};
+use highwater_host::{clock, task};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -23,7 +24,8 @@ const RECENT: Duration = Duration::from_secs(30);
 const SLOW_LOOKUP: Duration = Duration::from_secs(1);
 
 /// Shared by the process, since clients are often dropped after one failed attempt.
-static HOSTS: LazyLock<Mutex<HashMap<String, Host>>> = LazyLock::new(Mutex::default);
+static HOSTS: LazyLock<Mutex<HashMap<(ResolverId, String), CachedHost>>> =
+    LazyLock::new(Mutex::default);
 
 /// Which earlier result may be used in place of a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,9 +58,10 @@ pub fn prefetch(host: &str) {
     }
 }
 
-fn look_up(name: &str) -> Host {
-    let host = HOSTS.lock().entry(name.to_owned()).or_default().clone();
-    host.refresh(name, |name| Ok((name, 0).to_socket_addrs()?.collect()));
+fn look_up(name: &str) -> CachedHost {
+    let key = (ResolverId::current(), name.to_owned());
+    let host = HOSTS.lock().entry(key).or_default().clone();
+    host.refresh(name, |name| net::resolve(name, 0));
     host
 }
 
@@ -82,9 +85,9 @@ impl Lookups {
 }
 
 #[derive(Clone, Default)]
-struct Host(watch::Sender<Lookups>);
+struct CachedHost(watch::Sender<Lookups>);
 
-impl Host {
+impl CachedHost {
     /// Runs `lookup` unless one is running.
     fn refresh(
         &self,
@@ -102,17 +105,15 @@ impl Host {
         }
         let (host, name) = (self.clone(), name.to_owned());
         // Not a blocking task: a runtime that shuts down would wait for it.
-        let spawned = std::thread::Builder::new()
-            .name("resolver".to_owned())
-            .spawn(move || {
-                let result = lookup(&name);
-                let elapsed = start.elapsed();
-                let is_slow = elapsed > SLOW_LOOKUP;
-                if is_slow && !host.0.borrow().was_slow {
-                    tracing::warn!(host = name, ?elapsed, "name lookup is slow");
-                }
-                host.finish(result, is_slow);
-            });
+        let spawned = task::spawn_thread("resolver", move || {
+            let result = lookup(&name);
+            let elapsed = start.elapsed();
+            let is_slow = elapsed > SLOW_LOOKUP;
+            if is_slow && !host.0.borrow().was_slow {
+                tracing::warn!(host = name, ?elapsed, "name lookup is slow");
+            }
+            host.finish(result, is_slow);
+        });
         if let Err(error) = spawned {
             self.finish(Err(error), false);
         }
@@ -173,7 +174,7 @@ mod tests {
     }
 
     /// Starts a lookup that ends when it is sent its result.
-    fn slow_lookup(host: &Host) -> mpsc::Sender<Vec<SocketAddr>> {
+    fn slow_lookup(host: &CachedHost) -> mpsc::Sender<Vec<SocketAddr>> {
         let (answer, answered) = mpsc::channel();
         host.refresh("node", move |_| answered.recv().map_err(io::Error::other));
         answer
@@ -181,7 +182,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_lookup_that_outlasts_its_attempt_serves_the_next_ones() {
-        let host = Host::default();
+        let host = CachedHost::default();
         let first = slow_lookup(&host);
         assert!(host.addresses(Recent).now_or_never().is_none());
         assert!(
@@ -201,7 +202,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_old_or_withdrawn_address_is_only_the_last_known_one() {
-        let host = Host::default();
+        let host = CachedHost::default();
         host.finish(Ok(address(1)), false);
         let later = Instant::now() + RECENT;
         assert!(host.0.borrow().usable(Recent, later).is_none());

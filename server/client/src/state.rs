@@ -7,16 +7,17 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Buf, Bytes, BytesMut};
+use highwater_host::net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::endpoint::Endpoint;
 use super::request::EncodedRequest;
-use super::{ClientConfig, ClientError, Connection};
+use super::{ClientConfig, ClientError};
 
 /// Bytes of a response's length prefix.
 const LENGTH_BYTES: usize = 4;
-/// Room for what is read before a response's length is known.
+/// Space for what is read before a response's length is known.
 const READ_BYTES: usize = 4 * 1024;
 /// A buffer that had to be larger than this is given back once it is empty.
 const KEPT_BUFFER_BYTES: usize = 64 * 1024;
@@ -36,7 +37,7 @@ enum Exchange {
 /// What the requests of a connection share. Whoever polls a response does the reading and writing for all.
 pub(super) struct State {
     /// `None` once the connection is closed; then `closed` says why.
-    stream: Option<TcpStream>,
+    stream: Option<Stream>,
     closed: Option<ClientError>,
     unsent: VecDeque<Bytes>,
     /// Frames that were put in line so far, and how many of them the socket has taken.
@@ -56,7 +57,7 @@ pub(super) struct State {
 
 impl State {
     /// Of a connection with nothing on its way.
-    pub(super) fn new(stream: TcpStream) -> Self {
+    pub(super) fn new(stream: Stream) -> Self {
         State {
             stream: Some(stream),
             closed: None,
@@ -89,7 +90,7 @@ impl State {
     }
 
     /// As [`begin`](Self::begin), for a request that gets no response: it has the correlation id of the next one that
-    /// does, since those are consecutive. Gives the number of frames up to it.
+    /// does, since those are consecutive. Returns the number of frames up to it.
     pub(super) fn begin_unanswered(&mut self, request: EncodedRequest) -> Result<u64, ClientError> {
         if let Some(error) = &self.closed {
             return Err(error.clone());
@@ -106,11 +107,11 @@ impl State {
     pub(super) fn poll_written(
         &mut self,
         ticket: u64,
-        connection: &Connection,
+        endpoint: &Endpoint,
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), ClientError>> {
         if let Err(error) = self.flush(cx) {
-            self.close(connection.closed_error(&error.to_string()));
+            self.close(endpoint.closed_error(&error.to_string()));
         }
         if self.written >= ticket {
             if !self.unsent.is_empty() {
@@ -146,13 +147,13 @@ impl State {
     pub(super) fn poll_response(
         &mut self,
         correlation_id: i32,
-        connection: &Connection,
+        endpoint: &Endpoint,
         cx: &mut Context<'_>,
     ) -> Poll<Result<Bytes, ClientError>> {
         if !self.has_arrived(correlation_id)
-            && let Err(reason) = self.drive(correlation_id, connection.config(), cx)
+            && let Err(reason) = self.drive(correlation_id, &endpoint.config, cx)
         {
-            self.close(connection.closed_error(&reason));
+            self.close(endpoint.closed_error(&reason));
         }
         if let Some(response) = self.take(correlation_id) {
             self.hand_over(correlation_id);
@@ -285,7 +286,7 @@ impl State {
         Ok(())
     }
 
-    /// The next response that is here to its last byte; else makes room for it.
+    /// The next response that is here to its last byte; else makes space for it.
     fn next_frame(&mut self, max_response_bytes: usize) -> Result<Option<Bytes>, String> {
         let buffer = &mut self.read_buffer;
         let Some(prefix) = buffer.first_chunk::<LENGTH_BYTES>() else {
@@ -303,7 +304,7 @@ impl State {
             })?;
         let end = LENGTH_BYTES + frame_bytes;
         if buffer.len() < end {
-            // Pages that are not written to cost nothing, so the room for the whole response is taken at once.
+            // Pages that are not written to cost nothing, so the space for the whole response is taken at once.
             buffer.reserve(end - buffer.len());
             return Ok(None);
         }
@@ -343,7 +344,7 @@ impl State {
         if self.answered < self.exchanges.len() {
             return None;
         }
-        let stream = self.stream.as_ref()?;
+        let stream = self.stream.as_mut()?;
         match stream.try_read(&mut [0]) {
             Ok(0) => Some("the node closed it"),
             Ok(_) => Some("the node sent what nobody asked for"),

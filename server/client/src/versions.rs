@@ -7,7 +7,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Message, Request};
 
-/// The versions of each API that a node serves, as its ApiVersions response tells.
+/// The versions of each API that a node serves, as its ApiVersions response reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiVersionRanges {
     by_key: Box<[Option<(i16, i16)>]>,

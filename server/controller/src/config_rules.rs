@@ -1,4 +1,4 @@
-//! What configuration keys mean, for the functions that judge changes: the topic keys are storage's table, the
+//! What configuration keys mean, for the functions that validate changes: the topic keys are storage's table, the
 //! broker keys this crate's.
 
 use std::sync::Arc;
@@ -82,7 +82,7 @@ impl ConfigRules for ServerConfigRules {
                     .map(|_| ())
                     .map_err(|error| ClusterError::InvalidConfig(error.to_string()))
             }
-            // The broker that received the change has judged its keys.
+            // The broker that received the change has validated its keys.
             ResourceType::Broker => Ok(()),
             ResourceType::Group if resource.name.is_empty() => {
                 invalid_request("Default group resources are not allowed.")

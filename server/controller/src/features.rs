@@ -25,7 +25,7 @@ pub fn supported_features() -> Vec<FeatureRange> {
     FEATURES.iter().map(range).collect()
 }
 
-/// The finalized levels that ApiVersions tells, with the offset of the image as their epoch.
+/// The finalized levels that ApiVersions reports, with the offset of the image as their epoch.
 pub fn finalized_features(image: &ClusterImage) -> (i64, Vec<(String, i16)>) {
     let levels = image
         .features()

@@ -4,64 +4,77 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use highwater_host::{net, task};
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_storage::{BrokerEpoch, BrokerId};
-use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 /// How long a connection may take; one that is refused takes a round trip.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// A process that is ending closes what it has one after the other: it is looked at so many times,
-const LOOKS: u32 = 3;
-/// and this long lies between.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_millis(500);
+/// A process that is ending closes what it has one after the other: it is probed this many times.
+const PROBES: u32 = 3;
+/// The time between two probes.
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Those of the `suspects` whose processes have ended: every listener that they advertise refuses connections.
 pub(super) async fn processes_gone(
     image: &ClusterImage,
     suspects: Vec<(BrokerId, BrokerEpoch)>,
 ) -> BTreeSet<(BrokerId, BrokerEpoch)> {
-    let looks = suspects.into_iter().filter_map(|suspect| {
+    let probes = suspects.into_iter().filter_map(|suspect| {
         let broker = image.broker(suspect.0)?;
         Some(async move { is_gone(broker).await.then_some(suspect) })
     });
-    join_all(looks).await.into_iter().flatten().collect()
+    join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// What connecting to a listener shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Seen {
+enum Probe {
     Refused,
     Accepted,
-    Nothing,
+    Unknown,
 }
 
 async fn is_gone(broker: &BrokerRegistration) -> bool {
-    for look in 0..LOOKS {
-        if look > 0 {
-            sleep(BETWEEN_LOOKS).await;
+    for attempt in 0..PROBES {
+        if attempt > 0 {
+            sleep(PROBE_INTERVAL).await;
         }
         let listeners = broker.end_points.iter();
-        let seen = join_all(listeners.map(|at| look_at(&at.host, at.port))).await;
-        if seen.contains(&Seen::Nothing) || seen.is_empty() {
+        let seen = join_all(listeners.map(|at| probe(&at.host, at.port))).await;
+        if seen.contains(&Probe::Unknown) || seen.is_empty() {
             return false;
         }
-        if seen.iter().all(|seen| *seen == Seen::Refused) {
+        if seen.iter().all(|seen| *seen == Probe::Refused) {
             return true;
         }
     }
     false
 }
 
-async fn look_at(host: &str, port: u16) -> Seen {
-    match timeout(PATIENCE, TcpStream::connect((host, port))).await {
-        Ok(Ok(_)) => Seen::Accepted,
-        Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Seen::Refused,
-        Ok(Err(_)) | Err(_) => Seen::Nothing,
+async fn probe(host: &str, port: u16) -> Probe {
+    match timeout(TIMEOUT, connect(host, port)).await {
+        Ok(Ok(_)) => Probe::Accepted,
+        Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Probe::Refused,
+        Ok(Err(_)) | Err(_) => Probe::Unknown,
     }
+}
+
+/// Uses no cached lookup: a refusal from an old address would prove nothing.
+async fn connect(host: &str, port: u16) -> io::Result<net::Stream> {
+    let addresses = match host.parse() {
+        Ok(ip) => vec![SocketAddr::new(ip, port)],
+        Err(_) => {
+            let host = host.to_owned();
+            task::spawn_blocking(move || net::resolve(&host, port)).await??
+        }
+    };
+    net::connect(&addresses, None).await
 }
 
 #[cfg(test)]
@@ -70,13 +83,22 @@ mod tests {
 
     use super::*;
 
+    struct NoNames;
+
+    impl highwater_host::Host for NoNames {
+        fn resolve(&self, _: &str, _: u16) -> io::Result<Vec<SocketAddr>> {
+            Err(io::ErrorKind::NotFound.into())
+        }
+    }
+
     #[tokio::test]
     async fn a_port_without_listener_refuses_and_one_with_a_silent_one_does_not() {
+        let _host = highwater_host::enter(std::sync::Arc::new(NoNames));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let port = listener.local_addr().expect("its address").port();
-        assert_eq!(look_at("127.0.0.1", port).await, Seen::Accepted);
+        assert_eq!(probe("127.0.0.1", port).await, Probe::Accepted);
         drop(listener);
-        assert_eq!(look_at("127.0.0.1", port).await, Seen::Refused);
-        assert_eq!(look_at("no-such-host.invalid", port).await, Seen::Nothing);
+        assert_eq!(probe("127.0.0.1", port).await, Probe::Refused);
+        assert_eq!(probe("no-such-host.invalid", port).await, Probe::Unknown);
     }
 }

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ const FILE_NAME: &str = "quorum-state";
 /// The epoch in the file; `None` when there is no file yet.
 pub(super) fn read_leader_epoch(dir: &Path) -> Result<Option<i32>, MetadataError> {
     let path = dir.join(FILE_NAME);
-    let text = match std::fs::read(&path) {
+    let text = match fs::read(&path) {
         Ok(text) => text,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(StorageError::io("read", &path, error).into()),
@@ -49,7 +50,7 @@ pub(super) fn write(
         "data_version": 0,
     });
     let (path, temporary) = (dir.join(FILE_NAME), dir.join(format!("{FILE_NAME}.tmp")));
-    std::fs::write(&temporary, state.to_string())
-        .and_then(|()| std::fs::rename(&temporary, &path))
+    fs::write(&temporary, state.to_string())
+        .and_then(|()| fs::rename(&temporary, &path))
         .map_err(|error| StorageError::io("write", &path, error).into())
 }

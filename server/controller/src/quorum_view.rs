@@ -42,7 +42,7 @@ pub struct QuorumReplica {
     pub last_caught_up_timestamp_ms: i64,
 }
 
-/// The quorum as DescribeQuorum tells of it.
+/// The quorum as DescribeQuorum reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumStatus {
     /// The active controller; `None` when this node knows of none.

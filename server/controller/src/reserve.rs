@@ -4,15 +4,15 @@
 //! A file of zeros holds the space. When a write that may use it finds the disk full, the file is removed and the write
 //! is tried again; the file is made anew with a later write, when there is space.
 
-use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
+use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 
 const FILE_NAME: &str = "reserve";
-/// Room for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
+/// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
 const RESERVE_BYTES: usize = 1 << 20;
 
 /// The space that is kept back.
@@ -54,7 +54,7 @@ impl Reserve {
 
     fn release(&mut self) -> Result<(), MetadataError> {
         self.is_held = false;
-        match std::fs::remove_file(&self.path) {
+        match fs::remove_file(&self.path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 Err(StorageError::io("remove", &self.path, error).into())
             }
@@ -63,7 +63,7 @@ impl Reserve {
     }
 
     /// Whether there is more space than the reserve takes: the last of it belongs to those who write records.
-    fn has_room(&self) -> bool {
+    fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
         rustix::fs::statvfs(dir).is_ok_and(|space| {
             space.f_bavail.saturating_mul(space.f_frsize) > 4 * RESERVE_BYTES as u64
@@ -72,20 +72,20 @@ impl Reserve {
 
     /// Keeps the space back again, if it is not. A full disk is no error: it is tried again later.
     pub(super) fn hold(&mut self) {
-        if self.is_held || !self.has_room() {
+        if self.is_held || !self.has_free_space() {
             return;
         }
-        let written = File::create(&self.path).and_then(|mut file| {
+        let written = fs::create(&self.path).and_then(|mut file| {
             file.write_all(&vec![0; RESERVE_BYTES])?;
             // Space is reserved on some file systems only when it is on disk.
-            file.sync_data()
+            fs::sync_data(&file)
         });
         match written {
             Ok(()) => self.is_held = true,
             Err(error) => {
                 tracing::debug!(%error, "no reserve for the metadata log");
                 // A part of it would take the last space for nothing.
-                let _ = std::fs::remove_file(&self.path);
+                let _ = fs::remove_file(&self.path);
             }
         }
     }

@@ -1,31 +1,27 @@
-//! Starting the controller: the consensus, then the thread that judges requests; and the registration of a broker in the
+//! Starting the controller: the consensus, then the thread that decides requests; and the registration of a broker in the
 //! same process.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use highwater_host::task;
 use highwater_metadata::{MetadataPublisher, MetadataReplica, MetadataSubscriber};
+use highwater_replication::cluster::ReplicationDefaults;
 use highwater_replication::cluster::lone_broker::register_lone_broker;
-use highwater_replication::cluster::records::ConfigRecord;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest;
-use highwater_replication::cluster::{
-    ClusterImage, ConfigResource, MetadataRecord, ReplicationDefaults,
-};
 use highwater_storage::{BrokerEpoch, StorageError};
 use tokio::sync::{mpsc, watch};
 
 use super::handle::ControllerHandle;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
-use super::{ControllerError, Decision, QuorumView, features};
+use super::{ControllerError, Decision, QuorumView};
 
 /// Requests that may wait for the controller; more wait to be let in.
 const REQUEST_QUEUE: usize = 1024;
 /// How long a start waits for this node to become the active controller, where it is the only one.
-const ACTIVATION_PATIENCE: Duration = Duration::from_secs(60);
-/// The key that leader and controller must agree on (KIP-966).
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What a controller needs to know.
 #[derive(Debug, Clone)]
@@ -47,7 +43,7 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// Takes up the consensus where this node left it, tells `subscribers` of what changes from here on, and serves
+    /// Takes up the consensus where this node left it, notifies `subscribers` of what changes from here on, and serves
     /// requests whenever this node is the active controller. Blocks on the disk.
     ///
     /// # Errors
@@ -90,14 +86,11 @@ impl Controller {
             state: WriterState::default(),
         };
         let failed = |error| StorageError::io("start a thread for", &dir, error);
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_time()
-            .build()
-            .map_err(failed)?;
-        let thread = std::thread::Builder::new()
-            .name("controller".to_owned())
-            .spawn(move || runtime.block_on(writer.run(received_requests, received_events)))
-            .map_err(failed)?;
+        let runtime = task::build_timer_runtime().map_err(failed)?;
+        let thread = task::spawn_thread("controller", move || {
+            runtime.block_on(writer.run(received_requests, received_events))
+        })
+        .map_err(failed)?;
         Ok(Controller {
             handle,
             events,
@@ -119,7 +112,7 @@ impl Controller {
         let mut activation = self.activation.clone();
         let until_decided =
             activation.wait_for(|activation| !matches!(activation, Activation::Inactive));
-        match tokio::time::timeout(ACTIVATION_PATIENCE, until_decided).await {
+        match tokio::time::timeout(ACTIVATION_TIMEOUT, until_decided).await {
             Ok(Ok(activation)) => match &*activation {
                 Activation::Failed(reason) => Err(ControllerError::Failed(reason.clone())),
                 Activation::Active | Activation::Inactive => Ok(()),
@@ -147,7 +140,7 @@ impl Controller {
     }
 
     /// Registers a broker of this process, which must be the only broker and this the only controller, and lets it lead
-    /// what it can lead, all with one entry: nobody else needs to be told of the end of the run before. `last_stop_was_clean` says whether every
+    /// what it can lead, all with one entry: nobody else needs to be notified of the end of the run before. `last_stop_was_clean` says whether every
     /// log directory was closed cleanly by the run that registered last: if not, partitions that it leads get a new
     /// leader epoch, so that records lost with an unsynced tail cannot be mistaken for new ones.
     ///
@@ -183,23 +176,4 @@ impl Controller {
             tracing::error!("the controller thread panicked");
         }
     }
-}
-
-/// The records before all others of a new cluster, or what another release left that must change.
-pub(super) fn first_records(image: &ClusterImage, min_insync_replicas: i32) -> Vec<MetadataRecord> {
-    let mut records = features::feature_records(image);
-    let default_broker = ConfigResource::default_broker();
-    let is_set = image
-        .configs(&default_broker)
-        .is_some_and(|configs| configs.contains_key(MIN_INSYNC_REPLICAS));
-    if !is_set {
-        let record = ConfigRecord {
-            resource_type: default_broker.resource_type.id(),
-            resource_name: default_broker.name.to_string(),
-            name: MIN_INSYNC_REPLICAS.to_owned(),
-            value: Some(min_insync_replicas.to_string()),
-        };
-        records.push(record.into());
-    }
-    records
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use highwater_config::QuorumVoter;
+use highwater_host::clock::now_ms;
 use highwater_metadata::{
     MetadataError, MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition, snapshot,
@@ -20,7 +21,6 @@ use highwater_replication::cluster::{
 use highwater_storage::{BrokerId, LogManager, LogManagerSettings, TopicId};
 use uuid::Uuid;
 
-use super::writer::now_ms;
 use super::*;
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
@@ -247,7 +247,7 @@ fn leader_epochs_rise_after_an_unclean_stop_only() {
 }
 
 #[test]
-fn concurrent_requests_are_judged_one_after_the_other() {
+fn concurrent_requests_are_decided_one_after_the_other() {
     let dir = tempfile::tempdir().expect("a directory");
     let (_logs, controller) = start(dir.path());
     let created = block_on(async {
@@ -413,7 +413,7 @@ fn a_controller_that_cannot_write_says_that_it_has_failed() {
 }
 
 #[test]
-fn requests_after_the_stop_are_told() {
+fn requests_after_the_stop_are_refused() {
     let dir = tempfile::tempdir().expect("a directory");
     let (_logs, controller) = start(dir.path());
     let handle = controller.handle().clone();

@@ -1,40 +1,34 @@
-//! The controller's thread: judges requests in order while this node is active, proposes their records as one entry for
+//! The controller's thread: decides requests in order while this node is active, proposes their records as one entry for
 //! all that were waiting, and releases the responses when the entry is agreed on, applied and published.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use highwater_host::clock;
+use highwater_host::clock::now_ms;
 use highwater_metadata::{MetadataError, MetadataPublisher, data_batch, leader_change_batch};
 use highwater_replication::cluster::records::AbortTransactionRecord;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use super::bootstrap::first_records;
 use super::handle::{ChangeRequest, Release};
 use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
-use super::start::first_records;
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
 
 /// Requests that share one entry.
 const MAX_GROUP: usize = 256;
-/// A group that has grown to so many bytes is proposed; the requests behind it are judged on what comes of it.
+/// A group that has grown to so many bytes is proposed; the requests behind it are decided on what comes of it.
 const MAX_GROUP_BYTES: usize = 1 << 20;
 /// Space is kept back so long after it was found missing: a start, or what uses it up, is to be over.
 const RESERVE_PAUSE: Duration = Duration::from_secs(1);
-/// How long a controller whose disk is full rests before it tries again to begin its epoch.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+/// How long a controller whose disk is full waits before it tries again to begin its epoch.
+const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 /// How long stopping waits for an entry that the others have not agreed on.
-const STOP_PATIENCE: Duration = Duration::from_secs(2);
-
-/// Milliseconds since 1970, the broker's clock.
-pub(super) fn now_ms() -> i64 {
-    SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |elapsed| elapsed.as_millis() as i64)
-}
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Everything that belongs to the thread of the controller.
 pub(super) struct Writer {
@@ -85,14 +79,14 @@ struct InFlight {
     releases: Vec<Release>,
 }
 
-/// Requests that were judged and wait to be agreed on together.
+/// Requests that were decided and wait to be agreed on together.
 struct Group {
     epoch: i32,
     base_offset: i64,
     image: ClusterImage,
     batches: BytesMut,
     releases: Vec<Release>,
-    /// Whether every record deletes a topic, which makes room.
+    /// Whether every record deletes a topic, which frees space.
     only_deletes: bool,
 }
 
@@ -108,7 +102,7 @@ impl Group {
         }
     }
 
-    /// Adds records, to be judged against by the next request.
+    /// Adds records, to be decided against by the next request.
     fn add(&mut self, records: &[MetadataRecord], now_ms: i64) -> Result<(), MetadataError> {
         if records.is_empty() {
             return Ok(());
@@ -197,9 +191,9 @@ impl Writer {
                     self.quorum.hold_reserve();
                     reserve_due = clock::now() + RESERVE_PAUSE;
                 }
-                () = tokio::time::sleep(STOP_PATIENCE), if is_waiting && self.state.is_stopping => {
+                () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
                     tracing::warn!("stopping without the agreement of the other controllers");
-                    self.give_up_in_flight(None);
+                    self.fail_in_flight(None);
                 }
             }
         }
@@ -233,8 +227,8 @@ impl Writer {
         }
         if before.epoch != role.epoch {
             self.state.begin_due = None;
-            // What it becomes of it, others decide; the entries of this epoch are judged on that.
-            self.give_up_in_flight(role.leader);
+            // What it becomes of it, others decide; the entries of this epoch are decided on that.
+            self.fail_in_flight(role.leader);
         }
     }
 
@@ -286,11 +280,11 @@ impl Writer {
         self.state.failed = Some(Arc::clone(&reason));
         self.state.role = Role::default();
         self.quorum.abandon();
-        self.give_up_in_flight(None);
+        self.fail_in_flight(None);
         self.activation.send_replace(Activation::Failed(reason));
     }
 
-    /// Tells those who wait for the entry under way that this node cannot say what becomes of it.
+    /// Notifies those who wait for the entry under way that this node cannot say what becomes of it.
     fn release_in_flight(&mut self, leader: Option<i32>) {
         if let Some(in_flight) = &mut self.state.in_flight {
             for release in in_flight.releases.drain(..) {
@@ -300,7 +294,7 @@ impl Writer {
     }
 
     /// As [`Self::release_in_flight`], and does not wait for it any more.
-    fn give_up_in_flight(&mut self, leader: Option<i32>) {
+    fn fail_in_flight(&mut self, leader: Option<i32>) {
         self.release_in_flight(leader);
         self.state.in_flight = None;
     }
@@ -310,7 +304,7 @@ impl Writer {
         role.is_ready && self.state.begun_epoch == Some(role.epoch) && self.quorum.has_quorum()
     }
 
-    /// Does what has become possible: begins an epoch, or judges those who wait.
+    /// Does what has become possible: begins an epoch, or decides the waiting requests.
     fn advance(&mut self) {
         let role = self.state.role;
         let is_begun = self.state.begun_epoch == Some(role.epoch);
@@ -318,7 +312,7 @@ impl Writer {
         if role.is_ready && !is_begun && is_idle {
             self.begin_epoch(role.epoch);
         }
-        self.tell_who_is_active();
+        self.publish_active_controller();
         if let Some(reason) = self.state.failed.clone() {
             self.refuse_waiting(&ControllerError::Failed(reason));
         } else if !role.is_ready || !self.quorum.has_quorum() {
@@ -326,11 +320,11 @@ impl Writer {
             self.refuse_waiting(&ControllerError::NotController { leader });
         }
         while self.is_active() && self.state.in_flight.is_none() && !self.state.waiting.is_empty() {
-            self.judge_waiting();
+            self.decide_waiting();
         }
     }
 
-    fn tell_who_is_active(&self) {
+    fn publish_active_controller(&self) {
         let role = &self.state.role;
         let own = self.view.node_id();
         let id = match role.leader {
@@ -380,7 +374,7 @@ impl Writer {
             // Alone, a start says so at once.
             Err(error) if error.is_storage_full() && self.view.voters().len() > 1 => {
                 tracing::error!(%error, epoch, "no space to begin to act as the active controller, waiting for some");
-                self.state.begin_due = Some(clock::now() + FULL_DISK_PAUSE);
+                self.state.begin_due = Some(clock::now() + FULL_DISK_BACKOFF);
             }
             // Others may have what this node lacks.
             Err(error) => self.on_failed(&error.to_string()),
@@ -406,8 +400,8 @@ impl Writer {
         group.add(&first, now_ms)
     }
 
-    /// Judges those who wait, as many as fit into one entry.
-    fn judge_waiting(&mut self) {
+    /// Decides the waiting requests, as many as fit into one entry.
+    fn decide_waiting(&mut self) {
         let now_ms = now_ms();
         let mut group = Group::new(&self.image, self.state.role.epoch);
         while group.releases.len() < MAX_GROUP && group.batches.len() < MAX_GROUP_BYTES {

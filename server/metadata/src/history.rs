@@ -37,7 +37,7 @@ pub struct History {
 }
 
 impl History {
-    /// What the id of a snapshot tells, for one that Apache Kafka or an earlier release wrote.
+    /// What the id of a snapshot implies, for one that Apache Kafka or an earlier release wrote.
     pub(crate) fn of_snapshot_id(id: &SnapshotId) -> Self {
         let last = (id.end_offset > 0).then(|| EpochStart {
             epoch: id.epoch,

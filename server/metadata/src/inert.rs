@@ -16,7 +16,7 @@ pub struct InertNotices {
 }
 
 impl InertNotices {
-    /// Looks at a new image; gives the kinds that were told of now.
+    /// Looks at a new image; returns the kinds that were logged now.
     pub fn on_image(&mut self, image: &ClusterImage) -> Vec<InertKind> {
         let kinds = image.inert_kinds().into_iter();
         let new: Vec<InertKind> = kinds.filter(|kind| self.told.insert(*kind)).collect();
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_is_told_once_and_no_controller_starts_with_it() {
+    fn each_kind_is_reported_once_and_no_controller_starts_with_it() {
         let empty = ClusterImage::empty("c");
         let mut notices = InertNotices::default();
         assert_eq!(notices.on_image(&empty), []);

@@ -11,6 +11,7 @@ mod log_config;
 mod publisher;
 mod replica;
 pub mod snapshot;
+mod snapshot_id;
 
 pub use batch::{batches_from, data_batch, leader_change_batch};
 pub use error::MetadataError;
@@ -20,4 +21,4 @@ pub use log::{MetadataLog, SnapshotSlice};
 pub use log_config::{metadata_log_config, metadata_topic_id, metadata_topic_partition};
 pub use publisher::{MetadataPublisher, MetadataSubscriber};
 pub use replica::MetadataReplica;
-pub use snapshot::SnapshotId;
+pub use snapshot_id::SnapshotId;

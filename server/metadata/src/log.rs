@@ -1,6 +1,5 @@
 //! The metadata log as others read it: the committed records, and the snapshots that stand for what was before them.
 
-use std::fs::File;
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -8,6 +7,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use highwater_host::fs;
 use highwater_storage::{Log, StorageError};
 use tokio::sync::watch;
 
@@ -96,7 +96,7 @@ impl MetadataLog {
     ) -> Result<Option<SnapshotSlice>, MetadataError> {
         let path = id.path(&self.dir);
         let failed = |error| StorageError::io("read", &path, error);
-        let file = match File::open(&path) {
+        let file = match fs::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(failed(error).into()),

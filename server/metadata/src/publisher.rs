@@ -20,7 +20,7 @@ pub struct MetadataPublisher {
 }
 
 impl MetadataPublisher {
-    /// Starts with `image`, of which subscribers are not told: they are built from it.
+    /// Starts with `image`, of which subscribers are not notified: they are built from it.
     pub fn new(image: Arc<ClusterImage>, subscribers: Vec<MetadataSubscriber>) -> Self {
         Self {
             published_offset: watch::Sender::new(image.offset()),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn who_joins_late_is_told_what_has_changed_since_its_image() {
+    fn a_late_subscriber_gets_the_changes_since_its_image() {
         let first = Arc::new(ClusterImage::empty("c"));
         let publisher = MetadataPublisher::new(first.clone(), Vec::new());
         let (second, delta) = with_topic(&first, 1);

@@ -193,7 +193,7 @@ impl MetadataReplica {
         Ok(delta)
     }
 
-    /// Writes the image as a snapshot and drops what it stands for. Gives `None` when there is nothing to do: the log
+    /// Writes the image as a snapshot and drops what it stands for. Returns `None` when there is nothing to do: the log
     /// is inside a transaction, or empty.
     ///
     /// # Errors

@@ -3,11 +3,11 @@
 //! The file is KRaft's: `<end offset>-<epoch>.checkpoint`, a header batch, the records, a footer batch. It is written
 //! beside its place and renamed, so that a file with the name is complete.
 
-use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use highwater_host::fs;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::StorageError;
 use highwater_storage::record_batch::verify_crc;
@@ -17,46 +17,10 @@ use super::batch::{
     snapshot_history, split_batches,
 };
 use super::{History, MetadataError};
+pub use crate::snapshot_id::SnapshotId;
 
-const EXTENSION: &str = "checkpoint";
 /// Records in one batch of a snapshot.
 const RECORDS_PER_BATCH: usize = 1024;
-
-/// A snapshot file by what its name says.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SnapshotId {
-    /// Offset after the last record that the snapshot contains.
-    pub end_offset: i64,
-    /// Epoch of that record.
-    pub epoch: i32,
-}
-
-impl SnapshotId {
-    /// The file of this snapshot in `dir`.
-    pub fn path(&self, dir: &Path) -> PathBuf {
-        dir.join(format!(
-            "{:020}-{:010}.{EXTENSION}",
-            self.end_offset, self.epoch
-        ))
-    }
-
-    /// What the name of a snapshot's file says; `None` for other names.
-    pub fn parse(file_name: &str) -> Option<Self> {
-        let (end_offset, epoch) = file_name.strip_suffix(".checkpoint")?.split_once('-')?;
-        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        if end_offset.len() != 20
-            || epoch.len() != 10
-            || !is_number(end_offset)
-            || !is_number(epoch)
-        {
-            return None;
-        }
-        Some(Self {
-            end_offset: end_offset.parse().ok()?,
-            epoch: epoch.parse().ok()?,
-        })
-    }
-}
 
 /// All snapshots in the directory of the metadata log, the oldest first.
 pub fn list(dir: &Path) -> Result<Vec<SnapshotId>, MetadataError> {
@@ -82,7 +46,7 @@ pub struct Content {
 /// Reads a snapshot of the cluster `cluster_id`.
 pub fn read(dir: &Path, id: &SnapshotId, cluster_id: &str) -> Result<Content, MetadataError> {
     let path = id.path(dir);
-    let bytes = std::fs::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
+    let bytes = fs::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
     parse(&bytes.into(), &path, id, cluster_id)
 }
 
@@ -158,7 +122,7 @@ pub fn write(
 pub(crate) fn remove_older(dir: &Path, newest: &SnapshotId) -> Result<(), MetadataError> {
     for id in list(dir)?.into_iter().filter(|id| id < newest) {
         let path = id.path(dir);
-        std::fs::remove_file(&path).map_err(|error| StorageError::io("remove", &path, error))?;
+        fs::remove_file(&path).map_err(|error| StorageError::io("remove", &path, error))?;
     }
     Ok(())
 }
@@ -174,13 +138,13 @@ pub fn write_durably(
         let path = path.to_owned();
         move |error| StorageError::io(action, path, error)
     };
-    let mut file = File::create(&temporary).map_err(io("create", &temporary))?;
+    let mut file = fs::create(&temporary).map_err(io("create", &temporary))?;
     file.write_all(content).map_err(io("write", &temporary))?;
-    file.sync_all().map_err(io("flush", &temporary))?;
-    std::fs::rename(&temporary, path).map_err(io("rename", &temporary))?;
+    fs::sync_all(&file).map_err(io("flush", &temporary))?;
+    fs::rename(&temporary, path).map_err(io("rename", &temporary))?;
     if let Some(dir) = path.parent() {
-        File::open(dir)
-            .and_then(|dir| dir.sync_all())
+        fs::open(dir)
+            .and_then(|dir| fs::sync_all(&dir))
             .map_err(io("flush", dir))?;
     }
     Ok(())

@@ -6,23 +6,23 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::task;
+use highwater_host::net::{ListeningSocket, Stream};
+use highwater_host::{fs, task};
 use highwater_wire::CloseReason;
-use socket2::SockRef;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
 use super::connection::Connection;
+use super::handler::RequestHandler;
 use super::listener::Listener;
-use super::server::{RequestHandler, Shared};
+use super::registry::Shared;
 use crate::RequestContext;
 
-/// How long the acceptor rests after an error that would come again at once.
-const BACK_OFF: Duration = Duration::from_millis(100);
+/// How long the acceptor waits after an error that would come again at once.
+const BACKOFF: Duration = Duration::from_millis(100);
 
 /// Accepts for as long as the server runs.
 pub(super) async fn accept<H: RequestHandler>(
-    socket: TcpListener,
+    mut socket: Box<dyn ListeningSocket>,
     listener: Arc<Listener>,
     handler: Arc<H>,
     shared: Arc<Shared>,
@@ -36,8 +36,8 @@ pub(super) async fn accept<H: RequestHandler>(
             Err(error) if no_descriptor_left(&error) => {
                 shared.metrics.count_refused(CloseReason::NoDescriptorLeft);
                 tracing::error!(listener = listener.name, %error, "no file descriptor left for a connection");
-                reserve.turn_away(&socket);
-                sleep(BACK_OFF).await;
+                reserve.reject_waiting(socket.as_mut());
+                sleep(BACKOFF).await;
             }
             // The client is gone already.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
@@ -45,14 +45,14 @@ pub(super) async fn accept<H: RequestHandler>(
             }
             Err(error) => {
                 tracing::error!(listener = listener.name, %error, "accepting a connection failed");
-                sleep(BACK_OFF).await;
+                sleep(BACKOFF).await;
             }
         }
     }
 }
 
 fn open<H: RequestHandler>(
-    stream: TcpStream,
+    stream: Stream,
     peer: SocketAddr,
     listener: &Arc<Listener>,
     handler: &Arc<H>,
@@ -83,9 +83,9 @@ fn open<H: RequestHandler>(
     task::spawn(Connection::new(stream, ctx, Arc::clone(handler), open).run());
 }
 
-fn set_options(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    SockRef::from(stream).set_keepalive(true)
+fn set_options(stream: &Stream) -> io::Result<()> {
+    stream.enable_nodelay()?;
+    stream.enable_keepalive()
 }
 
 fn no_descriptor_left(error: &io::Error) -> bool {
@@ -109,7 +109,7 @@ impl Reserve {
 
     fn refill(&mut self) {
         if self.0.is_none() {
-            match File::open("/dev/null") {
+            match fs::open("/dev/null") {
                 Ok(file) => self.0 = Some(file),
                 Err(error) => tracing::debug!(%error, "no descriptor to keep in reserve"),
             }
@@ -117,7 +117,7 @@ impl Reserve {
     }
 
     /// Accepts with the reserved descriptor and closes at once, for as long as clients wait.
-    fn turn_away(&mut self, socket: &TcpListener) {
+    fn reject_waiting(&mut self, socket: &mut dyn ListeningSocket) {
         if self.0.take().is_some() {
             let waker = futures_util::task::noop_waker_ref();
             let mut cx = std::task::Context::from_waker(waker);

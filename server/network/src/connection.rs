@@ -14,14 +14,15 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_host::clock;
+use highwater_host::net::Stream;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
-use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::frame::FrameReader;
-use super::response_queue::{Place, RequestStamp, ResponseFailed, ResponseQueue};
-use super::server::{OpenConnection, RequestHandler};
+use super::handler::RequestHandler;
+use super::registry::OpenConnection;
+use super::response_queue::{RequestStamp, ResponseFailed, ResponseQueue, SlotId};
 use crate::RequestContext;
 
 /// Requests whose response is outstanding; at so many the connection reads no further.
@@ -48,13 +49,13 @@ enum End {
 }
 
 struct RunningHandler {
-    place: Place,
+    slot: SlotId,
     future: BoxFuture<'static, Reply>,
 }
 
 /// The state of a connection's task.
 pub(super) struct Connection<H> {
-    stream: TcpStream,
+    stream: Stream,
     frames: FrameReader,
     queue: ResponseQueue,
     running: Option<RunningHandler>,
@@ -72,7 +73,7 @@ pub(super) struct Connection<H> {
 
 impl<H: RequestHandler> Connection<H> {
     pub(super) fn new(
-        stream: TcpStream,
+        stream: Stream,
         ctx: RequestContext,
         handler: Arc<H>,
         open: OpenConnection,
@@ -224,8 +225,8 @@ impl<H: RequestHandler> Connection<H> {
                 Dispatched::Done(Reply::Nothing) => self.record_time(stamp),
                 Dispatched::Done(Reply::Close(reason)) => self.close(reason),
                 Dispatched::Running(future) => {
-                    let place = self.queue.reserve(stamp);
-                    self.running = Some(RunningHandler { place, future });
+                    let slot = self.queue.reserve(stamp);
+                    self.running = Some(RunningHandler { slot, future });
                     return;
                 }
             }
@@ -248,7 +249,7 @@ impl<H: RequestHandler> Connection<H> {
     /// behind it are handled.
     fn poll_running(&mut self, cx: &mut Context<'_>) {
         while let Some(running) = &mut self.running {
-            let place = running.place;
+            let slot = running.slot;
             let reply = match catch_unwind(AssertUnwindSafe(|| running.future.as_mut().poll(cx))) {
                 Ok(Poll::Pending) => return,
                 Ok(Poll::Ready(reply)) => reply,
@@ -257,11 +258,11 @@ impl<H: RequestHandler> Connection<H> {
             };
             self.running = None;
             match reply {
-                Reply::Ready(body) => self.queue.fill_ready(place, body),
-                Reply::Parked(future) => self.queue.fill_parked(place, future),
-                Reply::Nothing => self.queue.fill_nothing(place),
+                Reply::Ready(body) => self.queue.fill_ready(slot, body),
+                Reply::Parked(future) => self.queue.fill_parked(slot, future),
+                Reply::Nothing => self.queue.fill_nothing(slot),
                 Reply::Close(reason) => {
-                    self.queue.fill_nothing(place);
+                    self.queue.fill_nothing(slot);
                     self.close(reason);
                 }
             }
@@ -311,7 +312,7 @@ impl<H: RequestHandler> Connection<H> {
             ..
         } = self;
         drop(frames);
-        if let Err(error) = socket2::SockRef::from(&stream).shutdown(std::net::Shutdown::Write) {
+        if let Err(error) = stream.shutdown().await {
             tracing::debug!(%error, "shutting down a socket failed");
             return;
         }

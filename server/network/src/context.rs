@@ -21,7 +21,7 @@ pub struct RequestContext {
     pub correlation_id: i32,
     /// What the client calls itself, from the request header.
     pub client_id: Option<StrBytes>,
-    /// The listener the connection came in on; its advertised address is what this client is told.
+    /// The listener the connection came in on; its advertised address is what this client is sent.
     pub listener: Arc<Listener>,
     /// The client's address.
     pub peer: SocketAddr,

@@ -20,7 +20,7 @@ const MAX_BATCH_BYTES: usize = 64 * 1024;
 const READ_AHEAD_BYTES: usize = 4 * 1024;
 /// A frame up to this size gets its whole buffer at once (untouched pages cost nothing); the buffer of a larger one
 /// grows as its bytes arrive.
-const MAX_UNEARNED_BYTES: usize = 1024 * 1024;
+const MAX_PREALLOCATED_BYTES: usize = 1024 * 1024;
 /// Frames up to this size that carry no records are copied out of the read buffer, so that a parked request keeps only
 /// its own bytes alive.
 const MAX_COPIED_BYTES: usize = 16 * 1024;
@@ -39,7 +39,7 @@ pub(crate) struct InvalidFrameLength {
     pub(crate) max_bytes: usize,
 }
 
-/// Cuts a byte stream into frames. It holds no memory between frames.
+/// Splits a byte stream into frames. It holds no memory between frames.
 #[derive(Debug)]
 pub(crate) struct FrameReader {
     buffer: BytesMut,
@@ -109,15 +109,15 @@ impl FrameReader {
         self.buffer.is_empty()
     }
 
-    /// Gives the buffer back when it holds nothing, so that a connection costs none while it waits.
+    /// Releases the buffer when it holds nothing, so that a connection costs none while it waits.
     pub(crate) fn release(&mut self) {
         if self.buffer.is_empty() && self.buffer.capacity() > 0 {
             self.buffer = BytesMut::new();
         }
     }
 
-    /// Makes room for the next read and says how much of it may be filled.
-    fn make_room(&mut self) -> usize {
+    /// Makes space for the next read and says how much of it may be filled.
+    fn reserve_capacity(&mut self) -> usize {
         let held = self.buffer.len();
         let spare = self.buffer.capacity() - held;
         let frame_bytes = match self.front_frame_bytes() {
@@ -132,17 +132,17 @@ impl FrameReader {
             return self.buffer.capacity() - held;
         }
         let whole = frame_bytes + READ_AHEAD_BYTES;
-        let earned = MAX_UNEARNED_BYTES.max(held.saturating_mul(2));
+        let earned = MAX_PREALLOCATED_BYTES.max(held.saturating_mul(2));
         if spare < READ_AHEAD_BYTES.min(whole - held) || (whole <= earned && spare < whole - held) {
             self.buffer.reserve(whole.min(earned) - held);
         }
-        self.buffer_bytes = self.buffer_bytes.max(whole.min(MAX_UNEARNED_BYTES));
+        self.buffer_bytes = self.buffer_bytes.max(whole.min(MAX_PREALLOCATED_BYTES));
         whole - held
     }
 
-    /// Learns from a read of `read` bytes where `room` was offered: the next buffer follows the connection's habit.
-    fn note_read(&mut self, read: usize, room: usize) {
-        if read == room {
+    /// Learns from a read of `read` bytes where `capacity` was offered: the next buffer follows the connection's habit.
+    fn note_read(&mut self, read: usize, capacity: usize) {
+        if read == capacity {
             self.small_reads = 0;
             if self.buffer_bytes < MAX_BATCH_BYTES {
                 self.buffer_bytes = (self.buffer_bytes * 4).min(MAX_BATCH_BYTES);
@@ -164,13 +164,13 @@ impl FrameReader {
         reader: &mut R,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<usize>> {
-        let room = self.make_room();
-        let mut limited = (&mut self.buffer).limit(room);
-        let room = limited.chunk_mut().len();
+        let capacity = self.reserve_capacity();
+        let mut limited = (&mut self.buffer).limit(capacity);
+        let capacity = limited.chunk_mut().len();
         let reading: Pin<&mut _> = pin!(reader.read_buf(&mut limited));
         let read = reading.poll(cx)?;
         if let Poll::Ready(read) = read {
-            self.note_read(read, room);
+            self.note_read(read, capacity);
         }
         read.map(Ok)
     }
@@ -186,7 +186,7 @@ mod tests {
 
     use super::*;
 
-    /// Gives its bytes in pieces of given sizes, then ends.
+    /// Returns its bytes in pieces of given sizes, then ends.
     struct Pieces {
         bytes: Vec<u8>,
         sizes: VecDeque<usize>,
@@ -217,7 +217,7 @@ mod tests {
         stream
     }
 
-    /// Reads to the end of the stream and gives all frames.
+    /// Reads to the end of the stream and returns all frames.
     fn read_all(
         frames: &mut FrameReader,
         mut pieces: Pieces,
@@ -281,7 +281,7 @@ mod tests {
             let mut reader = FrameReader::new(100 << 20);
             // Either result is fine; the memory is what counts.
             let _ = read_all(&mut reader, pieces(bytes, [7, 1, 50]));
-            prop_assert!(reader.buffer.capacity() <= arrived + MAX_UNEARNED_BYTES + READ_AHEAD_BYTES);
+            prop_assert!(reader.buffer.capacity() <= arrived + MAX_PREALLOCATED_BYTES + READ_AHEAD_BYTES);
         }
     }
 
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_reader_gives_its_buffer_back() {
+    fn an_empty_reader_releases_its_buffer() {
         let mut reader = FrameReader::new(1 << 20);
         read_all(&mut reader, pieces(stream_of(&[vec![1; 50_000]]), [])).unwrap();
         reader.release();

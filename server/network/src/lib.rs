@@ -4,12 +4,19 @@ mod acceptor;
 mod connection;
 pub mod context;
 mod frame;
+mod handler;
 mod listener;
 mod metrics;
+mod registry;
 mod response_queue;
 mod server;
 
+#[cfg(test)]
+mod in_memory_tests;
+
 pub use context::RequestContext;
+pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
-pub use server::{NetworkConfig, NetworkSettings, RequestHandler, SocketServer};
+pub use registry::NetworkSettings;
+pub use server::{NetworkConfig, SocketServer};

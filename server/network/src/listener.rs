@@ -1,17 +1,15 @@
-//! A named listener: the address it is bound to and the address it tells its clients.
+//! A named listener: the address it is bound to and the address it advertises.
 
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
+use highwater_config::settings::NetworkConfig;
 pub use highwater_config::settings::{ListenerConfig, ListenerKind};
+use highwater_host::net::{self, BindOptions, ListeningSocket};
 use kafka_protocol::protocol::StrBytes;
-use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::TcpListener;
 
-use super::server::NetworkConfig;
-
-/// A bound listener. Clients that came in on it are told its advertised address.
+/// A bound listener. Clients that came in on it are sent its advertised address.
 #[derive(Debug, Clone)]
 pub struct Listener {
     /// The listener's name in `listeners` and `advertised.listeners`.
@@ -20,9 +18,9 @@ pub struct Listener {
     pub kind: ListenerKind,
     /// The address it is bound to, with the real port where the configuration says 0.
     pub local_address: SocketAddr,
-    /// The host that clients are told.
+    /// The host that is advertised to clients.
     pub advertised_host: StrBytes,
-    /// The port that clients are told.
+    /// The port that is advertised to clients.
     pub advertised_port: i32,
 }
 
@@ -40,7 +38,7 @@ pub struct BindError {
 pub(super) fn bind(
     config: &ListenerConfig,
     network: &NetworkConfig,
-) -> Result<(Arc<Listener>, TcpListener), BindError> {
+) -> Result<(Arc<Listener>, Box<dyn ListeningSocket>), BindError> {
     let bound = bind_socket(config, network).and_then(|socket| {
         let local_address = socket.local_addr()?;
         Ok((socket, local_address))
@@ -65,45 +63,20 @@ pub(super) fn bind(
     Ok((Arc::new(listener), socket))
 }
 
-fn bind_socket(config: &ListenerConfig, network: &NetworkConfig) -> io::Result<TcpListener> {
-    let host = if config.host.is_empty() {
-        "::"
-    } else {
-        &config.host
+fn bind_socket(
+    config: &ListenerConfig,
+    network: &NetworkConfig,
+) -> io::Result<Box<dyn ListeningSocket>> {
+    let options = BindOptions {
+        dual_stack: true,
+        receive_buffer_bytes: network.socket_receive_buffer_bytes,
+        send_buffer_bytes: network.socket_send_buffer_bytes,
     };
-    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
-    for address in (host, config.port).to_socket_addrs()? {
-        match bind_address(address, network) {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last_error = error,
-        }
+    let backlog = i32::try_from(network.socket_listen_backlog_size).unwrap_or(i32::MAX);
+    let listen = |host| net::bind(host, config.port, options)?.listen(backlog);
+    match config.host.as_str() {
+        // The second is for a machine without IPv6.
+        "" => listen("::").or_else(|_| listen("0.0.0.0")),
+        host => listen(host),
     }
-    if config.host.is_empty() {
-        // A machine without IPv6.
-        return bind_address(SocketAddr::from(([0, 0, 0, 0], config.port)), network);
-    }
-    Err(last_error)
-}
-
-fn bind_address(address: SocketAddr, network: &NetworkConfig) -> io::Result<TcpListener> {
-    let socket = Socket::new(
-        Domain::for_address(address),
-        Type::STREAM,
-        Some(Protocol::TCP),
-    )?;
-    socket.set_reuse_address(true)?;
-    if address.is_ipv6() && address.ip().is_unspecified() {
-        socket.set_only_v6(false)?;
-    }
-    // Accepted sockets inherit the sizes.
-    if let Some(bytes) = network.socket_receive_buffer_bytes {
-        socket.set_recv_buffer_size(bytes)?;
-    }
-    if let Some(bytes) = network.socket_send_buffer_bytes {
-        socket.set_send_buffer_size(bytes)?;
-    }
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(i32::try_from(network.socket_listen_backlog_size).unwrap_or(i32::MAX))?;
-    TcpListener::from_std(socket.into())
 }

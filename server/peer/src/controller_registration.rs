@@ -12,7 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::controller_channel::ControllerChannel;
 
-/// The first rest after a registration that was not taken.
+/// The first backoff after a registration that was not taken.
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 /// The longest one.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Tells the active controller where replicas lie, and which cannot be used (KIP-858).
+//! Tells the active controller where replicas are, and which cannot be used (KIP-858).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::controller_channel::ControllerChannel;
 
 /// The most replicas in one request, as in Kafka.
 const MAX_ASSIGNMENTS: usize = 2250;
-/// The rest before what the controller did not take is told again.
+/// The backoff before what the controller did not take is sent again.
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Tells the controller of replicas as [`ReplicaManager::wanted_assignments`] wants, as long as the broker runs. It
@@ -45,14 +45,14 @@ pub async fn send_assignments(
     let mut epochs = controller.watch_broker_epoch();
     // The sender lives as long as the handle.
     let _ = epochs.wait_for(|epoch| epoch.0 >= 0).await;
-    while !tell(&replicas.wanted_assignments(), controller, channel).await {
+    while !report(&replicas.wanted_assignments(), controller, channel).await {
         // A change or the time, whichever is first.
         let _ = timeout(RETRY_BACKOFF, replicas.context().places_changed()).await;
     }
 }
 
 /// Whether the controller took all of it.
-async fn tell(
+async fn report(
     wanted: &[DirectoryAssignment],
     controller: &ControllerHandle,
     channel: &ControllerChannel,

@@ -15,12 +15,12 @@ pub enum ProducerIdError {
     /// The controller did not answer.
     #[error(transparent)]
     Channel(#[from] ChannelError),
-    /// The controller gives no block.
+    /// The controller returns no block.
     #[error("the controller gives no block of producer ids: {0}")]
     Refused(String),
 }
 
-/// Gives out producer ids, each once; asks for a block when one is used up. A block that is lost with a crash is never
+/// Hands out producer ids, each once; asks for a block when one is used up. A block that is lost with a crash is never
 /// given out again.
 #[derive(Debug)]
 pub struct ProducerIdManager {

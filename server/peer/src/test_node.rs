@@ -1,4 +1,4 @@
-//! What tests of this room share: a node's metadata on real files.
+//! What tests of this crate share: a node's metadata on real files.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -18,7 +18,7 @@ use super::Body;
 use super::rows::{self, Rows};
 
 /// After so long without a change something is sent nevertheless, so that both sides notice a broken connection.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(10);
+const KEEPALIVE: Duration = Duration::from_secs(10);
 /// A stream ends after so long; the page comes back by itself.
 const LIFETIME: Duration = Duration::from_secs(60 * 60);
 
@@ -82,7 +82,7 @@ where
             state.shown = Some(rows);
             let text = match event {
                 Some(event) => format!("data: {event}\n\n"),
-                None if now - state.last_sent >= SIGN_OF_LIFE => ": nothing new\n\n".to_owned(),
+                None if now - state.last_sent >= KEEPALIVE => ": nothing new\n\n".to_owned(),
                 None => continue,
             };
             state.last_sent = now;
@@ -124,7 +124,7 @@ mod tests {
             next().await,
             "data: {\"remove\":[],\"reset\":true,\"set\":{\"n\":0}}\n\n"
         );
-        tokio::time::sleep(SIGN_OF_LIFE / 2).await;
+        tokio::time::sleep(KEEPALIVE / 2).await;
         assert_eq!(looks.load(Ordering::Relaxed), 1, "nobody took the next");
         assert_eq!(next().await, "data: {\"remove\":[],\"set\":{\"n\":1}}\n\n");
         assert_eq!(looks.load(Ordering::Relaxed), 4);

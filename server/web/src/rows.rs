@@ -36,7 +36,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_told() {
+    fn only_what_differs_is_reported() {
         let before = rows([("a", 1), ("b", 2), ("c", 3)]);
         let now = rows([("a", 1), ("b", 5), ("d", 4)]);
         assert_eq!(

@@ -4,11 +4,15 @@ use std::cell::RefCell;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::marker::PhantomData;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use uuid::Uuid;
+
+#[cfg(feature = "tokio")]
+use crate::socket::{self, BindOptions, BoundSocket, Connecting};
 
 /// The machine under a node. Every method defaults to the operating system; replace those that you need.
 ///
@@ -24,9 +28,21 @@ pub trait Host: Send + Sync + 'static {
         Uuid::new_v4()
     }
 
-    /// Whether blocking work gets threads of its own. If not, it runs as a task of the current runtime.
-    fn has_threads(&self) -> bool {
-        true
+    /// Looks up the addresses of a host name. May block.
+    fn resolve(&self, name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        Ok((name, port).to_socket_addrs()?.collect())
+    }
+
+    /// Opens a connection.
+    #[cfg(feature = "tokio")]
+    fn connect(&self, address: SocketAddr, receive_buffer_bytes: Option<usize>) -> Connecting {
+        Box::pin(socket::connect(address, receive_buffer_bytes))
+    }
+
+    /// Binds an address without listening on it yet.
+    #[cfg(feature = "tokio")]
+    fn bind(&self, address: SocketAddr, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
+        socket::bind(address, options)
     }
 
     /// Opens a file or a directory.

@@ -9,7 +9,13 @@
 pub mod clock;
 pub mod fs;
 mod host;
+#[cfg(feature = "tokio")]
+pub mod net;
 pub mod random;
+#[cfg(feature = "tokio")]
+mod socket;
+#[cfg(feature = "tokio")]
+mod stream;
 #[cfg(feature = "tokio")]
 pub mod task;
 

@@ -1,8 +1,8 @@
-//! Runtimes, tasks and blocking work.
+//! Runtimes, tasks, threads and blocking work.
 
-use std::io;
+use std::{io, thread};
 
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
 use crate::host;
@@ -12,10 +12,21 @@ use crate::host;
 /// # Errors
 /// When the operating system has no threads or descriptors left.
 pub fn build_runtime(builder: &mut Builder) -> io::Result<Runtime> {
+    build_inheriting(builder.enable_all())
+}
+
+/// Builds a single-threaded runtime with timers only, which needs no file descriptors.
+///
+/// # Errors
+/// As [`build_runtime`].
+pub fn build_timer_runtime() -> io::Result<Runtime> {
+    build_inheriting(Builder::new_current_thread().enable_time())
+}
+
+fn build_inheriting(builder: &mut Builder) -> io::Result<Runtime> {
     let inherited = host::current();
     builder
         .on_thread_start(move || drop(host::replace(inherited.clone())))
-        .enable_all()
         .build()
 }
 
@@ -31,13 +42,23 @@ pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     // Boxed, so that tokio's task code is compiled once for each result type and not for each caller.
-    spawn_boxed(Box::new(host::inherit(work)))
+    let work: Box<dyn FnOnce() -> T + Send> = Box::new(host::inherit(work));
+    tokio::task::spawn_blocking(work)
 }
 
-#[track_caller]
-fn spawn_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
-    match host::with(|host| host.has_threads()) {
-        true => tokio::task::spawn_blocking(work),
-        false => tokio::spawn(async move { work() }),
-    }
+/// Starts a named thread that has the host of this thread and, if there is one, its runtime's clock. Unlike with
+/// [`spawn_blocking`], a runtime that shuts down does not wait for it.
+///
+/// # Errors
+/// When the operating system has no threads left.
+pub fn spawn_thread(
+    name: &str,
+    work: impl FnOnce() + Send + 'static,
+) -> io::Result<thread::JoinHandle<()>> {
+    let runtime = Handle::try_current().ok();
+    let work: Box<dyn FnOnce() + Send> = Box::new(host::inherit(move || {
+        let _entered = runtime.as_ref().map(Handle::enter);
+        work();
+    }));
+    thread::Builder::new().name(name.to_owned()).spawn(work)
 }

@@ -227,7 +227,7 @@ fn a_leader_that_is_heard_but_hears_nobody_is_replaced() {
     let first = cluster.leader();
     cluster.create(first, "a").expect("created");
     for other in NODES.into_iter().filter(|node| *node != first) {
-        cluster.cut_one_way(other, first);
+        cluster.block_one_way(other, first);
     }
     wait_until("it is not active", || !cluster.handle(first).is_active());
     cluster.create(first, "lost").expect_err("not active");
@@ -247,7 +247,7 @@ fn a_leader_that_nobody_follows_votes_for_another() {
     let mut others = NODES.into_iter().filter(|node| *node != first);
     let (dead, other) = (others.next().expect("two"), others.next().expect("two"));
     cluster.kill(dead);
-    cluster.cut_requests(first, other);
+    cluster.block_requests(first, other);
     let second = cluster.leader_but(first);
     assert_eq!(second, other);
     cluster.create(second, "b").expect("created");

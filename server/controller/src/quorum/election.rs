@@ -19,17 +19,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::lease::Lease;
 use super::log_store::LogStore;
+use super::message::PreVote;
 use super::network::{QuorumClient, QuorumNetwork};
 use super::types::{LogId, Raft};
-
-/// The outcome of a pre-vote.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PreVote {
-    Granted,
-    Refused,
-    /// The candidate lacks committed entries. One veto outweighs a majority, which must have lost them too.
-    Vetoed,
-}
 
 /// When a leader, or a candidate that this node votes for, was last heard from.
 #[derive(Debug)]
@@ -208,9 +200,9 @@ impl ElectionTimer {
                 Some(client) => client,
                 None => self.network.new_client(other, &()).await,
             };
-            let patience = self.election_timeout;
+            let max_wait = self.election_timeout;
             asked.spawn(async move {
-                let answer = timeout(patience, client.pre_vote(last_log_id)).await;
+                let answer = timeout(max_wait, client.pre_vote(last_log_id)).await;
                 (other, client, answer.unwrap_or(PreVote::Refused))
             });
         }

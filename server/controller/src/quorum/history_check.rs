@@ -10,7 +10,7 @@ use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
 
 use super::log_store::LogStore;
-use super::rpc::Message;
+use super::message::Message;
 use super::types::{Entry, LogId, QuorumTypes, records_of};
 
 /// Follows the envelope of a message. Earlier releases send none and ignore it.

@@ -64,7 +64,7 @@ impl Lease {
     }
 
     /// What is left of the lease; zero when it is over.
-    pub(super) fn rest(&self) -> Duration {
+    pub(super) fn remaining(&self) -> Duration {
         let Some(oldest_needed) = self.others_needed.checked_sub(1) else {
             // Alone, this node is the majority.
             return Duration::MAX;
@@ -78,7 +78,7 @@ impl Lease {
 
     /// Whether a majority was heard from not long ago.
     pub(super) fn is_valid(&self) -> bool {
-        !self.rest().is_zero()
+        !self.remaining().is_zero()
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
         assert!(lease.is_valid());
         let lease = Lease::new(LIMIT, 3);
         lease.on_ack(2, 5, ago(499));
-        assert!(lease.is_valid() && lease.rest() <= Duration::from_secs(1));
+        assert!(lease.is_valid() && lease.remaining() <= Duration::from_secs(1));
         lease.on_ack(2, 5, ago(500));
         assert!(lease.is_valid(), "an older answer that comes later");
         let lease = Lease::new(LIMIT, 3);
@@ -116,9 +116,9 @@ mod tests {
         assert!(!lease.is_valid(), "two of five");
         lease.on_ack(3, 5, ago(400));
         assert!(lease.is_valid());
-        assert!(lease.rest() <= Duration::from_secs(100));
+        assert!(lease.remaining() <= Duration::from_secs(100));
         lease.on_ack(4, 5, ago(300));
-        assert!(lease.rest() > Duration::from_secs(100));
+        assert!(lease.remaining() > Duration::from_secs(100));
     }
 
     #[test]

@@ -2,13 +2,14 @@
 //!
 //! A record is its length, a CRC-32C of what follows, the position up to which the file was on disk when it was
 //! written, and its content. A record that does not check out at the end is one whose write was cut off by a crash, and
-//! is cut away; one that lies before what is known to have been on disk is damage, and is refused.
+//! is truncated; one that is before what is known to have been on disk is damage, and is refused.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 
@@ -23,15 +24,17 @@ const MAX_RECORD_BYTES: usize = 256 << 20;
 /// Space is reserved in steps of this size.
 const RESERVE_STEP_BYTES: u64 = 64 << 10;
 
-/// Where a record lies in the file.
+pub(super) const LOG_FILE: &str = "quorum-log";
+
+/// Where a record is in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Extent {
     position: u64,
     /// Bytes of the content.
     len: u32,
 }
 
-impl Place {
+impl Extent {
     /// The bytes that the record takes in the file.
     pub(super) fn size_bytes(self) -> u64 {
         FRAME_BYTES as u64 + u64::from(self.len)
@@ -52,19 +55,21 @@ pub(super) struct LogFile {
 }
 
 impl LogFile {
-    /// Opens the file, or makes an empty one, and gives each record to `on_record` in order. Blocks on the disk.
+    /// Opens the file, or makes an empty one, and passes each record to `on_record` in order. Blocks on the disk.
     pub(super) fn open(
         path: &Path,
-        mut on_record: impl FnMut(&[u8], Place) -> Result<(), MetadataError>,
+        mut on_record: impl FnMut(&[u8], Extent) -> Result<(), MetadataError>,
     ) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("open", path, error);
-        let file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)
-            .map_err(failed)?;
+        let file = fs::open_with(
+            path,
+            OpenOptions::new()
+                .read(true)
+                .write(true)
+                .create(true)
+                .truncate(false),
+        )
+        .map_err(failed)?;
         let len = file.metadata().map_err(failed)?.len();
         let mut log = Self {
             path: path.to_owned(),
@@ -83,15 +88,15 @@ impl LogFile {
         while log.end < len {
             match log.read_frame(log.end, len)? {
                 Some((content, _)) => {
-                    let place = Place {
+                    let extent = Extent {
                         position: log.end,
                         len: content.len() as u32,
                     };
-                    on_record(&content, place)?;
-                    log.end += place.size_bytes();
+                    on_record(&content, extent)?;
+                    log.end += extent.size_bytes();
                 }
                 None => {
-                    log.cut_torn_tail(len)?;
+                    log.truncate_torn_tail(len)?;
                     break;
                 }
             }
@@ -113,29 +118,29 @@ impl LogFile {
     /// Has every write from now on fail, as on a disk that is gone.
     #[cfg(test)]
     pub(super) fn fail_writes(&mut self) {
-        self.file = File::open(&self.path).expect("the file opens");
+        self.file = fs::open(&self.path).expect("the file opens");
     }
 
     /// Appends records with one write; they are not forced to disk yet. After an error the file is as before.
-    pub(super) fn append(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Place>, MetadataError> {
+    pub(super) fn append(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Extent>, MetadataError> {
         let total = contents.iter().map(|content| FRAME_BYTES + content.len());
         let mut buffer = Vec::with_capacity(total.sum());
-        let mut places = Vec::with_capacity(contents.len());
+        let mut extents = Vec::with_capacity(contents.len());
         for content in contents {
-            places.push(Place {
+            extents.push(Extent {
                 position: self.end + buffer.len() as u64,
                 len: content.len() as u32,
             });
             put_frame(&mut buffer, self.synced, content);
         }
         if let Err(error) = self.file.write_all_at(&buffer, self.end) {
-            // What is left behind the end is overwritten by the next append, or cut away at the next start.
+            // What is left behind the end is overwritten by the next append, or truncated at the next start.
             let _ = self.file.set_len(self.end);
             self.reserved = self.end;
             return Err(StorageError::io("append to", &self.path, error).into());
         }
         self.end += buffer.len() as u64;
-        Ok(places)
+        Ok(extents)
     }
 
     /// Forces everything that was appended to disk.
@@ -143,9 +148,7 @@ impl LogFile {
         if self.synced == self.end {
             return Ok(());
         }
-        self.file
-            .sync_data()
-            .map_err(|error| StorageError::io("flush", &self.path, error))?;
+        fs::sync_data(&self.file).map_err(|error| StorageError::io("flush", &self.path, error))?;
         if self.needs_dir_sync {
             self.sync_dir()?;
             self.needs_dir_sync = false;
@@ -155,11 +158,11 @@ impl LogFile {
     }
 
     /// The content of a record.
-    pub(super) fn read(&self, place: Place) -> Result<Vec<u8>, MetadataError> {
-        let limit = place.position + place.size_bytes();
-        match self.read_frame(place.position, limit)? {
+    pub(super) fn read(&self, extent: Extent) -> Result<Vec<u8>, MetadataError> {
+        let limit = extent.position + extent.size_bytes();
+        match self.read_frame(extent.position, limit)? {
             Some((content, _)) => Ok(content),
-            None => Err(self.corrupt(format!("the record at {} is damaged", place.position))),
+            None => Err(self.corrupt(format!("the record at {} is damaged", extent.position))),
         }
     }
 
@@ -183,18 +186,17 @@ impl LogFile {
     }
 
     /// Puts a new file with these records in place of this one: whole, or not at all.
-    pub(super) fn rewrite(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Place>, MetadataError> {
+    pub(super) fn rewrite(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Extent>, MetadataError> {
         let temporary = self.path.with_extension("tmp");
         let create = || -> io::Result<File> {
-            match std::fs::remove_file(&temporary) {
+            match fs::remove_file(&temporary) {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
-            OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create_new(true)
-                .open(&temporary)
+            fs::open_with(
+                &temporary,
+                OpenOptions::new().read(true).write(true).create_new(true),
+            )
         };
         let mut new = Self {
             file: create().map_err(|error| StorageError::io("create", &temporary, error))?,
@@ -207,29 +209,33 @@ impl LogFile {
         let written = new
             .write_header()
             .and_then(|()| new.append(contents))
-            .and_then(|places| new.sync().map(|()| places));
-        let places = match written {
-            Ok(places) => places,
+            .and_then(|extents| new.sync().map(|()| extents));
+        let extents = match written {
+            Ok(extents) => extents,
             Err(error) => {
-                let _ = std::fs::remove_file(&temporary);
+                let _ = fs::remove_file(&temporary);
                 return Err(error);
             }
         };
-        std::fs::rename(&temporary, &self.path)
+        fs::rename(&temporary, &self.path)
             .map_err(|error| StorageError::io("rename", &temporary, error))?;
         new.path.clone_from(&self.path);
         *self = new;
         self.sync_dir()
             .inspect_err(|_| self.needs_dir_sync = true)?;
-        Ok(places)
+        Ok(extents)
     }
 
     /// Copies the file and returns the path of the copy.
     pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
         let backup = self.path.with_extension("backup");
-        std::fs::copy(&self.path, &backup)
-            .and_then(|_| File::open(&backup)?.sync_all())
-            .map_err(|error| StorageError::io("write", &backup, error))?;
+        let copy = || {
+            let (mut source, mut target) = (fs::open(&self.path)?, fs::create(&backup)?);
+            target.set_permissions(source.metadata()?.permissions())?;
+            io::copy(&mut source, &mut target)?;
+            fs::sync_all(&target)
+        };
+        copy().map_err(|error| StorageError::io("write", &backup, error))?;
         Ok(backup)
     }
 
@@ -284,8 +290,8 @@ impl LogFile {
         Ok((checksum == be_u32(&frame[4..8])).then_some((content, durable)))
     }
 
-    /// Cuts away a record that was not written whole, unless a later one says that it had been on disk.
-    fn cut_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
+    /// Truncates a record that was not written whole, unless a later one says that it had been on disk.
+    fn truncate_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
         self.file
             .read_exact_at(&mut rest, self.end)
@@ -321,8 +327,8 @@ impl LogFile {
         let Some(dir) = self.path.parent() else {
             return Ok(());
         };
-        File::open(dir)
-            .and_then(|dir| dir.sync_all())
+        fs::open(dir)
+            .and_then(|dir| fs::sync_all(&dir))
             .map_err(|error| StorageError::io("flush", dir, error).into())
     }
 
@@ -368,24 +374,24 @@ mod tests {
     }
 
     /// A file with these records, each forced to disk.
-    fn written(path: &Path, numbers: &[u8]) -> Vec<Place> {
+    fn written(path: &Path, numbers: &[u8]) -> Vec<Extent> {
         let (mut log, _) = open(path).expect("opened");
-        let mut places = Vec::new();
+        let mut extents = Vec::new();
         for number in numbers {
-            places.extend(log.append(&[record(*number)]).expect("appended"));
+            extents.extend(log.append(&[record(*number)]).expect("appended"));
             log.sync().expect("on disk");
         }
-        places
+        extents
     }
 
     #[test]
     fn what_was_appended_is_read_again() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("log");
-        let places = written(&path, &[1, 2, 3]);
+        let extents = written(&path, &[1, 2, 3]);
         let (mut log, records) = open(&path).expect("opened");
         assert_eq!(records, [record(1), record(2), record(3)]);
-        assert_eq!(log.read(places[1]).expect("read"), record(2));
+        assert_eq!(log.read(extents[1]).expect("read"), record(2));
         let more = log.append(&[record(4), record(5)]).expect("appended");
         assert_eq!(log.read(more[1]).expect("read"), record(5));
         let kept = log.rewrite(&[record(3), record(5)]).expect("rewritten");
@@ -402,9 +408,9 @@ mod tests {
     fn wherever_the_last_write_is_cut_off_the_records_before_it_stay() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("log");
-        let places = written(&path, &[1, 2]);
+        let extents = written(&path, &[1, 2]);
         let whole = std::fs::read(&path).expect("read");
-        for len in places[1].position..whole.len() as u64 {
+        for len in extents[1].position..whole.len() as u64 {
             std::fs::write(&path, &whole[..len as usize]).expect("written");
             let (mut log, records) = open(&path).expect("opened");
             assert_eq!(records, [record(1)], "{len}");
@@ -418,9 +424,9 @@ mod tests {
     fn a_flipped_bit_in_a_record_that_was_on_disk_is_refused() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("log");
-        let places = written(&path, &[1, 2, 3]);
+        let extents = written(&path, &[1, 2, 3]);
         let whole = std::fs::read(&path).expect("read");
-        let (from, to) = (places[1].position, places[2].position);
+        let (from, to) = (extents[1].position, extents[2].position);
         for position in from..to {
             for bit in [1, 0x80] {
                 let mut damaged = whole.clone();

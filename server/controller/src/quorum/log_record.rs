@@ -7,7 +7,7 @@ use highwater_metadata::MetadataError;
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use super::log_file::Place;
+use super::log_file::Extent;
 use super::types::{Entry, LogId, StoredMembership, Vote};
 
 /// One change of the log, as it is in the file.
@@ -36,7 +36,7 @@ pub(super) struct AppliedState {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slot {
     pub(super) log_id: LogId,
-    pub(super) place: Place,
+    pub(super) extent: Extent,
     /// Where the metadata log ends after this entry, if it is applied; -1 when no entry said yet.
     pub(super) end_offset: i64,
 }
@@ -56,7 +56,7 @@ impl Replayed {
         &mut self,
         path: &Path,
         record: Record,
-        place: Place,
+        extent: Extent,
     ) -> Result<(), MetadataError> {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
@@ -81,21 +81,21 @@ impl Replayed {
                     });
                 }
                 let before = self.slots.back().map_or(-1, |slot| slot.end_offset);
-                self.slots.push_back(slot(&entry, place, before));
+                self.slots.push_back(slot(&entry, extent, before));
             }
         }
         Ok(())
     }
 }
 
-pub(super) fn slot(entry: &Entry, place: Place, end_offset_before: i64) -> Slot {
+pub(super) fn slot(entry: &Entry, extent: Extent, end_offset_before: i64) -> Slot {
     let end_offset = match &entry.payload {
         EntryPayload::Normal(entry) => entry.end_offset,
         _ => end_offset_before,
     };
     Slot {
         log_id: entry.log_id,
-        place,
+        extent,
         end_offset,
     }
 }

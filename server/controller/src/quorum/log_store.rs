@@ -13,7 +13,7 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader, StorageIOError};
 use parking_lot::Mutex;
 
-use super::log_file::{LogFile, Place};
+use super::log_file::{Extent, LogFile};
 use super::log_record::{AppliedState, Record, Replayed, Slot, decode, encode, encode_entry, slot};
 use super::types::{Entry, LogId, QuorumTypes, StorageError, StoredMembership, Vote};
 
@@ -34,7 +34,7 @@ pub(super) enum Durability {
 
 /// What is asked for often, and by threads that must not wait for the disk.
 #[derive(Debug, Clone, Copy, Default)]
-struct Brief {
+struct Summary {
     vote: Option<Vote>,
     last_log_id: Option<LogId>,
     may_lack_entries: bool,
@@ -58,25 +58,25 @@ struct Inner {
     applied: AppliedState,
     live_bytes: u64,
     /// Set after each change. Never locked while something is written.
-    brief: Arc<Mutex<Brief>>,
+    summary: Arc<Mutex<Summary>>,
 }
 
 /// The log, for the consensus, its readers and the state machine; all see the same.
 #[derive(Clone)]
 pub(super) struct LogStore {
     inner: Arc<Mutex<Inner>>,
-    brief: Arc<Mutex<Brief>>,
+    summary: Arc<Mutex<Summary>>,
 }
 
 impl LogStore {
     /// Opens the log in `path`, or makes an empty one. Blocks on the disk.
     pub(super) fn open(path: &Path, durability: Durability) -> Result<Self, MetadataError> {
         let mut state = Replayed::default();
-        let file = LogFile::open(path, |content, place| {
+        let file = LogFile::open(path, |content, extent| {
             let record = decode(path, content)?;
-            state.take(path, record, place)
+            state.take(path, record, extent)
         })?;
-        let brief = Arc::default();
+        let summary = Arc::default();
         let mut inner = Inner {
             file,
             durability,
@@ -85,21 +85,25 @@ impl LogStore {
             purged: state.purged,
             pending_purge: None,
             snapshot_end: None,
-            live_bytes: state.slots.iter().map(|slot| slot.place.size_bytes()).sum(),
+            live_bytes: state
+                .slots
+                .iter()
+                .map(|slot| slot.extent.size_bytes())
+                .sum(),
             slots: state.slots,
             cache: VecDeque::new(),
             cache_bytes: 0,
             applied: state.applied,
-            brief: Arc::clone(&brief),
+            summary: Arc::clone(&summary),
         };
         // A follower acknowledges entries that it has already without writing them again.
         if inner.vote.is_some() {
             inner.sync_unless_lazy()?;
         }
-        inner.tell();
+        inner.update_summary();
         Ok(Self {
             inner: Arc::new(Mutex::new(inner)),
-            brief,
+            summary,
         })
     }
 
@@ -124,13 +128,13 @@ impl LogStore {
         inner.append_entries(&before, vec![first])?;
         inner.vote = Some(vote);
         inner.may_lack_entries = may_lack_entries;
-        inner.tell();
+        inner.update_summary();
         inner.sync_unless_lazy()
     }
 
     /// Whether this node may lack entries that it had a part in agreeing on.
     pub(super) fn may_lack_entries(&self) -> bool {
-        self.brief.lock().may_lack_entries
+        self.summary.lock().may_lack_entries
     }
 
     /// A leader has brought the log up to date: it has every entry that was agreed on.
@@ -142,7 +146,7 @@ impl LogStore {
         inner.append_records(&[Record::MayLackEntries(false)])?;
         inner.file.sync()?;
         inner.may_lack_entries = false;
-        inner.tell();
+        inner.update_summary();
         Ok(())
     }
 
@@ -154,17 +158,17 @@ impl LogStore {
         {
             vote.committed = false;
         }
-        inner.tell();
+        inner.update_summary();
     }
 
     /// The vote.
     pub(super) fn vote(&self) -> Option<Vote> {
-        self.brief.lock().vote
+        self.summary.lock().vote
     }
 
     /// The last entry.
     pub(super) fn last_log_id(&self) -> Option<LogId> {
-        self.brief.lock().last_log_id
+        self.summary.lock().last_log_id
     }
 
     /// What the state machine had on disk.
@@ -249,7 +253,7 @@ impl LogStore {
 }
 
 impl Inner {
-    fn append_records(&mut self, records: &[Record]) -> Result<Vec<Place>, MetadataError> {
+    fn append_records(&mut self, records: &[Record]) -> Result<Vec<Extent>, MetadataError> {
         let contents: Result<Vec<_>, _> = records.iter().map(encode).collect();
         self.file.append(&contents?)
     }
@@ -263,28 +267,28 @@ impl Inner {
         let contents = before.iter().map(encode);
         let contents: Result<Vec<_>, _> =
             contents.chain(entries.iter().map(encode_entry)).collect();
-        let places = self.file.append(&contents?)?;
-        for (entry, place) in entries
+        let extents = self.file.append(&contents?)?;
+        for (entry, extent) in entries
             .into_iter()
-            .zip(places.into_iter().skip(before.len()))
+            .zip(extents.into_iter().skip(before.len()))
         {
             let before = self.slots.back().map_or(-1, |slot| slot.end_offset);
-            self.slots.push_back(slot(&entry, place, before));
-            self.live_bytes += place.size_bytes();
-            self.cache_bytes += place.size_bytes() as usize;
+            self.slots.push_back(slot(&entry, extent, before));
+            self.live_bytes += extent.size_bytes();
+            self.cache_bytes += extent.size_bytes() as usize;
             self.cache.push_back(entry);
         }
         while self.cache_bytes > CACHE_BYTES && self.cache.len() > 1 {
             self.cache.pop_front();
             let oldest = self.slots.len() - self.cache.len() - 1;
-            self.cache_bytes -= self.slots[oldest].place.size_bytes() as usize;
+            self.cache_bytes -= self.slots[oldest].extent.size_bytes() as usize;
         }
         Ok(())
     }
 
-    /// Tells those who do not wait for the disk what has changed.
-    fn tell(&self) {
-        *self.brief.lock() = Brief {
+    /// Notifies those who do not wait for the disk what has changed.
+    fn update_summary(&self) {
+        *self.summary.lock() = Summary {
             vote: self.vote,
             last_log_id: self.last_log_id(),
             may_lack_entries: self.may_lack_entries,
@@ -312,7 +316,7 @@ impl Inner {
         {
             return Ok(entry.clone());
         }
-        match decode(Path::new("quorum log"), &self.file.read(slot.place)?)? {
+        match decode(Path::new("quorum log"), &self.file.read(slot.extent)?)? {
             Record::Entry(entry) if entry.log_id == slot.log_id => Ok(entry),
             other => Err(MetadataError::Corrupt {
                 path: "quorum log".to_owned(),
@@ -353,7 +357,7 @@ impl Inner {
             .is_some_and(|known| known.leader_id() == vote.leader_id());
         self.append_records(&[Record::Vote(vote)])?;
         self.vote = Some(vote);
-        self.tell();
+        self.update_summary();
         if is_known {
             return Ok(());
         }
@@ -367,7 +371,7 @@ impl Inner {
         // The file must have no gap.
         self.write_pending_purge()?;
         self.append_entries(&[], entries)?;
-        self.tell();
+        self.update_summary();
         match has_request {
             true => self.file.sync(),
             false => self.sync_unless_lazy(),
@@ -383,7 +387,7 @@ impl Inner {
         {
             self.slots.pop_back();
         }
-        self.tell();
+        self.update_summary();
         self.reset_cache();
         Ok(())
     }
@@ -403,17 +407,17 @@ impl Inner {
         contents.extend(self.purged.map(|purged| encode(&Record::Purge(purged))));
         let before = contents.len();
         for slot in &self.slots {
-            contents.push(Ok(self.file.read(slot.place)?));
+            contents.push(Ok(self.file.read(slot.extent)?));
         }
         contents.extend(first.map(encode_entry));
         let contents: Result<Vec<_>, _> = contents.into_iter().collect();
-        let places = self.file.rewrite(&contents?)?;
-        for (slot, place) in self.slots.iter_mut().zip(&places[before..]) {
-            slot.place = *place;
+        let extents = self.file.rewrite(&contents?)?;
+        for (slot, extent) in self.slots.iter_mut().zip(&extents[before..]) {
+            slot.extent = *extent;
         }
-        if let Some((entry, place)) = first.zip(places.last()) {
-            self.slots.push_back(slot(entry, *place, -1));
-            self.live_bytes += place.size_bytes();
+        if let Some((entry, extent)) = first.zip(extents.last()) {
+            self.slots.push_back(slot(entry, *extent, -1));
+            self.live_bytes += extent.size_bytes();
         }
         Ok(())
     }
@@ -439,7 +443,7 @@ impl RaftLogReader<QuorumTypes> for LogStore {
         let mut entries = Vec::new();
         let mut bytes = 0;
         for slot in inner.range(&(start..end)) {
-            bytes += slot.place.size_bytes();
+            bytes += slot.extent.size_bytes();
             if bytes > MAX_READ_BYTES && !entries.is_empty() {
                 break;
             }

@@ -9,6 +9,8 @@ use bytes::Bytes;
 use highwater_client::resolver::{Fallback, prefetch, resolve};
 use highwater_config::QuorumVoter;
 use highwater_host::clock;
+use highwater_host::clock::now_ms;
+use highwater_host::net::{self, Stream};
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
@@ -17,21 +19,18 @@ use openraft::raft::{
 };
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-use super::election::PreVote;
 use super::history_check::Trailer;
 use super::lease::Lease;
 use super::log_store::LogStore;
-use super::rpc::{Answer, Envelope, Message, request_frame};
+use super::message::{Answer, Envelope, Message, PreVote, request_frame};
 use super::types::{LogId, QuorumTypes, node_id, raft_id};
 use crate::QuorumView;
-use crate::writer::now_ms;
 
 /// The longest answer: none carries more than a vote and the name of a snapshot.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
-/// How long a controller rests that could not reach another, at most.
+/// How long a controller waits that could not reach another, at most.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Makes connections to the other controllers.
@@ -41,7 +40,7 @@ pub(super) struct QuorumNetwork {
     pub(super) voters: BTreeMap<u64, QuorumVoter>,
     pub(super) view: Arc<QuorumView>,
     pub(super) store: LogStore,
-    /// `controller.quorum.retry.backoff.ms`: the first rest after a failure.
+    /// `controller.quorum.retry.backoff.ms`: the first backoff after a failure.
     pub(super) retry_backoff: Duration,
     pub(super) reachable: Reachable,
     /// What this node may do while it leads.
@@ -59,7 +58,7 @@ impl QuorumNetwork {
     }
 }
 
-/// Which controllers answer, so that the log tells of it once when it changes. None is known at first.
+/// Which controllers answer, so that the log reports it once when it changes. None is known at first.
 #[derive(Clone, Default)]
 pub(super) struct Reachable(Arc<Mutex<BTreeMap<u64, bool>>>);
 
@@ -112,7 +111,7 @@ pub(super) struct QuorumClient {
     answered: Option<Instant>,
     /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
     /// the answer to the next.
-    stream: Option<TcpStream>,
+    stream: Option<Stream>,
     correlation_id: i32,
 }
 
@@ -185,7 +184,7 @@ impl QuorumClient {
         }
     }
 
-    async fn connect(&self) -> io::Result<TcpStream> {
+    async fn connect(&self) -> io::Result<Stream> {
         let address = self.address.as_ref().ok_or_else(|| {
             io::Error::new(
                 io::ErrorKind::NotFound,
@@ -193,8 +192,8 @@ impl QuorumClient {
             )
         })?;
         let addresses = resolve(&address.host, address.port, Fallback::LastKnown).await?;
-        let stream = TcpStream::connect(addresses.as_slice()).await?;
-        stream.set_nodelay(true)?;
+        let stream = net::connect(&addresses, None).await?;
+        stream.enable_nodelay()?;
         Ok(stream)
     }
 
@@ -241,11 +240,7 @@ fn is_closed(error: &io::Error) -> bool {
 }
 
 /// Sends a frame and reads the answer to it.
-async fn exchange(
-    stream: &mut TcpStream,
-    frame: &Bytes,
-    correlation_id: i32,
-) -> io::Result<Vec<u8>> {
+async fn exchange(stream: &mut Stream, frame: &Bytes, correlation_id: i32) -> io::Result<Vec<u8>> {
     let invalid = |text: &str| io::Error::new(io::ErrorKind::InvalidData, text.to_owned());
     stream.write_all(frame).await?;
     let len = usize::try_from(stream.read_i32().await?).unwrap_or(usize::MAX);

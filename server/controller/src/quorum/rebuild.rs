@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use highwater_host::clock::now_ms;
 use highwater_metadata::{MetadataError, MetadataReplica, SnapshotId, batches_from};
 use openraft::CommittedLeaderId;
 
+use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
 use super::snapshot_meta::SnapshotMetaFile;
-use super::start::LOG_FILE;
 use super::types::{LogId, Membership, StoredMembership, records_of};
-use crate::writer::now_ms;
 
 /// Appends what only the quorum's log beside `replica` has: that log is synced with every entry, the metadata log is not.
 /// The last entries may never have been committed, so `replica` must be a scratch copy.

@@ -1,89 +1,33 @@
-//! What controllers say to each other: the messages of the consensus in Kafka's frames, on the controller listener, under
-//! an api key that ApiVersions does not tell of.
+//! Answers the messages of other controllers.
 
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
 use highwater_host::task;
 use highwater_metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest, VoteResponse,
 };
 use openraft::{EntryPayload, SnapshotSegmentId};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 
+use super::disk_space::DiskSpace;
 use super::election::Electorate;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
-use super::room::Room;
+use super::message::{Answer, Envelope, Message, QUORUM_API_VERSION};
 use super::types::{Entry, LogId, QuorumTypes, Raft};
 use super::{Events, QuorumEvent};
 
-/// The api key of messages between controllers: none of Kafka's.
-pub const QUORUM_API_KEY: i16 = 0x4857;
-/// The version of the messages.
-pub(super) const QUORUM_API_VERSION: i16 = 0;
 /// Longest snapshot that is received: more than any cluster's metadata.
 const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
-
-/// A message, with whom it is from and for: an address may lead to another node than the sender believes.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Envelope {
-    pub(super) cluster_id: String,
-    pub(super) sender: u64,
-    pub(super) target: u64,
-    pub(super) message: Message,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(super) enum Message {
-    AppendEntries(AppendEntriesRequest<QuorumTypes>),
-    Vote(VoteRequest<u64>),
-    InstallSnapshot(InstallSnapshotRequest<QuorumTypes>),
-    /// Whether the node would vote for one whose log ends so.
-    PreVote(Option<LogId>),
-    /// Whether the node can be heard. It does not take this for a sign of a leader.
-    Ping,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Answer {
-    AppendEntries(AppendEntriesResponse<u64>),
-    Vote(VoteResponse<u64>),
-    InstallSnapshot(InstallSnapshotResponse<u64>),
-    PreVote(bool),
-    /// The part does not continue what was received: begin again.
-    SnapshotMismatch(SnapshotMismatch),
-    /// The node takes no message now, or not this one; says why.
-    Refused(String),
-    Ping,
-    /// To a pre-vote with a trailer: the candidate lacks committed entries, and must not lead whoever votes for it.
-    Veto,
-}
-
-/// The frame of a message, with its length.
-pub(super) fn request_frame(correlation_id: i32, body: &[u8]) -> Bytes {
-    // Key, version, correlation id, and a client id that is null.
-    const HEADER_BYTES: usize = 10;
-    let mut frame = BytesMut::with_capacity(4 + HEADER_BYTES + body.len());
-    frame.put_u32((HEADER_BYTES + body.len()) as u32);
-    frame.put_i16(QUORUM_API_KEY);
-    frame.put_i16(QUORUM_API_VERSION);
-    frame.put_i32(correlation_id);
-    frame.put_i16(-1);
-    frame.put_slice(body);
-    frame.freeze()
-}
 
 /// Takes the messages of other controllers.
 pub struct QuorumServer {
     raft: Raft,
     electorate: Electorate,
     cluster_id: Arc<str>,
-    room: Arc<Room>,
+    disk_space: Arc<DiskSpace>,
     log: Arc<MetadataLog>,
     events: Events,
     /// The snapshot that is being received, and how much of it is there.
@@ -103,7 +47,7 @@ impl QuorumServer {
         raft: Raft,
         electorate: Electorate,
         cluster_id: Arc<str>,
-        room: Arc<Room>,
+        disk_space: Arc<DiskSpace>,
         log: Arc<MetadataLog>,
         events: Events,
     ) -> Self {
@@ -111,7 +55,7 @@ impl QuorumServer {
             raft,
             electorate,
             cluster_id,
-            room,
+            disk_space,
             log,
             events,
             receiving: Mutex::default(),
@@ -121,7 +65,7 @@ impl QuorumServer {
     /// How much of the quorum's log is on disk for sure.
     #[cfg(test)]
     pub(super) fn synced(&self) -> u64 {
-        self.room.synced()
+        self.disk_space.synced()
     }
 
     /// Index of the first entry in the quorum's log.
@@ -132,14 +76,14 @@ impl QuorumServer {
 
     /// The disk as it is to seem to those who reserve space.
     #[cfg(test)]
-    pub(super) fn full_disk(&self) -> &super::room::full_disk::FullDisk {
-        self.room.full_disk()
+    pub(super) fn full_disk(&self) -> &super::disk_space::full_disk::FullDisk {
+        self.disk_space.full_disk()
     }
 
     /// Has every write to the quorum's log fail from now on.
     #[cfg(test)]
     pub(crate) fn fail_writes(&self) {
-        self.room.fail_writes();
+        self.disk_space.fail_writes();
     }
 
     /// Answers the message in `body`, what follows the header of a request.
@@ -219,9 +163,9 @@ impl QuorumServer {
     }
 
     /// Refuses a message of another history. If its sender leads, this node can never follow, and fails.
-    fn refuse_history(&self, envelope: &Envelope, place: &str) -> Answer {
+    fn refuse_history(&self, envelope: &Envelope, extent: &str) -> Answer {
         let reason = format!(
-            "controller {} has another history than controller {} from {place} on, as after controllers were emptied or \
+            "controller {} has another history than controller {} from {extent} on, as after controllers were emptied or \
              restored from a backup; {RECOVERY_HINT}",
             envelope.sender, envelope.target
         );
@@ -266,10 +210,10 @@ impl QuorumServer {
     /// Does on a thread that may wait for the disk what must not be done on those of the network.
     async fn on_disk<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Room, &LogStore) -> Result<T, MetadataError> + Send + 'static,
+        work: impl FnOnce(&DiskSpace, &LogStore) -> Result<T, MetadataError> + Send + 'static,
     ) -> Result<T, String> {
-        let (room, store) = (Arc::clone(&self.room), self.electorate.store.clone());
-        let done = task::spawn_blocking(move || work(&room, &store)).await;
+        let (disk_space, store) = (Arc::clone(&self.disk_space), self.electorate.store.clone());
+        let done = task::spawn_blocking(move || work(&disk_space, &store)).await;
         match done {
             Ok(result) => result.map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
@@ -298,7 +242,10 @@ impl QuorumServer {
         if !request.entries.is_empty() {
             let bytes = request.entries.iter().map(size_bytes).sum();
             // What the leader had space for is not refused lightly: what is kept back is for such a day.
-            if let Err(error) = self.on_disk(move |room, _| room.reserve(bytes, true)).await {
+            if let Err(error) = self
+                .on_disk(move |disk_space, _| disk_space.reserve(bytes, true))
+                .await
+            {
                 tracing::error!(%error, "no space for what the active controller writes");
                 return Answer::Refused(error);
             }

@@ -4,6 +4,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use highwater_host::fs;
 use highwater_metadata::snapshot::write_durably;
 use highwater_metadata::{MetadataError, SnapshotId};
 use highwater_storage::StorageError;
@@ -38,7 +39,7 @@ impl SnapshotMetaFile {
     /// Reads the file; `None` when there is none.
     pub(super) fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
         let path = dir.join(FILE_NAME);
-        let text = match std::fs::read(&path) {
+        let text = match fs::read(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(StorageError::io("read", &path, error).into()),

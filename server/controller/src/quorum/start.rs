@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::task;
 use highwater_metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
 use highwater_storage::{LeaderEpoch, StorageError};
 use openraft::entry::RaftEntry;
@@ -12,21 +13,21 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
+use super::disk_space::DiskSpace;
 use super::election::{Contact, ElectionTimer, Electorate, send_heartbeats};
 use super::lease::Lease;
+use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
 use super::network::{QuorumNetwork, Reachable};
 use super::rebuild::adopt_rebuilt;
-use super::room::Room;
 use super::snapshot_meta::SnapshotMetaFile;
 use super::state_machine::{OnImage, StateMachine};
 use super::types::{Entry, LogId, Membership, Raft, StoredMembership, Vote, raft_id};
 use super::watch::Watcher;
-use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings, QuorumView};
+use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
 use crate::reserve::Reserve;
-use crate::{ControllerError, quorum_state};
+use crate::{ControllerError, QuorumView, quorum_state};
 
-pub(super) const LOG_FILE: &str = "quorum-log";
 /// Entries that stay in the quorum's log although a snapshot has them: for controllers that are a little behind.
 const ENTRIES_KEPT: u64 = 100;
 /// Signs of life of a leader while one of them counts: some may be late or lost.
@@ -75,8 +76,8 @@ impl Quorum {
         let snapshot = SnapshotMetaFile::read(&dir)?.and_then(|meta| meta.last_log_id);
         store.recover(snapshot, first_entry(settings))?;
         store.resign(id);
-        let room = Room::new(store.clone(), replica.log().clone(), reserve.clone());
-        let room = Arc::new(room);
+        let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
+        let disk_space = Arc::new(disk_space);
         let config = Arc::new(raft_config(settings)?);
         let leader_lease = Duration::from_millis(config.election_timeout_max);
         let lease = Arc::new(Lease::new(leader_lease, settings.voters.len()));
@@ -130,17 +131,15 @@ impl Quorum {
             settings.max_bytes_between_snapshots,
         );
 
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
+        let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
             .map_err(|error| StorageError::io("make a runtime for", &dir, error))?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         let (started, raft) = std::sync::mpsc::sync_channel(1);
-        let thread = std::thread::Builder::new()
-            .name("quorum".to_owned())
-            .spawn(move || runtime.block_on(run(parts, watched, started, stopped)))
-            .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
+        let thread = task::spawn_thread("quorum", move || {
+            runtime.block_on(run(parts, watched, started, stopped))
+        })
+        .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
         let ended = || ControllerError::Failed("the consensus did not start".into());
         let raft = raft
             .recv()
@@ -150,7 +149,7 @@ impl Quorum {
             raft.clone(),
             electorate,
             cluster_id,
-            Arc::clone(&room),
+            Arc::clone(&disk_space),
             log,
             events.clone(),
         );
@@ -158,7 +157,7 @@ impl Quorum {
             raft,
             runtime: handle,
             events,
-            room,
+            disk_space,
             lease,
             server: Arc::new(server),
             state_machine,

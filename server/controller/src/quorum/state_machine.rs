@@ -1,6 +1,6 @@
 //! Entries that are agreed on go into the metadata log. Nothing is decided here: every controller comes to the same log.
 //!
-//! An entry is appended when the log ends where its requests were judged, and changes nothing otherwise. After a crash
+//! An entry is appended when the log ends where its requests were decided, and changes nothing otherwise. After a crash
 //! entries are applied again from the last one that is known to be on disk; what the log has already, by its offsets
 //! and epoch, stays as it is.
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use highwater_host::clock::now_ms;
 use highwater_metadata::snapshot::write_durably;
 use highwater_metadata::{MetadataError, MetadataReplica, batches_from};
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
@@ -24,12 +25,11 @@ use super::types::{
     Applied, Entry, LogId, MetadataEntry, QuorumTypes, StorageError, StoredMembership, epoch_of,
 };
 use crate::reserve::Reserve;
-use crate::writer::now_ms;
 
-/// How long a controller whose disk is full rests before it tries again to apply what the quorum has agreed on.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+/// How long a controller whose disk is full waits before it tries again to apply what the quorum has agreed on.
+const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 
-/// A new image, for those who act on it. Gives word of it on the thread of the consensus, and must not block it long.
+/// A new image, for those who act on it. Called on the thread of the consensus, and must not block it long.
 pub(crate) type OnImage = Box<dyn Fn(Arc<ClusterImage>, ClusterDelta) + Send + Sync>;
 
 /// The metadata with the place in the quorum's log that it is at.
@@ -138,7 +138,7 @@ impl StateMachine {
                 tracing::error!(%error, "no space for metadata, waiting for some");
                 is_first_try = false;
             }
-            tokio::time::sleep(FULL_DISK_PAUSE).await;
+            tokio::time::sleep(FULL_DISK_BACKOFF).await;
         }
     }
 }

@@ -182,17 +182,17 @@ fn log_vote_and_what_was_truncated_and_purged_survive_a_restart() {
 }
 
 #[test]
-fn vote_and_last_entry_are_told_while_the_disk_is_written_and_are_those_of_the_last_change() {
+fn vote_and_last_entry_are_reported_while_the_disk_is_written_and_are_those_of_the_last_change() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("quorum-log");
     let mut store = LogStore::open(&path, Durability::Always).expect("opened");
     // From another thread, as the answer to a pre-vote is: one that waited for the disk would not come.
     let told = |store: &LogStore| {
         let asking = store.clone();
-        let (tell, told) = std::sync::mpsc::channel();
+        let (update_summary, told) = std::sync::mpsc::channel();
         store.while_it_is_written(|| {
             std::thread::spawn(move || {
-                tell.send((
+                update_summary.send((
                     asking.vote(),
                     asking.last_log_id(),
                     asking.may_lack_entries(),
@@ -266,7 +266,7 @@ fn an_entry_changes_the_metadata_once_and_only_where_it_was_judged() {
             blank(1, 1),
             topics(1, 2, 0, &["a", "b"]),
             topics(1, 3, 2, &["c"]),
-            // Judged on an older end of the log, by another controller.
+            // Decided on an older end of the log, by another controller.
             topics(2, 4, 0, &["d"]),
             topics(2, 5, 3, &["e"]),
         ];
@@ -278,7 +278,7 @@ fn an_entry_changes_the_metadata_once_and_only_where_it_was_judged() {
         assert_eq!(files.apply(&entries).await, applied);
         assert_eq!(files.topics(), ["a", "b", "c", "e"]);
         assert_eq!(files.log.log_end_offset(), 4);
-        // Judged in another epoch than it was agreed on in.
+        // Decided in another epoch than it was agreed on in.
         let mut late = topics(2, 6, 4, &["f"]);
         late.log_id = log_id(3, 6);
         assert_eq!(files.apply(&[late]).await, [Stale]);

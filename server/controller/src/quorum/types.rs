@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 /// Batches for the metadata log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MetadataEntry {
-    /// The epoch of the controller that judged the requests, which is the term of the consensus.
+    /// The epoch of the controller that decided the requests, which is the term of the consensus.
     pub(crate) epoch: i32,
-    /// Offset of the first record: the end of the log that the requests were judged on.
+    /// Offset of the first record: the end of the log that the requests were decided on.
     pub(crate) base_offset: i64,
     /// Offset after the last record.
     pub(crate) end_offset: i64,
@@ -40,7 +40,7 @@ impl fmt::Display for MetadataEntry {
 pub(crate) enum Applied {
     /// Its batches are in the metadata log.
     Appended,
-    /// It was judged on another end of the log, or by another controller, and changed nothing.
+    /// It was decided on another end of the log, or by another controller, and changed nothing.
     Stale,
 }
 

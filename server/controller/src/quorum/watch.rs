@@ -11,9 +11,9 @@ use super::types::{Raft, epoch_of, node_id};
 use super::{Events, QuorumEvent, Role};
 
 /// Looks again after so long when nothing happens: the lease of a leader may have ended.
-const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// What is followed, and who is told.
+/// What is followed, and who is notified.
 pub(super) struct Watcher {
     pub(super) raft: Raft,
     pub(super) state_machine: StateMachine,
@@ -40,7 +40,7 @@ impl Watcher {
                 (self.role(&metrics), failure, is_leader)
             };
             if let Some(failure) = failure {
-                // Told to nobody when the controller itself has ended it.
+                // Dropped when the controller itself has ended it.
                 let _ = self.events.send(QuorumEvent::Failed(failure));
                 return;
             }
@@ -57,10 +57,11 @@ impl Watcher {
             }
             let pause = match is_leader {
                 // When it ends, the leader is to know at once.
-                true if !self.lease.rest().is_zero() => self.lease.rest(),
-                _ => LONGEST_PAUSE,
+                true if !self.lease.remaining().is_zero() => self.lease.remaining(),
+                _ => MAX_POLL_INTERVAL,
             };
-            let changed = tokio::time::timeout(pause.min(LONGEST_PAUSE), metrics.changed()).await;
+            let changed =
+                tokio::time::timeout(pause.min(MAX_POLL_INTERVAL), metrics.changed()).await;
             if let Ok(Err(_)) = changed {
                 let failed = QuorumEvent::Failed("the consensus has ended".to_owned());
                 let _ = self.events.send(failed);

@@ -13,7 +13,7 @@ use kafka_protocol::protocol::{Encodable, Request, StrBytes};
 /// Bytes of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// Why the controller of this process gives no response.
+/// Why the controller of this process returns no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LocalError {
     /// The node is not far enough in its start, or is stopping.

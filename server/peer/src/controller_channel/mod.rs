@@ -18,7 +18,7 @@ pub use request::ControllerRequest;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-/// The rest before a request is sent again, unless word of another controller comes first.
+/// The backoff before a request is sent again, unless word of another controller comes first.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Why a request to the controller has no answer.
@@ -74,13 +74,13 @@ impl ControllerChannels {
     }
 
     /// A channel with a connection of its own, so that its requests do not wait for those of another. Requests are
-    /// repeated for as long as `patience`. `name` is what logs call it.
-    pub fn channel(&self, name: &'static str, patience: Duration) -> ControllerChannel {
+    /// repeated for as long as `timeout`. `name` is what logs call it.
+    pub fn channel(&self, name: &'static str, timeout: Duration) -> ControllerChannel {
         let mut client = self.client.clone();
-        client.request_timeout = client.request_timeout.min(patience);
+        client.request_timeout = client.request_timeout.min(timeout);
         ControllerChannel {
             name,
-            patience,
+            timeout,
             client_config: Arc::new(client),
             called: Arc::default(),
             channels: self.clone(),
@@ -93,7 +93,7 @@ impl ControllerChannels {
 #[derive(Clone)]
 pub struct ControllerChannel {
     name: &'static str,
-    patience: Duration,
+    timeout: Duration,
     client_config: Arc<ClientConfig>,
     called: Arc<Mutex<Option<Called>>>,
     channels: ControllerChannels,
@@ -114,7 +114,7 @@ enum Attempt<R> {
 }
 
 impl ControllerChannel {
-    /// Sends a request to the active controller and waits for its answer, for as long as the channel's patience.
+    /// Sends a request to the active controller and waits for its answer, for as long as the channel's timeout.
     ///
     /// A request whose connection breaks is sent again, as in Kafka: the controller may get it twice.
     ///
@@ -124,24 +124,24 @@ impl ControllerChannel {
         &self,
         request: &R,
     ) -> Result<R::Response, ChannelError> {
-        self.call_within(request, self.patience).await
+        self.call_within(request, self.timeout).await
     }
 
-    /// As [`call`](Self::call), with another patience than the channel's.
+    /// As [`call`](Self::call), with another timeout than the channel's.
     ///
     /// # Errors
     /// As [`call`](Self::call).
     pub async fn call_within<R: ControllerRequest>(
         &self,
         request: &R,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<R::Response, ChannelError> {
-        let deadline = clock::now() + patience;
+        let deadline = clock::now() + timeout;
         let mut active = self.channels.active.clone();
         let mut last: Arc<str> = "no controller is active".into();
         let timed_out = |last| ChannelError::TimedOut {
             api: R::NAME,
-            patience,
+            patience: timeout,
             last,
         };
         loop {
@@ -170,15 +170,15 @@ impl ControllerChannel {
                     "asking the controller again"
                 );
             }
-            let rest = match active.borrow().is_some() {
+            let retry_at = match active.borrow().is_some() {
                 true => deadline.min(clock::now() + RETRY_BACKOFF),
                 false => deadline,
             };
-            match timeout_at(rest, active.changed()).await {
+            match timeout_at(retry_at, active.changed()).await {
                 Ok(Ok(())) => {}
-                // Nobody will ever tell of another controller: this node is stopping.
+                // Nobody will ever report another controller: this node is stopping.
                 Ok(Err(_)) => return Err(timed_out(last)),
-                Err(_) if rest >= deadline => return Err(timed_out(last)),
+                Err(_) if retry_at >= deadline => return Err(timed_out(last)),
                 Err(_) => {}
             }
         }
@@ -245,7 +245,7 @@ impl ControllerChannel {
 async fn superseded(node: &ControllerNode, mut active: watch::Receiver<Option<ControllerNode>>) {
     let other = |active: &Option<ControllerNode>| active.as_ref().is_some_and(|now| now != node);
     if active.wait_for(other).await.is_err() {
-        // Nobody will ever tell of another: this node is stopping.
+        // Nobody will ever report another: this node is stopping.
         std::future::pending::<()>().await;
     }
 }
@@ -254,7 +254,7 @@ impl std::fmt::Debug for ControllerChannel {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ControllerChannel")
             .field("name", &self.name)
-            .field("patience", &self.patience)
+            .field("timeout", &self.timeout)
             .finish_non_exhaustive()
     }
 }

@@ -18,7 +18,7 @@ use super::*;
 
 const OWN_ID: i32 = 101;
 const NOT_CONTROLLER: i16 = 41;
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn controller(id: i32, epoch: i32, port: u16) -> Option<ControllerNode> {
     Some(ControllerNode {
@@ -35,7 +35,7 @@ struct Fixture {
     channel: ControllerChannel,
 }
 
-fn fixture(patience: Duration) -> Fixture {
+fn fixture(max_wait: Duration) -> Fixture {
     let (active, watched) = watch::channel(None);
     let local = Arc::new(LocalController::new(Arc::new(NetworkMetrics::default())));
     let config = ClientConfig {
@@ -46,7 +46,7 @@ fn fixture(patience: Duration) -> Fixture {
     Fixture {
         active,
         local,
-        channel: channels.channel("test", patience),
+        channel: channels.channel("test", max_wait),
     }
 }
 
@@ -69,7 +69,7 @@ async fn a_request_moves_on_to_the_controller_that_becomes_active() {
     let (asked_former, asked_new) = (Arc::default(), Arc::default());
     let former = heartbeat_node(NOT_CONTROLLER, &asked_former).await;
     let new = heartbeat_node(7, &asked_new).await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, former.port));
     let channel = fixture.channel.clone();
     let calling =
@@ -90,7 +90,7 @@ async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() 
     .await;
     let asked = Arc::default();
     let new = heartbeat_node(7, &asked).await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, silent.port));
     let channel = fixture.channel.clone();
     let calling =
@@ -111,7 +111,7 @@ async fn a_request_does_not_wait_for_a_controller_that_is_not_active_any_more() 
 async fn a_request_waits_until_a_controller_is_active() {
     let asked = Arc::default();
     let node = heartbeat_node(0, &asked).await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     let channel = fixture.channel.clone();
     let calling =
         tokio::spawn(async move { channel.call(&BrokerHeartbeatRequest::default()).await });
@@ -134,7 +134,7 @@ async fn a_connection_that_breaks_is_no_answer() {
         })
     })
     .await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, node.port));
     let answered = fixture
         .channel
@@ -145,7 +145,7 @@ async fn a_connection_that_breaks_is_no_answer() {
 }
 
 #[tokio::test]
-async fn patience_ends_and_says_what_happened_last() {
+async fn a_timeout_reports_what_happened_last() {
     let fixture = fixture(Duration::from_millis(20));
     let nobody = fixture
         .channel
@@ -157,9 +157,9 @@ async fn patience_ends_and_says_what_happened_last() {
     let asked = Arc::default();
     let node = heartbeat_node(NOT_CONTROLLER, &asked).await;
     fixture.active.send_replace(controller(3, 1, node.port));
-    let patience = Duration::from_millis(200);
+    let max_wait = Duration::from_millis(200);
     let request = BrokerHeartbeatRequest::default();
-    let refused = fixture.channel.call_within(&request, patience).await;
+    let refused = fixture.channel.call_within(&request, max_wait).await;
     let refused = refused.unwrap_err().to_string();
     assert!(refused.contains("node 3 is not active"), "{refused}");
 }
@@ -177,7 +177,7 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
         ready(received.answer(&CreateTopicsResponse::default().with_topics(vec![topic])))
     })
     .await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, node.port));
     let answered = fixture.channel.call(&CreateTopicsRequest::default()).await;
     assert_eq!(answered.unwrap().topics[0].error_code, 36);
@@ -186,7 +186,7 @@ async fn any_topic_that_is_refused_by_an_inactive_controller_counts() {
 #[tokio::test]
 async fn an_api_that_the_controller_does_not_serve_is_not_asked_for_again() {
     let node = FakeNode::serving(&[(ApiKey::BrokerHeartbeat, 5, 9)], |_| ready(None)).await;
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(1, 1, node.port));
     let refused = fixture
         .channel
@@ -223,7 +223,7 @@ impl RequestHandler for OwnController {
 #[tokio::test]
 async fn a_request_to_this_node_goes_through_its_own_handlers() {
     for parks in [false, true] {
-        let fixture = fixture(PATIENCE);
+        let fixture = fixture(TIMEOUT);
         fixture.active.send_replace(controller(OWN_ID, 1, 0));
         let channel = fixture.channel.clone();
         let calling =
@@ -247,7 +247,7 @@ impl RequestHandler for Closing {
 
 #[tokio::test]
 async fn an_own_handler_that_does_not_answer_is_an_error() {
-    let fixture = fixture(PATIENCE);
+    let fixture = fixture(TIMEOUT);
     fixture.active.send_replace(controller(OWN_ID, 1, 0));
     let own = Arc::new(Closing);
     fixture.local.open(&own);

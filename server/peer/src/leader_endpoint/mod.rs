@@ -21,7 +21,7 @@ use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
 
-/// Gives the latest metadata.
+/// Returns the latest metadata.
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
 
 /// What the endpoints of a node share.

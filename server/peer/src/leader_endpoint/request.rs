@@ -14,9 +14,9 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 use kafka_protocol::messages::{self, ListOffsetsRequest, OffsetForLeaderEpochRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-/// Fetch from the version on in which a replica tells its broker epoch (KIP-903).
+/// Fetch from the version on in which a replica sends its broker epoch (KIP-903).
 pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 15..=18;
-/// OffsetForLeaderEpoch from the version on in which a replica tells its id.
+/// OffsetForLeaderEpoch from the version on in which a replica sends its id.
 pub(super) const OFFSET_FOR_LEADER_EPOCH_VERSIONS: RangeInclusive<i16> = 3..=4;
 
 /// No epoch.

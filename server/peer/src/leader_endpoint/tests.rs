@@ -120,7 +120,7 @@ fn fetch_request() -> FetchRequest {
 }
 
 #[tokio::test]
-async fn a_fetch_says_who_asks_and_tells_each_answer() {
+async fn a_fetch_says_who_asks_and_reports_each_answer() {
     let asked = Arc::new(SyncMutex::new(None));
     let leader = leader({
         let asked = Arc::clone(&asked);

@@ -47,7 +47,7 @@ pub(super) struct Heartbeat {
     pub(super) want_shut_down: bool,
 }
 
-/// The heartbeat tells of no failed directories: replicas that are lost are told one by one, by AssignReplicasToDirs.
+/// The heartbeat reports no failed directories: replicas that are lost are reported one by one, by AssignReplicasToDirs.
 pub(super) fn heartbeat(broker_id: i32, heartbeat: Heartbeat) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker_id))

@@ -4,13 +4,13 @@
 
 pub use highwater_config::settings::LifecycleSettings;
 
-/// The first rest after a refused or lost request.
+/// The first backoff after a refused or lost request.
 const FIRST_BACKOFF_MS: i64 = 100;
-/// The first rest while the controller has not yet done what was asked: it is about to.
+/// The first backoff while the controller has not yet done what was asked: it is about to.
 const FIRST_POLL_MS: i64 = 10;
-/// The first rest of a broker that waits to be let go: leaders move in about this time.
+/// The first backoff of a broker that waits to be let go: leaders move in about this time.
 const FIRST_SHUTDOWN_POLL_MS: i64 = 50;
-/// Doublings after which a rest grows no more, whatever its limit.
+/// Doublings after which a backoff grows no more, whatever its limit.
 const MAX_DOUBLINGS: u32 = 20;
 
 /// Where a broker is in its life, under Kafka's names and with the numbers of Kafka's metric `BrokerState`.
@@ -76,7 +76,7 @@ pub struct Lifecycle {
     due_ms: i64,
     /// A request is on its way.
     in_flight: bool,
-    /// Something happened that the request on its way does not tell.
+    /// Something happened that the request on its way does not report.
     is_news: bool,
     /// Refusals and losses since the last success.
     failures: u32,
@@ -284,14 +284,14 @@ impl Lifecycle {
         let is_news = std::mem::take(&mut self.is_news);
         self.in_flight = false;
         self.failures = self.failures.saturating_add(1);
-        let rest = doubled(
+        let backoff = doubled(
             FIRST_BACKOFF_MS,
             self.failures,
             self.settings.heartbeat_interval_ms,
         );
         self.due_ms = match is_news {
             true => now_ms,
-            false => now_ms + rest,
+            false => now_ms + backoff,
         };
     }
 
@@ -312,7 +312,7 @@ impl Lifecycle {
         self.due_ms = self.due_ms.min(now_ms);
     }
 
-    /// Notes a success; says whether there is something that the request did not tell.
+    /// Notes a success; says whether there is something that the request did not report.
     fn settle(&mut self) -> bool {
         self.in_flight = false;
         self.failures = 0;

@@ -38,7 +38,7 @@ pub enum LifecycleEnded {
 /// The life of one run of this broker. Handles ask and tell; [`run`](Self::run) talks to the controller.
 pub struct BrokerLifecycle {
     lifecycle: Mutex<Lifecycle>,
-    /// Something was told that may make a request due.
+    /// Something was reported that may make a request due.
     told: Notify,
     state: watch::Sender<BrokerState>,
     session_end: watch::Sender<Option<Instant>>,
@@ -106,16 +106,16 @@ impl BrokerLifecycle {
     }
 
     /// Tells the life cycle something from outside of [`run`](Self::run).
-    fn tell<R>(&self, tell: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
-        let told = self.update(tell);
+    fn notify<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
+        let told = self.update(notify);
         self.told.notify_one();
         told
     }
 
     /// Tells the life cycle something, and those who wait what that makes of the state.
-    fn update<R>(&self, tell: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
+    fn update<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
         let mut lifecycle = self.lifecycle.lock();
-        let told = tell(&mut lifecycle, self.now_ms());
+        let told = notify(&mut lifecycle, self.now_ms());
         let now = lifecycle.state();
         let end = lifecycle.session_end_ms().map(|ms| self.instant(ms));
         self.session_end.send_if_modified(|known| {
@@ -139,12 +139,12 @@ impl BrokerLifecycle {
 
     /// The broker was registered by other means than [`run`](Self::run), which goes on from there.
     pub fn set_registered(&self, epoch: BrokerEpoch) {
-        self.tell(|lifecycle, now_ms| lifecycle.on_registered(epoch.0, now_ms));
+        self.notify(|lifecycle, now_ms| lifecycle.on_registered(epoch.0, now_ms));
     }
 
     /// The broker is ready to lead and to serve: from now on it asks to be unfenced.
     pub fn set_ready_to_unfence(&self) {
-        self.tell(Lifecycle::on_ready_to_unfence);
+        self.notify(Lifecycle::on_ready_to_unfence);
     }
 
     /// Waits until the broker is unfenced for the first time.
@@ -167,10 +167,10 @@ impl BrokerLifecycle {
         }
     }
 
-    /// Asks the controller to move the broker's leaderships away, and waits until it is let go, at most for `patience`, and
+    /// Asks the controller to move the broker's leaderships away, and waits until it is let go, at most for `max_wait`, and
     /// no longer than its session: then there is nothing left to hand over. Says whether it was let go.
-    pub async fn controlled_shutdown(&self, patience: Duration) -> bool {
-        self.tell(Lifecycle::on_begin_controlled_shutdown);
+    pub async fn controlled_shutdown(&self, max_wait: Duration) -> bool {
+        self.notify(Lifecycle::on_begin_controlled_shutdown);
         let mut state = self.state();
         let waiting = async {
             tokio::select! {
@@ -180,7 +180,7 @@ impl BrokerLifecycle {
             }
         };
         // Whether it was let go is asked below: one that is let go is fenced by the same answer, which ends its session.
-        let _ = timeout(patience, waiting).await;
+        let _ = timeout(max_wait, waiting).await;
         self.lifecycle.lock().state() == BrokerState::ShuttingDown
     }
 

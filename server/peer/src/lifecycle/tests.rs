@@ -23,7 +23,7 @@ use super::*;
 use crate::controller_channel::{ControllerChannels, LocalController};
 use crate::test_node::{CLUSTER_ID, NODE_ID, TestNode};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const DUPLICATE_BROKER_REGISTRATION: i16 = 101;
 const EPOCH: i64 = 50;
 
@@ -184,7 +184,7 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
     }
     assert_eq!(*lifecycle.state().borrow(), BrokerState::Starting);
     publish(&node, EPOCH + 3);
-    tokio::time::timeout(PATIENCE, lifecycle.until_running())
+    tokio::time::timeout(TIMEOUT, lifecycle.until_running())
         .await
         .unwrap()
         .unwrap();
@@ -202,7 +202,7 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
         "it still leads"
     );
     controller.lets_go.store(true, Ordering::Relaxed);
-    assert!(lifecycle.controlled_shutdown(PATIENCE).await);
+    assert!(lifecycle.controlled_shutdown(TIMEOUT).await);
     running.await.unwrap();
 }
 
@@ -247,7 +247,7 @@ async fn a_session_ends_when_no_controller_answers() {
     }
     fixture.node.quorum.set_active_controller(None);
     drop(fixture.fake);
-    tokio::time::timeout(PATIENCE, lifecycle.until_session_ends())
+    tokio::time::timeout(TIMEOUT, lifecycle.until_session_ends())
         .await
         .unwrap();
     fixture.running.abort();

@@ -10,9 +10,9 @@ pub(super) struct Address {
     pub(super) port: u16,
 }
 
-/// What a response tells of the leader.
+/// What a response reports about the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Told {
+pub(super) struct LeaderHint {
     /// The leader, if the node that answered knows it.
     pub(super) leader_id: Option<i32>,
     /// The newest epoch that the node knows; -1 if it says none.
@@ -84,31 +84,31 @@ impl Quorum {
         self.next_bootstrap = self.next_bootstrap.wrapping_add(1);
     }
 
-    /// Takes over what a response tells. Gives whether the leader is another than before.
-    pub(super) fn on_told(&mut self, told: Told) -> bool {
-        if told.epoch < self.epoch {
+    /// Takes over what a response reports. Returns whether the leader is another than before.
+    pub(super) fn on_leader_hint(&mut self, hint: LeaderHint) -> bool {
+        if hint.epoch < self.epoch {
             return false;
         }
-        if told.epoch > self.epoch {
-            self.epoch = told.epoch;
+        if hint.epoch > self.epoch {
+            self.epoch = hint.epoch;
             self.leader = None;
         }
         let is_known = self.leader.is_some();
-        let Some(id) = told.leader_id.filter(|_| !is_known) else {
+        let Some(id) = hint.leader_id.filter(|_| !is_known) else {
             return false;
         };
-        // What this node is configured with comes before what the quorum tells: it may be another way.
+        // What this node is configured with comes before what the quorum reports: it may be another way.
         let configured = self.voters.iter().find(|voter| voter.id == id);
         let configured = configured.map(|voter| Address {
             host: voter.host.clone(),
             port: voter.port,
         });
-        let Some(address) = configured.or(told.address) else {
+        let Some(address) = configured.or(hint.address) else {
             return false;
         };
         self.leader = Some(ControllerNode {
             id,
-            epoch: told.epoch,
+            epoch: hint.epoch,
             host: address.host,
             port: address.port,
         });
@@ -136,8 +136,8 @@ mod tests {
         vec![voter(1), voter(2), voter(3)]
     }
 
-    fn told(leader_id: Option<i32>, epoch: i32, port: Option<u16>) -> Told {
-        Told {
+    fn hint(leader_id: Option<i32>, epoch: i32, port: Option<u16>) -> LeaderHint {
+        LeaderHint {
             leader_id,
             epoch,
             address: port.map(address),
@@ -145,13 +145,13 @@ mod tests {
     }
 
     #[test]
-    fn each_voter_is_asked_in_turn_until_one_tells_the_leader() {
+    fn each_voter_is_asked_in_turn_until_one_reports_the_leader() {
         let mut quorum = Quorum::new(voters(), Vec::new(), -1);
         for port in [1, 2, 3, 1] {
             assert_eq!(quorum.target(), Some(address(port)));
             quorum.ask_another();
         }
-        assert!(quorum.on_told(told(Some(3), 7, None)));
+        assert!(quorum.on_leader_hint(hint(Some(3), 7, None)));
         assert_eq!(quorum.target(), Some(address(3)));
         assert_eq!(quorum.epoch(), 7);
         assert_eq!(
@@ -163,16 +163,16 @@ mod tests {
     #[test]
     fn what_is_older_than_what_is_known_is_ignored() {
         let mut quorum = Quorum::new(voters(), Vec::new(), 5);
-        assert!(!quorum.on_told(told(Some(1), 4, None)));
+        assert!(!quorum.on_leader_hint(hint(Some(1), 4, None)));
         assert_eq!(quorum.leader(), None);
-        assert!(quorum.on_told(told(Some(1), 5, None)));
+        assert!(quorum.on_leader_hint(hint(Some(1), 5, None)));
         assert!(
-            !quorum.on_told(told(Some(2), 5, None)),
+            !quorum.on_leader_hint(hint(Some(2), 5, None)),
             "an epoch has one leader"
         );
-        assert!(!quorum.on_told(told(None, 5, None)), "and keeps it");
+        assert!(!quorum.on_leader_hint(hint(None, 5, None)), "and keeps it");
         assert_eq!(quorum.target(), Some(address(1)));
-        assert!(!quorum.on_told(told(None, 6, None)));
+        assert!(!quorum.on_leader_hint(hint(None, 6, None)));
         assert_eq!(quorum.leader(), None, "an election is under way");
     }
 
@@ -182,28 +182,28 @@ mod tests {
         let mut quorum = Quorum::new(Vec::new(), servers, 0);
         assert_eq!(quorum.target(), Some(address(10)));
         assert!(
-            !quorum.on_told(told(Some(4), 3, None)),
+            !quorum.on_leader_hint(hint(Some(4), 3, None)),
             "it cannot be reached"
         );
         assert_eq!(quorum.target(), Some(address(10)));
-        assert!(quorum.on_told(told(Some(4), 3, Some(44))));
+        assert!(quorum.on_leader_hint(hint(Some(4), 3, Some(44))));
         assert_eq!(quorum.target(), Some(address(44)));
     }
 
     #[test]
-    fn a_configured_address_comes_before_a_told_one() {
+    fn a_configured_address_comes_before_a_reported_one() {
         let mut quorum = Quorum::new(voters(), Vec::new(), 0);
-        assert!(quorum.on_told(told(Some(2), 1, Some(99))));
+        assert!(quorum.on_leader_hint(hint(Some(2), 1, Some(99))));
         assert_eq!(quorum.target(), Some(address(2)));
     }
 
     #[test]
     fn a_leader_that_does_not_answer_is_found_again_in_the_same_epoch() {
         let mut quorum = Quorum::new(voters(), Vec::new(), 0);
-        assert!(quorum.on_told(told(Some(2), 1, None)));
+        assert!(quorum.on_leader_hint(hint(Some(2), 1, None)));
         quorum.ask_another();
         assert_eq!(quorum.leader(), None);
-        assert!(quorum.on_told(told(Some(2), 1, None)));
+        assert!(quorum.on_leader_hint(hint(Some(2), 1, None)));
         assert_eq!(quorum.target(), Some(address(2)));
     }
 

@@ -1,7 +1,7 @@
 //! The observer: a broker without the controller role follows the metadata log of the active controller, as KRaft's
 //! observers do (KIP-595, KIP-630), and publishes each image that it makes.
 //!
-//! It never writes, applies or publishes what the leader has not told to be committed; what takes effect together (a
+//! It never writes, applies or publishes what the leader has not reported as committed; what takes effect together (a
 //! batch, a metadata transaction) is published together.
 
 mod leader;
@@ -20,6 +20,7 @@ use highwater_client::{Backoff, Client, ClientConfig};
 pub use highwater_config::settings::ObserverSettings;
 use highwater_controller::QuorumView;
 use highwater_host::clock::now_ms;
+use highwater_host::task;
 use highwater_metadata::{
     InertNotices, MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
 };
@@ -31,13 +32,13 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use self::leader::{Address, Quorum, Told};
+use self::leader::{Address, LeaderHint, Quorum};
 use self::reply::{Fetched, Position, Replica};
 use self::uncommitted::{CommittedLost, Uncommitted};
 
 /// How long the leader may wait for records before it answers that there are none.
 const MAX_WAIT_MS: i32 = 500;
-/// The rest after what a moment does not mend: a full disk, a log or snapshot that does not parse, a wrong cluster.
+/// The backoff after what a moment does not mend: a full disk, a log or snapshot that does not parse, a wrong cluster.
 const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
 /// The largest snapshot that is taken.
 const MAX_SNAPSHOT_BYTES: i64 = 4 << 30;
@@ -82,22 +83,20 @@ impl MetadataObserver {
         let (stop, mut stopped) = watch::channel(false);
         let mut observer = Observer::new(replica, publisher, quorum, settings);
         let runtime = Handle::current();
-        let thread = std::thread::Builder::new()
-            .name("metadata".to_owned())
-            .spawn(move || {
-                let followed = runtime.block_on(async {
-                    tokio::select! {
-                        biased;
-                        // An error is the end of the sender: then nobody needs the metadata any more.
-                        _ = stopped.wait_for(|stopped| *stopped) => Ok(()),
-                        error = observer.follow() => Err(error),
-                    }
-                });
-                if let Err(error) = followed {
-                    tracing::error!(%error, "the metadata cannot be followed");
-                    on_failure(error);
+        let thread = task::spawn_thread("metadata", move || {
+            let followed = runtime.block_on(async {
+                tokio::select! {
+                    biased;
+                    // An error is the end of the sender: then nobody needs the metadata any more.
+                    _ = stopped.wait_for(|stopped| *stopped) => Ok(()),
+                    error = observer.follow() => Err(error),
                 }
-            })?;
+            });
+            if let Err(error) = followed {
+                tracing::error!(%error, "the metadata cannot be followed");
+                on_failure(error);
+            }
+        })?;
         Ok(MetadataObserver { thread, stop })
     }
 
@@ -120,7 +119,7 @@ struct Observer {
     view: Arc<QuorumView>,
     quorum: Quorum,
     uncommitted: Uncommitted,
-    /// What the leader told last; -1 for nothing yet.
+    /// What the leader reported last; -1 for nothing yet.
     high_watermark: i64,
     client_config: Arc<ClientConfig>,
     client: Option<(Address, Arc<Client>)>,
@@ -138,7 +137,7 @@ impl Observer {
         let client_config = ClientConfig {
             request_timeout: settings.request_timeout,
             connection_setup_timeout: settings.request_timeout,
-            // One attempt at each node in turn; the rest in between is the observer's.
+            // One attempt at each node in turn; the backoff in between is the observer's.
             reconnect_backoff: Backoff::new(settings.retry_backoff, settings.retry_backoff),
             ..ClientConfig::named(StrBytes::from_string(client_id))
         };
@@ -198,7 +197,7 @@ impl Observer {
         let max_bytes = self.settings.fetch_max_bytes;
         let request = reply::fetch(&self.identity, position, MAX_WAIT_MS, max_bytes);
         let response = client.call_within(reply::FETCH_VERSIONS, |_| request).await;
-        let (told, fetched) = match response {
+        let (hint, fetched) = match response {
             Ok((_, response)) if self.shares_history(&client, &response)? => {
                 reply::fetched(response)
             }
@@ -212,7 +211,7 @@ impl Observer {
                 return Ok(());
             }
         };
-        let found_leader = self.on_told(told);
+        let found_leader = self.on_leader_hint(hint);
         match fetched {
             Fetched::Error(error_code) => {
                 self.on_error(&client, error_code, found_leader).await;
@@ -229,7 +228,7 @@ impl Observer {
                     fetch_offset = position.fetch_offset,
                     "the leader's metadata log is another one from here on"
                 );
-                Ok(self.uncommitted.cut_at_divergence(epoch, end_offset)?)
+                Ok(self.uncommitted.truncate_at_divergence(epoch, end_offset)?)
             }
             Fetched::Snapshot(id) => self.fetch_snapshot(&client, id).await,
         }
@@ -279,14 +278,14 @@ impl Observer {
         Some(client)
     }
 
-    async fn ask_another(&mut self, rest: Duration) {
+    async fn ask_another(&mut self, backoff: Duration) {
         self.quorum.ask_another();
-        sleep(rest).await;
+        sleep(backoff).await;
     }
 
     /// Takes over who leads. Says whether that is new.
-    fn on_told(&mut self, told: Told) -> bool {
-        let is_new = self.quorum.on_told(told);
+    fn on_leader_hint(&mut self, hint: LeaderHint) -> bool {
+        let is_new = self.quorum.on_leader_hint(hint);
         let known = self.view.active_controller().borrow().clone();
         let leader = self.quorum.leader().cloned();
         if is_new && let Some(leader) = &leader {
@@ -435,8 +434,8 @@ impl Observer {
                     return None;
                 }
             };
-            let (told, part) = reply::fetched_snapshot(response, id, position);
-            let found_leader = self.on_told(told);
+            let (hint, part) = reply::fetched_snapshot(response, id, position);
+            let found_leader = self.on_leader_hint(hint);
             let part = match part {
                 Ok(part) => part,
                 // It was replaced by a newer one: the next fetch names that.

@@ -17,7 +17,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::leader::{Address, Told};
+use super::leader::{Address, LeaderHint};
 
 /// Fetch from the version on in which the response says where the leader is.
 pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 17..=18;
@@ -41,7 +41,7 @@ pub(super) struct Position {
     pub(super) last_fetched_epoch: i32,
     /// The newest epoch known.
     pub(super) leader_epoch: i32,
-    /// The high watermark that the leader told last; -1 for none.
+    /// The high watermark that the leader reported last; -1 for none.
     pub(super) high_watermark: i64,
 }
 
@@ -90,9 +90,9 @@ pub(super) enum Fetched {
     Error(i16),
 }
 
-/// What the response says, and what it tells of the leader.
-pub(super) fn fetched(response: FetchResponse) -> (Told, Fetched) {
-    let nobody = Told {
+/// What the response says, and what it reports about the leader.
+pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
+    let nobody = LeaderHint {
         leader_id: None,
         epoch: -1,
         address: None,
@@ -110,7 +110,7 @@ pub(super) fn fetched(response: FetchResponse) -> (Told, Fetched) {
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
-    let told = Told {
+    let hint = LeaderHint {
         leader_id: (leader_id >= 0).then_some(leader_id),
         epoch: partition.current_leader.leader_epoch,
         address: nodes
@@ -118,7 +118,7 @@ pub(super) fn fetched(response: FetchResponse) -> (Told, Fetched) {
             .and_then(|node| address(&node.host, u16::try_from(node.port).ok()?)),
     };
     if partition.error_code != 0 {
-        return (told, Fetched::Error(partition.error_code));
+        return (hint, Fetched::Error(partition.error_code));
     }
     let (snapshot, diverging) = (partition.snapshot_id, partition.diverging_epoch);
     let fetched = if snapshot.end_offset != NONE {
@@ -137,7 +137,7 @@ pub(super) fn fetched(response: FetchResponse) -> (Told, Fetched) {
             high_watermark: partition.high_watermark,
         }
     };
-    (told, fetched)
+    (hint, fetched)
 }
 
 /// UNKNOWN_SERVER_ERROR: for a response that leaves out what was asked for.
@@ -183,13 +183,13 @@ pub(super) struct SnapshotPart {
     pub(super) size: i64,
 }
 
-/// The part that was asked for, or the error; and what the response tells of the leader.
+/// The part that was asked for, or the error; and what the response reports about the leader.
 pub(super) fn fetched_snapshot(
     response: FetchSnapshotResponse,
     id: &SnapshotId,
     position: i64,
-) -> (Told, Result<SnapshotPart, i16>) {
-    let nobody = Told {
+) -> (LeaderHint, Result<SnapshotPart, i16>) {
+    let nobody = LeaderHint {
         leader_id: None,
         epoch: -1,
         address: None,
@@ -207,7 +207,7 @@ pub(super) fn fetched_snapshot(
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
-    let told = Told {
+    let hint = LeaderHint {
         leader_id: (leader_id >= 0).then_some(leader_id),
         epoch: partition.current_leader.leader_epoch,
         address: nodes
@@ -225,5 +225,5 @@ pub(super) fn fetched_snapshot(
         0 => Err(UNKNOWN_SERVER_ERROR),
         error_code => Err(error_code),
     };
-    (told, part)
+    (hint, part)
 }

@@ -138,7 +138,7 @@ impl Uncommitted {
         Ok(())
     }
 
-    /// Takes out the batches that lie below the high watermark as a whole, in pieces that follow each other.
+    /// Takes out the batches that are below the high watermark as a whole, in pieces that follow each other.
     pub(super) fn commit(&mut self, high_watermark: i64) -> Vec<Bytes> {
         let mut committed = Vec::new();
         while let Some(mut chunk) = self.chunks.pop_front() {
@@ -170,7 +170,7 @@ impl Uncommitted {
     ///
     /// # Errors
     /// When the leader does not have all that is committed; nothing is dropped then.
-    pub(super) fn cut_at_divergence(
+    pub(super) fn truncate_at_divergence(
         &mut self,
         epoch: i32,
         end_offset: i64,
@@ -236,7 +236,7 @@ mod tests {
 
     use super::*;
 
-    /// Batches of `(base offset, records, epoch)` as they lie on the wire.
+    /// Batches of `(base offset, records, epoch)` as they are on the wire.
     fn batches(batches: &[(i64, usize, i32)]) -> Bytes {
         let mut bytes = Vec::new();
         for (base_offset, records, epoch) in batches {
@@ -330,7 +330,7 @@ mod tests {
         let before = held(10, &[(10, 2, 3), (12, 1, 5), (13, 3, 5), (16, 1, 7)]);
         let cut = |epoch, end_offset| {
             let mut held = before.clone();
-            held.cut_at_divergence(epoch, end_offset).unwrap();
+            held.truncate_at_divergence(epoch, end_offset).unwrap();
             assert_eq!(
                 ends(&held.clone().commit(100)).last(),
                 Some(&held.end_offset())
@@ -343,7 +343,7 @@ mod tests {
         assert_eq!(cut(5, 14), (13, 5), "batches go as a whole");
         assert_eq!(cut(4, 12), (12, 3));
         let mut held = before;
-        held.cut_at_divergence(1, 10).unwrap();
+        held.truncate_at_divergence(1, 10).unwrap();
         assert!(held.is_empty());
         assert_eq!(
             (held.end_offset(), held.last_epoch(), held.size_bytes),
@@ -355,7 +355,7 @@ mod tests {
     fn a_leader_without_what_is_committed_is_an_error() {
         let mut held = held(10, &[(10, 2, 3)]);
         for (epoch, end_offset) in [(1, 9), (0, 5)] {
-            let lost = held.cut_at_divergence(epoch, end_offset).unwrap_err();
+            let lost = held.truncate_at_divergence(epoch, end_offset).unwrap_err();
             let expected = CommittedLost {
                 offset: end_offset,
                 committed_end: 10,

@@ -74,8 +74,8 @@ fn emptied_voters_start_no_new_cluster_beside_an_intact_one() {
 fn restored_voters_elect_the_intact_one() {
     let mut cluster = restored();
     // It answers, but cannot win before the others have tried.
-    cluster.cut_requests(1, 2);
-    cluster.cut_requests(1, 3);
+    cluster.block_requests(1, 2);
+    cluster.block_requests(1, 3);
     for node in NODES {
         cluster.restart(node);
     }

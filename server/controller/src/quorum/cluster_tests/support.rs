@@ -1,11 +1,14 @@
 //! The cluster of the tests: nodes, the network between them, and what must hold at the end.
 
+mod chaos;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+pub(super) use chaos::chaos;
 use highwater_config::QuorumVoter;
 use highwater_metadata::{
     MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition,
@@ -23,7 +26,7 @@ use tokio::runtime::Runtime;
 use uuid::Uuid;
 
 use super::super::QuorumSettings;
-use super::super::rpc::{Envelope, QUORUM_API_KEY};
+use super::super::message::{Envelope, QUORUM_API_KEY};
 use crate::{
     Controller, ControllerError, ControllerHandle, ControllerSettings, Decision, QuorumServer,
 };
@@ -31,7 +34,7 @@ use crate::{
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 const NODES: [i32; 3] = [1, 2, 3];
 /// How long anything may take that comes by itself, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Which way messages do not get through: from, to.
 type Cuts = Arc<Mutex<BTreeSet<(i32, i32)>>>;
@@ -103,10 +106,7 @@ fn listener(port: u16) -> ListenerConfig {
 pub(super) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(
-            began.elapsed() < PATIENCE,
-            "not within {PATIENCE:?}: {what}"
-        );
+        assert!(began.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -265,7 +265,7 @@ impl Cluster {
             );
             match bound {
                 Ok(server) => break server,
-                Err(error) if began.elapsed() < PATIENCE => drop(error),
+                Err(error) if began.elapsed() < TIMEOUT => drop(error),
                 Err(error) => panic!("{error}"),
             }
             std::thread::sleep(Duration::from_millis(50));
@@ -354,7 +354,7 @@ impl Cluster {
     /// Waits until a node has failed, and returns why.
     pub(super) fn until_failed(&self, id: i32) -> Arc<str> {
         let (controller, _) = self.nodes[&id].running.as_ref().expect("it runs");
-        let failed = async { tokio::time::timeout(PATIENCE, controller.until_failed()).await };
+        let failed = async { tokio::time::timeout(TIMEOUT, controller.until_failed()).await };
         self.block_on(failed).expect("it fails")
     }
 
@@ -366,12 +366,12 @@ impl Cluster {
     }
 
     /// Lets nothing from `from` get to `to`.
-    pub(super) fn cut_one_way(&self, from: i32, to: i32) {
+    pub(super) fn block_one_way(&self, from: i32, to: i32) {
         self.cuts.lock().insert((from, to));
     }
 
     /// Lets no request of `from` get to `to`, but its answers.
-    pub(super) fn cut_requests(&self, from: i32, to: i32) {
+    pub(super) fn block_requests(&self, from: i32, to: i32) {
         self.cuts.lock().insert((requests_of(from), to));
     }
 
@@ -487,88 +487,4 @@ async fn create(handle: &ControllerHandle, name: &str) -> Result<(), ControllerE
         },
     });
     submitted.await
-}
-
-/// Numbers that follow from a seed: xorshift.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 % bound as u64) as usize
-    }
-}
-
-/// Requests at whatever node while nodes are killed, cut off and let back; says how many were answered.
-pub(super) fn chaos(seed: u64, duration: Duration) -> usize {
-    let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-    let mut cluster = Cluster::start_with(|settings| {
-        settings.quorum.max_bytes_between_snapshots = 20_000;
-    });
-    let mut answered = BTreeSet::new();
-    let (mut number, mut faults) = (0, 0);
-    let began = Instant::now();
-    let mut next_fault = Instant::now() + Duration::from_secs(2);
-    while began.elapsed() < duration {
-        let running = cluster.running();
-        let active = cluster.active();
-        let node = match active.is_empty() {
-            true => running[random.below(running.len())],
-            false => active[random.below(active.len())],
-        };
-        let name = format!("topic-{number:05}");
-        number += 1;
-        if cluster.create(node, &name).is_ok() {
-            answered.insert(name);
-        } else {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        if Instant::now() < next_fault {
-            continue;
-        }
-        faults += 1;
-        let victim = NODES[random.below(NODES.len())];
-        let other = NODES[random.below(NODES.len())];
-        match random.below(5) {
-            0 if running.len() == NODES.len() => cluster.kill(victim),
-            1 => cluster.isolate(victim),
-            2 if victim != other => cluster.cut_one_way(victim, other),
-            _ => {
-                cluster.heal();
-                for id in NODES {
-                    if !cluster.running().contains(&id) {
-                        cluster.restart(id);
-                    }
-                }
-            }
-        }
-        next_fault = Instant::now() + Duration::from_millis(200 + random.below(1500) as u64);
-    }
-    cluster.heal();
-    for id in NODES {
-        if !cluster.running().contains(&id) {
-            cluster.restart(id);
-        }
-    }
-    wait_until("a last request is answered", || {
-        cluster.create(cluster.leader(), "zz-last").is_ok()
-    });
-    wait_until("all have the last topic", || {
-        NODES
-            .into_iter()
-            .all(|id| cluster.handle(id).image().topic("zz-last").is_some())
-    });
-    cluster.check_logs();
-    for id in NODES {
-        let there: BTreeSet<String> = topics(&cluster.handle(id).image()).into_iter().collect();
-        let lost: Vec<_> = answered.difference(&there).collect();
-        assert!(lost.is_empty(), "seed {seed}: node {id} lost {lost:?}");
-    }
-    eprintln!(
-        "seed {seed}: {number} requests, {} answered, {faults} faults",
-        answered.len()
-    );
-    answered.len()
 }

@@ -54,9 +54,9 @@ impl Inner {
         self.slots.retain(|slot| slot.log_id.index > upto.index);
         self.purged = Some(upto);
         self.pending_purge = Some(upto);
-        self.tell();
+        self.update_summary();
         self.reset_cache();
-        self.live_bytes = self.slots.iter().map(|slot| slot.place.size_bytes()).sum();
+        self.live_bytes = self.slots.iter().map(|slot| slot.extent.size_bytes()).sum();
         self.write_purge_if_covered()
     }
 
@@ -102,7 +102,7 @@ impl Inner {
         self.applied = AppliedState::default();
         self.may_lack_entries = true;
         self.rewrite(snapshot.is_none().then_some(&first))?;
-        self.tell();
+        self.update_summary();
         Ok(())
     }
 }

@@ -17,7 +17,11 @@ fn answer(is_caught_up: bool, is_fenced: bool, should_shut_down: bool) -> Heartb
 const FENCED: (bool, bool, bool) = (true, true, false);
 const UNFENCED: (bool, bool, bool) = (true, false, false);
 
-fn told(lifecycle: &mut Lifecycle, (caught_up, fenced, shut_down): (bool, bool, bool), now: i64) {
+fn answer_heartbeat(
+    lifecycle: &mut Lifecycle,
+    (caught_up, fenced, shut_down): (bool, bool, bool),
+    now: i64,
+) {
     lifecycle.on_heartbeat(answer(caught_up, fenced, shut_down), now);
 }
 
@@ -29,7 +33,7 @@ fn running() -> Lifecycle {
     lifecycle.on_metadata_offset(50, 0);
     lifecycle.on_registered(50, 0);
     assert!(lifecycle.next(0).is_some());
-    told(&mut lifecycle, UNFENCED, 0);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 0);
     assert_eq!(lifecycle.state(), BrokerState::Running);
     lifecycle
 }
@@ -53,7 +57,7 @@ fn a_ready_broker_is_unfenced_by_its_first_heartbeat() {
     lifecycle.on_registered(50, 3);
     assert_eq!(lifecycle.due_ms(), Some(3));
     assert_eq!(lifecycle.next(3), Some(heartbeat(50, false, false)));
-    told(&mut lifecycle, UNFENCED, 5);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 5);
     assert_eq!(lifecycle.state(), BrokerState::Running);
     assert_eq!(lifecycle.due_ms(), Some(2005));
 }
@@ -77,12 +81,12 @@ fn a_broker_that_is_not_ready_asks_to_stay_fenced_until_it_is() {
     assert!(lifecycle.next(0).is_some());
     lifecycle.on_registered(50, 0);
     assert_eq!(lifecycle.next(0), Some(heartbeat(60, true, false)));
-    told(&mut lifecycle, FENCED, 1);
+    answer_heartbeat(&mut lifecycle, FENCED, 1);
     assert_eq!(lifecycle.state(), BrokerState::Recovery);
     assert_eq!(lifecycle.due_ms(), Some(2001), "nothing to wait for");
     lifecycle.on_ready_to_unfence(500);
     assert_eq!(lifecycle.next(500), Some(heartbeat(60, false, false)));
-    told(&mut lifecycle, UNFENCED, 501);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 501);
     assert_eq!(lifecycle.state(), BrokerState::Running);
 }
 
@@ -93,7 +97,7 @@ fn a_broker_that_became_ready_during_a_heartbeat_sends_another_at_once() {
     lifecycle.on_registered(50, 0);
     assert!(lifecycle.next(0).is_some());
     lifecycle.on_ready_to_unfence(1);
-    told(&mut lifecycle, FENCED, 2);
+    answer_heartbeat(&mut lifecycle, FENCED, 2);
     assert_eq!(lifecycle.next(2), Some(heartbeat(60, false, false)));
 }
 
@@ -107,7 +111,7 @@ fn while_it_waits_to_be_unfenced_a_broker_asks_often_then_less_often() {
     let mut rests = Vec::new();
     for _ in 0..10 {
         assert!(lifecycle.next(now).is_some());
-        told(&mut lifecycle, FENCED, now);
+        answer_heartbeat(&mut lifecycle, FENCED, now);
         let due = lifecycle.due_ms().unwrap();
         rests.push(due - now);
         now = due;
@@ -119,7 +123,7 @@ fn while_it_waits_to_be_unfenced_a_broker_asks_often_then_less_often() {
 fn a_running_broker_that_was_fenced_asks_to_be_unfenced_soon() {
     let mut lifecycle = running();
     assert!(lifecycle.next(9000).is_some());
-    told(&mut lifecycle, FENCED, 9001);
+    answer_heartbeat(&mut lifecycle, FENCED, 9001);
     assert_eq!(lifecycle.state(), BrokerState::Running);
     assert_eq!(lifecycle.due_ms(), Some(9011));
 }
@@ -170,7 +174,7 @@ fn a_failed_heartbeat_is_sent_again_sooner_than_the_next_would_be() {
     }
     assert_eq!(rests, [100, 200, 400, 800, 1600, 2000]);
     assert!(lifecycle.next(now).is_some());
-    told(&mut lifecycle, UNFENCED, now);
+    answer_heartbeat(&mut lifecycle, UNFENCED, now);
     assert_eq!(lifecycle.due_ms(), Some(now + 2000));
 }
 
@@ -185,16 +189,16 @@ fn a_broker_without_an_answered_heartbeat_for_a_session_may_be_fenced() {
     assert_eq!(lifecycle.session_end_ms(), Some(9000));
     // From when it was sent: the controller may have counted from then.
     assert!(lifecycle.next(2000).is_some());
-    told(&mut lifecycle, UNFENCED, 5000);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 5000);
     assert_eq!(lifecycle.session_end_ms(), Some(11_000));
     assert!(lifecycle.next(7000).is_some());
     lifecycle.on_failure(8000);
     assert_eq!(lifecycle.session_end_ms(), Some(11_000));
     assert!(lifecycle.next(8100).is_some());
-    told(&mut lifecycle, FENCED, 8200);
+    answer_heartbeat(&mut lifecycle, FENCED, 8200);
     assert_eq!(lifecycle.session_end_ms(), None, "it knows");
     assert!(lifecycle.next(8210).is_some());
-    told(&mut lifecycle, UNFENCED, 8300);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 8300);
     assert_eq!(lifecycle.session_end_ms(), Some(17_210));
 }
 
@@ -226,24 +230,24 @@ fn a_controlled_shutdown_waits_until_the_controller_lets_the_broker_go() {
     let mut rests = Vec::new();
     for _ in 0..4 {
         assert_eq!(lifecycle.next(now), Some(heartbeat(50, false, true)));
-        told(&mut lifecycle, UNFENCED, now);
+        answer_heartbeat(&mut lifecycle, UNFENCED, now);
         rests.push(lifecycle.due_ms().unwrap() - now);
         now = lifecycle.due_ms().unwrap();
     }
     assert_eq!(rests, [50, 100, 200, 400]);
     assert!(lifecycle.next(now).is_some());
-    told(&mut lifecycle, (true, false, true), now);
+    answer_heartbeat(&mut lifecycle, (true, false, true), now);
     assert_eq!(lifecycle.state(), BrokerState::ShuttingDown);
     assert_eq!(lifecycle.next(now + 10_000), None);
 }
 
 #[test]
-fn a_shutdown_that_begins_during_a_heartbeat_is_told_right_after_it() {
+fn a_shutdown_that_begins_during_a_heartbeat_is_reported_right_after_it() {
     let mut lifecycle = running();
     assert!(lifecycle.next(2000).is_some());
     lifecycle.on_begin_controlled_shutdown(2001);
     assert_eq!(lifecycle.next(2001), None);
-    told(&mut lifecycle, UNFENCED, 2003);
+    answer_heartbeat(&mut lifecycle, UNFENCED, 2003);
     assert_eq!(lifecycle.next(2003), Some(heartbeat(50, false, true)));
 }
 

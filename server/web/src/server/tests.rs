@@ -2,11 +2,14 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use futures_util::future::BoxFuture;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
-use super::rows::Rows;
 use super::*;
+use crate::rows::Rows;
+use crate::{BrokerSite, ConsoleQuery, Pages};
 
 #[derive(Default)]
 struct TestPages {

@@ -13,7 +13,7 @@ use crate::reserve::Reserve;
 const STEP_BYTES: u64 = 64 << 10;
 
 /// The files that an entry goes to: the quorum's log and the metadata log.
-pub(crate) struct Room {
+pub(crate) struct DiskSpace {
     store: LogStore,
     log: Arc<Log>,
     reserve: Arc<Mutex<Reserve>>,
@@ -21,7 +21,7 @@ pub(crate) struct Room {
     full_disk: full_disk::FullDisk,
 }
 
-impl Room {
+impl DiskSpace {
     pub(super) fn new(store: LogStore, log: Arc<Log>, reserve: Arc<Mutex<Reserve>>) -> Self {
         Self {
             store,

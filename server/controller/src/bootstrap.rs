@@ -1,0 +1,28 @@
+//! The records that a controller writes first when it becomes active.
+
+use highwater_replication::cluster::records::ConfigRecord;
+use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
+
+use super::features;
+
+/// The key that leader and controller must agree on (KIP-966).
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+
+/// The records before all others of a new cluster, or what another release left that must change.
+pub(super) fn first_records(image: &ClusterImage, min_insync_replicas: i32) -> Vec<MetadataRecord> {
+    let mut records = features::feature_records(image);
+    let default_broker = ConfigResource::default_broker();
+    let is_set = image
+        .configs(&default_broker)
+        .is_some_and(|configs| configs.contains_key(MIN_INSYNC_REPLICAS));
+    if !is_set {
+        let record = ConfigRecord {
+            resource_type: default_broker.resource_type.id(),
+            resource_name: default_broker.name.to_string(),
+            name: MIN_INSYNC_REPLICAS.to_owned(),
+            value: Some(min_insync_replicas.to_string()),
+        };
+        records.push(record.into());
+    }
+    records
+}

@@ -1,0 +1,60 @@
+//! The errors of the controller and their Kafka error codes.
+
+use std::sync::Arc;
+
+use highwater_metadata::MetadataError;
+use highwater_storage::StorageError;
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+
+/// Why the controller could not do what it was asked for. Cheap to clone: all requests of a group share one failure.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum ControllerError {
+    /// The metadata could not be read or written; nothing of the request took effect.
+    #[error(transparent)]
+    Metadata(#[from] MetadataError),
+    /// The metadata belongs to another node or cluster, or needs a newer release.
+    #[error("{0}")]
+    Incompatible(String),
+    /// The controller failed earlier and writes no more until a restart.
+    #[error("the controller has failed and writes no metadata: {0}")]
+    Failed(Arc<str>),
+    /// This node is not the active controller. If it was when the request came, the outcome is unknown: what it wrote
+    /// may still take effect under the next controller.
+    #[error("{}", not_controller(*leader))]
+    NotController {
+        /// The active controller, if this node knows it.
+        leader: Option<i32>,
+    },
+    /// The controller is stopping.
+    #[error("the controller is stopping")]
+    Stopping,
+    /// The closure of the request panicked; nothing of it took effect.
+    #[error("the request could not be judged")]
+    Panicked,
+}
+
+impl From<StorageError> for ControllerError {
+    fn from(error: StorageError) -> Self {
+        Self::Metadata(error.into())
+    }
+}
+
+fn not_controller(leader: Option<i32>) -> String {
+    match leader {
+        Some(id) => format!("the active controller is node {id}"),
+        None => "no controller is active".to_owned(),
+    }
+}
+
+impl ErrorCode for ControllerError {
+    fn error_code(&self) -> ResponseError {
+        match self {
+            // Clients ask again; by then this process is gone or another one leads.
+            Self::Stopping | Self::NotController { .. } => ResponseError::NotController,
+            Self::Failed(_) => ResponseError::KafkaStorageError,
+            Self::Metadata(error) => error.error_code(),
+            Self::Incompatible(_) | Self::Panicked => ResponseError::UnknownServerError,
+        }
+    }
+}

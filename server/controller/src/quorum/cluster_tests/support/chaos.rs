@@ -1,0 +1,87 @@
+//! Random kills and network partitions under a load of requests.
+
+use super::*;
+
+/// Numbers that follow from a seed: xorshift.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: usize) -> usize {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        (self.0 % bound as u64) as usize
+    }
+}
+
+/// Requests at whatever node while nodes are killed, cut off and let back; says how many were answered.
+pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
+    let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+    let mut cluster = Cluster::start_with(|settings| {
+        settings.quorum.max_bytes_between_snapshots = 20_000;
+    });
+    let mut answered = BTreeSet::new();
+    let (mut number, mut faults) = (0, 0);
+    let began = Instant::now();
+    let mut next_fault = Instant::now() + Duration::from_secs(2);
+    while began.elapsed() < duration {
+        let running = cluster.running();
+        let active = cluster.active();
+        let node = match active.is_empty() {
+            true => running[random.below(running.len())],
+            false => active[random.below(active.len())],
+        };
+        let name = format!("topic-{number:05}");
+        number += 1;
+        if cluster.create(node, &name).is_ok() {
+            answered.insert(name);
+        } else {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        if Instant::now() < next_fault {
+            continue;
+        }
+        faults += 1;
+        let victim = NODES[random.below(NODES.len())];
+        let other = NODES[random.below(NODES.len())];
+        match random.below(5) {
+            0 if running.len() == NODES.len() => cluster.kill(victim),
+            1 => cluster.isolate(victim),
+            2 if victim != other => cluster.block_one_way(victim, other),
+            _ => {
+                cluster.heal();
+                for id in NODES {
+                    if !cluster.running().contains(&id) {
+                        cluster.restart(id);
+                    }
+                }
+            }
+        }
+        next_fault = Instant::now() + Duration::from_millis(200 + random.below(1500) as u64);
+    }
+    cluster.heal();
+    for id in NODES {
+        if !cluster.running().contains(&id) {
+            cluster.restart(id);
+        }
+    }
+    wait_until("a last request is answered", || {
+        cluster.create(cluster.leader(), "zz-last").is_ok()
+    });
+    wait_until("all have the last topic", || {
+        NODES
+            .into_iter()
+            .all(|id| cluster.handle(id).image().topic("zz-last").is_some())
+    });
+    cluster.check_logs();
+    for id in NODES {
+        let there: BTreeSet<String> = topics(&cluster.handle(id).image()).into_iter().collect();
+        let lost: Vec<_> = answered.difference(&there).collect();
+        assert!(lost.is_empty(), "seed {seed}: node {id} lost {lost:?}");
+    }
+    eprintln!(
+        "seed {seed}: {number} requests, {} answered, {faults} faults",
+        answered.len()
+    );
+    answered.len()
+}

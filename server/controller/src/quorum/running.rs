@@ -1,0 +1,93 @@
+//! The controller's handle on the running quorum.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use highwater_metadata::MetadataError;
+use openraft::error::{ClientWriteError, RaftError};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::disk_space::DiskSpace;
+use super::event::{Events, ProposalError, QuorumEvent};
+use super::lease::Lease;
+use super::rpc::QuorumServer;
+use super::state_machine::StateMachine;
+use super::types::{self, MetadataEntry, Raft};
+
+/// The consensus as it runs on this node.
+pub(crate) struct Quorum {
+    pub(super) raft: Raft,
+    pub(super) runtime: Handle,
+    pub(super) events: Events,
+    pub(super) disk_space: Arc<DiskSpace>,
+    pub(super) lease: Arc<Lease>,
+    pub(super) server: Arc<QuorumServer>,
+    pub(super) state_machine: StateMachine,
+    pub(super) stop: Option<oneshot::Sender<()>>,
+    pub(super) thread: JoinHandle<()>,
+}
+
+impl Quorum {
+    /// Proposes an entry; the outcome comes as [`QuorumEvent::Proposed`] with this number.
+    pub(crate) fn propose(&self, number: u64, entry: MetadataEntry) {
+        let (raft, events) = (self.raft.clone(), self.events.clone());
+        self.runtime.spawn(async move {
+            let result = match raft.client_write(entry).await {
+                Ok(written) => Ok(written.data),
+                Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => Err(
+                    ProposalError::NotLeader(forward.leader_id.map(types::node_id)),
+                ),
+                Err(error) => Err(ProposalError::Failed(error.to_string())),
+            };
+            // Nobody listens once the controller has stopped.
+            let _ = events.send(QuorumEvent::Proposed { number, result });
+        });
+    }
+
+    /// Whether this node has heard from a majority not long ago, if it leads.
+    pub(crate) fn has_quorum(&self) -> bool {
+        self.lease.is_valid()
+    }
+
+    /// Reserves space for an entry of so many bytes.
+    pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
+        self.disk_space.reserve(bytes, may_use_reserve)
+    }
+
+    /// Whether space is kept back for the day the disk is full.
+    pub(crate) fn holds_reserve(&self) -> bool {
+        self.disk_space.holds_reserve()
+    }
+
+    /// Keeps space back for the day the disk is full.
+    pub(crate) fn hold_reserve(&self) {
+        self.disk_space.hold_reserve();
+    }
+
+    /// Takes the messages of other controllers.
+    pub(crate) fn server(&self) -> &Arc<QuorumServer> {
+        &self.server
+    }
+
+    /// Whether the metadata log ends inside a transaction.
+    pub(crate) fn in_transaction(&self) -> bool {
+        self.state_machine.in_transaction()
+    }
+
+    /// Takes no part in the consensus any more, so that others can.
+    pub(crate) fn abandon(&mut self) {
+        if let Some(stop) = self.stop.take() {
+            // A thread that has ended by itself has logged why.
+            let _ = stop.send(());
+        }
+    }
+
+    /// Ends the consensus on this node and waits for its thread. Blocks.
+    pub(crate) fn stop(mut self) {
+        self.abandon();
+        if self.thread.join().is_err() {
+            tracing::error!("the thread of the quorum panicked");
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! What answers HTTP requests, and the responses that it builds.
+
+use std::convert::Infallible;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::Incoming;
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
+use hyper::{Request, Response, StatusCode};
+
+const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
+
+/// The body of a response.
+pub type Body = UnsyncBoxBody<Bytes, Infallible>;
+
+/// What answers requests.
+pub trait Handler: Send + Sync + 'static {
+    /// The answer to one request. A response of type `text/event-stream` may last.
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>>;
+
+    /// Whether `path` is served whatever the `Host` header says. For other paths a listener on a loopback address
+    /// refuses domain names other than its own.
+    fn serves_any_host(&self, _path: &str) -> bool {
+        false
+    }
+}
+
+/// A response of this type that is not to be kept.
+pub fn response(
+    status: StatusCode,
+    content_type: &'static str,
+    body: impl Into<Bytes>,
+) -> Response<Body> {
+    let mut response = Response::new(Full::new(body.into()).boxed_unsync());
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}
+
+/// A response of plain text.
+pub fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
+    response(status, PLAIN_TEXT, body)
+}

@@ -281,6 +281,8 @@ impl Writer {
         self.state.role = Role::default();
         self.quorum.abandon();
         self.fail_in_flight(None);
+        // First, so that whoever learns of the failure no longer sees this node as active.
+        self.publish_active_controller();
         self.activation.send_replace(Activation::Failed(reason));
     }
 

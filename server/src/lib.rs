@@ -2,7 +2,10 @@
 //! it; `ARCHITECTURE.md` is the map.
 
 pub mod cli;
+mod embedded;
+mod runtime;
 
+pub use embedded::EmbeddedBroker;
 pub use highwater_broker::{api, broker, console, fetch_session, log_dirs, metrics, refusals};
 pub use highwater_config as config;
 pub use highwater_controller as controller;

@@ -3,49 +3,30 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use highwater::EmbeddedBroker;
 use highwater::api::{CloseReason, apis};
-use highwater::broker::{BoundListeners, RunningBroker};
-use highwater::config::{DynamicConfig, StaticConfig};
-use highwater::log_dirs;
 use highwater::network::ListenerKind;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Request, StrBytes};
-use tokio::runtime::Runtime;
 
 struct Started {
-    runtime: Runtime,
-    broker: RunningBroker,
+    broker: EmbeddedBroker,
     address: SocketAddr,
 }
 
 impl Started {
     fn on(dir: &Path) -> Self {
-        let runtime = Runtime::new().unwrap();
         let entries = [
             ("log.dirs", dir.to_str().unwrap()),
             ("listeners", "PLAINTEXT://127.0.0.1:0"),
             ("group.initial.rebalance.delay.ms", "0"),
         ];
-        let config =
-            Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries).unwrap()).unwrap());
-        let current = config.current();
-        let dirs = log_dirs::open(current.log_manager(), current.node_id, None).unwrap();
-        let broker = runtime
-            .block_on(async {
-                let listeners = BoundListeners::bind(&current).unwrap();
-                RunningBroker::start(listeners, dirs, config).await
-            })
-            .unwrap();
+        let broker = EmbeddedBroker::start_with(&entries).unwrap();
         let address = broker.listeners()[0].local_address;
-        Started {
-            runtime,
-            broker,
-            address,
-        }
+        Started { broker, address }
     }
 
     fn connect(&self) -> Client {
@@ -57,7 +38,7 @@ impl Started {
     }
 
     fn stop(self) {
-        self.runtime.block_on(self.broker.stop()).unwrap();
+        self.broker.stop().unwrap();
     }
 
     fn refused(&self, reason: CloseReason) -> u64 {

@@ -4,14 +4,11 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
+use highwater::EmbeddedBroker;
 use highwater::api::{api, apis};
-use highwater::broker::{BoundListeners, RunningBroker};
-use highwater::config::{DynamicConfig, StaticConfig};
-use highwater::log_dirs;
 use highwater::network::ListenerKind;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -30,16 +27,13 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request, StrBytes};
-use tokio::runtime::Runtime;
 
 struct Started {
-    runtime: Runtime,
-    broker: RunningBroker,
+    broker: EmbeddedBroker,
 }
 
 impl Started {
     fn on(dir: &Path) -> Self {
-        let runtime = Runtime::new().unwrap();
         let entries = [
             ("log.dirs", dir.to_str().unwrap()),
             ("listeners", "PLAINTEXT://127.0.0.1:0"),
@@ -47,17 +41,8 @@ impl Started {
             ("offsets.topic.num.partitions", "3"),
             ("offsets.topic.replication.factor", "1"),
         ];
-        let config = StaticConfig::from_entries(entries).unwrap();
-        let config = Arc::new(DynamicConfig::new(config).unwrap());
-        let current = config.current();
-        let dirs = log_dirs::open(current.log_manager(), current.node_id, None).unwrap();
-        let broker = runtime
-            .block_on(async {
-                let listeners = BoundListeners::bind(&current).unwrap();
-                RunningBroker::start(listeners, dirs, config).await
-            })
-            .unwrap();
-        Started { runtime, broker }
+        let broker = EmbeddedBroker::start_with(&entries).unwrap();
+        Started { broker }
     }
 
     fn connect(&self) -> Client {
@@ -69,7 +54,7 @@ impl Started {
     }
 
     fn stop(self) {
-        self.runtime.block_on(self.broker.stop()).unwrap();
+        self.broker.stop().unwrap();
     }
 }
 

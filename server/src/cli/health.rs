@@ -29,7 +29,7 @@ pub(super) struct HealthArguments {
     timeout_ms: u64,
 }
 
-/// Asks, tells, and gives the exit code.
+/// Asks, tells, and returns the exit code.
 pub(super) fn health(arguments: &HealthArguments) -> ExitCode {
     match ask(arguments) {
         Ok(()) => print("healthy\n"),
@@ -41,18 +41,18 @@ pub(super) fn health(arguments: &HealthArguments) -> ExitCode {
 fn ask(arguments: &HealthArguments) -> anyhow::Result<()> {
     let (config, _) = arguments.settings.load(std::env::vars_os())?;
     let config = config.current();
-    let patience = Duration::from_millis(arguments.timeout_ms);
+    let time_limit = Duration::from_millis(arguments.timeout_ms);
     if let Some(http) = config.http_listeners.first() {
         ensure!(http.port != 0, "http.listeners has no fixed port to ask");
         let host = loopback_of(&http.host);
-        return ask_http(host, http.port, patience)
+        return ask_http(host, http.port, time_limit)
             .with_context(|| format!("no good health of {host}:{}", http.port));
     }
     let listeners = config.network_listeners();
     let listener = listeners.iter().find(|listener| listener.port != 0);
     let listener =
         listener.context("neither http.listeners nor listeners has a fixed port to ask")?;
-    ask_listener(loopback_of(&listener.host), listener.port, patience)
+    ask_listener(loopback_of(&listener.host), listener.port, time_limit)
 }
 
 /// The address of this machine that is sure to be among those that a listener on `host` is bound to.
@@ -64,12 +64,12 @@ fn loopback_of(host: &str) -> &str {
     }
 }
 
-fn ask_http(host: &str, port: u16, patience: Duration) -> anyhow::Result<()> {
+fn ask_http(host: &str, port: u16, time_limit: Duration) -> anyhow::Result<()> {
     let address = (host, port).to_socket_addrs()?.next();
     let address = address.context("the name has no address")?;
-    let mut stream = TcpStream::connect_timeout(&address, patience)?;
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))?;
+    let mut stream = TcpStream::connect_timeout(&address, time_limit)?;
+    stream.set_read_timeout(Some(time_limit))?;
+    stream.set_write_timeout(Some(time_limit))?;
     stream.write_all(b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
     let mut answer = BufReader::new(stream.take(MAX_ANSWER_BYTES));
     let mut status_line = String::new();
@@ -88,10 +88,10 @@ fn ask_http(host: &str, port: u16, patience: Duration) -> anyhow::Result<()> {
 }
 
 /// A node that answers ApiVersions has its data open and serves.
-fn ask_listener(host: &str, port: u16, patience: Duration) -> anyhow::Result<()> {
+fn ask_listener(host: &str, port: u16, time_limit: Duration) -> anyhow::Result<()> {
     let config = ClientConfig {
-        request_timeout: patience,
-        connection_setup_timeout: patience,
+        request_timeout: time_limit,
+        connection_setup_timeout: time_limit,
         ..ClientConfig::named(StrBytes::from_static_str("highwater-health"))
     };
     let client = Client::new(host, port, Arc::new(config));
@@ -109,7 +109,7 @@ mod tests {
     use super::super::in_full;
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const TIMEOUT: Duration = Duration::from_secs(10);
 
     fn ask_one_that_answers(answer: &'static str) -> Result<(), String> {
         let server = TcpListener::bind("127.0.0.1:0").expect("bound");
@@ -124,7 +124,7 @@ mod tests {
             }
             stream.write_all(answer.as_bytes()).expect("written");
         });
-        let asked = ask_http("127.0.0.1", port, PATIENCE).map_err(|error| in_full(&error));
+        let asked = ask_http("127.0.0.1", port, TIMEOUT).map_err(|error| in_full(&error));
         serving.join().expect("served");
         asked
     }

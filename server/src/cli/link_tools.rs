@@ -23,7 +23,7 @@ pub(super) struct LinkToolsArguments {
     to: Option<PathBuf>,
 }
 
-/// Makes the links and gives the exit code.
+/// Makes the links and returns the exit code.
 pub(super) fn link_tools(arguments: &LinkToolsArguments) -> ExitCode {
     match link(arguments) {
         Ok(()) => ExitCode::SUCCESS,

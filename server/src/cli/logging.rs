@@ -6,6 +6,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::SubscriberBuilder;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
+use super::log_targets::expand_library_paths;
 use super::{LogFormat, StartArguments};
 
 /// Variable with the filter when the command line has none.
@@ -49,7 +50,7 @@ fn settings(
         true => filter.to_owned(),
         false => format!("{filter},{CONSENSUS}=off"),
     };
-    let filter = EnvFilter::try_new(directives).map_err(|error| {
+    let filter = EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
         format!("invalid log filter '{filter}': info or highwater=debug,warn is expected ({error})")
     })?;
     let format = match (arguments.log_format, given(FORMAT_VARIABLE)) {

@@ -4,11 +4,11 @@ mod cluster;
 mod completions;
 mod health;
 mod link_tools;
+mod log_targets;
 mod logging;
 mod playground;
 mod ready;
 mod recover_metadata;
-mod runtime;
 mod settings;
 mod signals;
 mod start;
@@ -106,7 +106,7 @@ enum LogFormat {
     Json,
 }
 
-/// Runs the command that these arguments (with the program's name first) ask for; gives the exit code.
+/// Runs the command that these arguments (with the program's name first) ask for; returns the exit code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let called = Called::of(arguments);
     let command = match called.parse() {
@@ -183,7 +183,7 @@ impl Called {
         }
     }
 
-    /// Prints what was asked for instead of a command, or what is wrong; gives the exit code.
+    /// Prints what was asked for instead of a command, or what is wrong; returns the exit code.
     fn refuse(&self, error: &clap::Error) -> ExitCode {
         let is_tool = self.is_tool();
         match error.kind() {
@@ -257,7 +257,7 @@ fn in_full(error: &anyhow::Error) -> String {
     text
 }
 
-/// Tells on stderr why a command failed, and gives the exit code.
+/// Tells on stderr why a command failed, and returns the exit code.
 fn failed(error: &anyhow::Error) -> ExitCode {
     // Nothing is left to tell it to when stderr is gone.
     let _ = writeln!(std::io::stderr().lock(), "highwater: {}", in_full(error));

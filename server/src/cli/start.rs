@@ -11,12 +11,13 @@ use highwater_web::{BrokerSite, WebServer, WebSockets};
 
 use super::ready::Ready;
 use super::signals::StopSignals;
-use super::{StartArguments, failed, logging, print, runtime};
+use super::{StartArguments, failed, logging, print};
+use crate::runtime;
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
 const CLUSTER_ID_VARIABLE: &str = "CLUSTER_ID";
 
-/// Starts the broker, serves until a signal ends it, and gives the exit code.
+/// Starts the broker, serves until a signal ends it, and returns the exit code.
 pub(super) fn start(arguments: &StartArguments) -> ExitCode {
     let began = Instant::now();
     match run(arguments, began) {
@@ -90,7 +91,7 @@ async fn serve(
             return Err(error.into());
         }
     };
-    tell_ready(&current, &running, &web, &cluster_id, began.elapsed());
+    print_ready(&current, &running, &web, &cluster_id, began.elapsed());
 
     let received = tokio::select! {
         received = signals.next() => received,
@@ -123,7 +124,7 @@ fn start_web(sockets: WebSockets, running: &RunningBroker) -> std::io::Result<We
 }
 
 /// Tells on stdout that the broker is ready; a reader that has gone away does not matter.
-fn tell_ready(
+fn print_ready(
     config: &BrokerConfig,
     running: &RunningBroker,
     web: &WebServer,

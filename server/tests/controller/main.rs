@@ -5,8 +5,6 @@ mod brokers;
 mod node;
 mod requests;
 
-use node::*;
-
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -14,15 +12,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
-use highwater::broker::{BoundListeners, RunningBroker};
-use highwater::config::{DynamicConfig, StaticConfig};
-use highwater::log_dirs;
+use highwater::EmbeddedBroker;
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
-use tokio::runtime::Runtime;
+use node::*;
 use uuid::Uuid;
 
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);

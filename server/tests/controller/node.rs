@@ -3,8 +3,7 @@
 use super::*;
 
 pub(super) struct Node {
-    pub(super) runtime: Runtime,
-    pub(super) broker: RunningBroker,
+    pub(super) broker: EmbeddedBroker,
     pub(super) clients: SocketAddr,
     pub(super) controller: SocketAddr,
 }
@@ -16,23 +15,13 @@ impl Node {
     }
 
     pub(super) fn with(dir: &Path, roles: &str, listeners: &str) -> Self {
-        let runtime = Runtime::new().unwrap();
         let entries = [
             ("log.dirs", dir.to_str().unwrap()),
             ("process.roles", roles),
             ("listeners", listeners),
             ("controller.listener.names", "CONTROLLER"),
         ];
-        let config =
-            Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries).unwrap()).unwrap());
-        let current = config.current();
-        let dirs = log_dirs::open(current.log_manager(), current.node_id, None).unwrap();
-        let broker = runtime
-            .block_on(async {
-                let listeners = BoundListeners::bind(&current).unwrap();
-                RunningBroker::start(listeners, dirs, config).await
-            })
-            .unwrap();
+        let broker = EmbeddedBroker::start_with(&entries).unwrap();
         let address = |name: &str| {
             let mut listeners = broker.listeners().iter();
             let listener = listeners.find(|listener| listener.name == name);
@@ -42,7 +31,6 @@ impl Node {
         // A controller alone has no other.
         let clients = address("PLAINTEXT").unwrap_or(controller);
         Node {
-            runtime,
             broker,
             clients,
             controller,
@@ -54,7 +42,7 @@ impl Node {
     }
 
     pub(super) fn stop(self) {
-        self.runtime.block_on(self.broker.stop()).unwrap();
+        self.broker.stop().unwrap();
     }
 }
 

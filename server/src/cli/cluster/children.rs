@@ -46,7 +46,7 @@ pub(in crate::cli) struct Node {
 }
 
 impl Node {
-    /// Starts a node in a process group of its own (Ctrl-C on the terminal is for us alone), gives its log line by line
+    /// Starts a node in a process group of its own (Ctrl-C on the terminal is for us alone), returns its log line by line
     /// to `on_log` and tells `events` what becomes of it. `log` are the arguments about what it logs.
     ///
     /// # Errors

@@ -18,10 +18,11 @@ use tokio::sync::mpsc;
 use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::signals::StopSignals;
-use super::{FAILURE, failed, print, runtime};
+use super::{FAILURE, failed, print};
+use crate::runtime;
 
 /// How long the nodes may take to stop; longer than a controlled shutdown with its retries.
-const STOP_PATIENCE: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How the cluster is started.
 #[derive(Debug, Clone, Args)]
@@ -47,7 +48,7 @@ pub(super) struct ClusterArguments {
     log: Option<String>,
 }
 
-/// Starts the cluster, serves until a signal ends it, and gives the exit code.
+/// Starts the cluster, serves until a signal ends it, and returns the exit code.
 pub(super) fn cluster(arguments: &ClusterArguments) -> ExitCode {
     let done = runtime::build()
         .map_err(anyhow::Error::from)
@@ -103,12 +104,12 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
                     print_line(&name(id), &line);
                     waiting = waiting.saturating_sub(1);
                     if waiting == 0 {
-                        tell_ready(&plan, &nodes, &running, began.elapsed());
+                        print_ready(&plan, &nodes, &running, began.elapsed());
                     }
                 }
                 NodeEvent::Exited { id, status } => {
                     running.remove(&id);
-                    tell_exit(&nodes, id, status);
+                    report_exit(&nodes, id, status);
                     if running.is_empty() {
                         print_line("cluster", "no broker is left");
                         break ExitCode::from(FAILURE);
@@ -141,7 +142,7 @@ async fn stop(
         }
     };
     tokio::select! {
-        stopped = tokio::time::timeout(STOP_PATIENCE, all_ended) => match stopped {
+        stopped = tokio::time::timeout(STOP_TIMEOUT, all_ended) => match stopped {
             Ok(()) => print_line("cluster", "stopped"),
             Err(_) => print_line("cluster", "some brokers are still stopping; not waiting for them"),
         },
@@ -177,7 +178,7 @@ pub(super) fn write_properties(file: &Path, text: &str) -> anyhow::Result<()> {
 }
 
 /// Tells that all brokers are ready, and what can be done now.
-fn tell_ready(
+fn print_ready(
     plan: &ClusterPlan,
     nodes: &[NodePlan],
     running: &BTreeMap<u16, Node>,
@@ -207,7 +208,7 @@ fn tell_ready(
 }
 
 /// Tells that a broker has ended, and how it is started again.
-fn tell_exit(nodes: &[NodePlan], id: u16, status: std::io::Result<ExitStatus>) {
+fn report_exit(nodes: &[NodePlan], id: u16, status: std::io::Result<ExitStatus>) {
     let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
     print_line(&name(id), &format!("ended: {how}"));
     if let Some(node) = nodes.iter().find(|node| node.id == id) {

@@ -25,7 +25,7 @@ use super::view::Belief;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 8000;
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Kafka's number of topics among what has configurations, and of "set".
 const TOPIC: i8 = 2;
 const SET: i8 = 0;
@@ -55,7 +55,7 @@ fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
 async fn within<T>(
     answer: impl Future<Output = Result<T, highwater_client::ClientError>>,
 ) -> Result<T, String> {
-    match timeout(PATIENCE, answer).await {
+    match timeout(TIMEOUT, answer).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),
         Err(_) => Err("no answer in time".to_owned()),
     }

@@ -21,9 +21,9 @@ const SLOW_BYTES_PER_SECOND: u32 = 200;
 /// Requests of the producer that wait for their answers.
 const MAX_ON_THEIR_WAY: usize = 64;
 /// How long a step may take to come to what it tells.
-const STEP_PATIENCE: Duration = Duration::from_secs(45);
+const STEP_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long the cluster may take to be ready for a lesson.
-const READY_PATIENCE: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often it is looked whether a step is done.
 const LOOK: Duration = Duration::from_millis(100);
 
@@ -378,7 +378,7 @@ impl World {
         for broker in BROKERS {
             self.until_serves(broker).await?;
         }
-        let deadline = Instant::now() + READY_PATIENCE;
+        let deadline = Instant::now() + READY_TIMEOUT;
         while admin::active_brokers(self.any_client()?).await? < BROKERS.len() {
             if Instant::now() > deadline {
                 return Err("the controller does not let all brokers in".to_owned());
@@ -400,7 +400,7 @@ impl World {
             })
         };
         self.interest.notify_one();
-        let ready = self.until(READY_PATIENCE, is_ready).await;
+        let ready = self.until(READY_TIMEOUT, is_ready).await;
         ready.map_err(|()| "the replicas of the new topic do not get in sync".to_owned())
     }
 
@@ -436,7 +436,7 @@ impl World {
                 return;
             }
         }
-        let deadline = Instant::now() + STEP_PATIENCE;
+        let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             let check = {
                 let state = self.state.lock();

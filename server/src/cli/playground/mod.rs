@@ -41,14 +41,15 @@ use self::view::Process;
 use self::world::{LAG_MS, World};
 use super::cluster::children::{NodeEvent, print_line};
 use super::signals::StopSignals;
-use super::{failed, print, runtime};
+use super::{failed, print};
+use crate::runtime;
 
 /// How long the nodes may take to stop; then they are killed.
-const STOP_PATIENCE: Duration = Duration::from_secs(8);
+const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long they may take to be gone then.
-const KILL_PATIENCE: Duration = Duration::from_secs(5);
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the cluster may take to come to serve.
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Lines of logs that wait to be looked at.
 const LOG_LINES: usize = 1024;
 
@@ -76,7 +77,7 @@ pub(super) struct PlaygroundArguments {
     until_stdin_closes: bool,
 }
 
-/// Starts the playground, serves until a signal ends it, and gives the exit code.
+/// Starts the playground, serves until a signal ends it, and returns the exit code.
 pub(super) fn playground(arguments: &PlaygroundArguments) -> ExitCode {
     let done = runtime::build()
         .map_err(anyhow::Error::from)
@@ -203,7 +204,7 @@ async fn serve(
         starting.prepare(LAG_MS, &BROKERS, 2).await
     });
     let mut is_prepared = false;
-    let deadline = Instant::now() + START_PATIENCE;
+    let deadline = Instant::now() + START_TIMEOUT;
     loop {
         tokio::select! {
             received = signals.next() => {
@@ -216,7 +217,7 @@ async fn serve(
                     .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))
                     .context("the cluster does not come to serve")?;
                 is_prepared = true;
-                tell_ready(world, url);
+                print_ready(world, url);
                 if !no_open {
                     open(url);
                 }
@@ -262,7 +263,7 @@ async fn stop(world: &World, nodes: &mut mpsc::Receiver<NodeEvent>, signals: &mu
         until_left(world, nodes, 0).await;
     };
     tokio::select! {
-        stopped = timeout(STOP_PATIENCE, stopping) => {
+        stopped = timeout(STOP_TIMEOUT, stopping) => {
             if stopped.is_ok() {
                 return;
             }
@@ -270,7 +271,7 @@ async fn stop(world: &World, nodes: &mut mpsc::Receiver<NodeEvent>, signals: &mu
         _ = signals.next_on_purpose(stopping_since) => {}
     }
     world.kill_all();
-    if timeout(KILL_PATIENCE, until_left(world, nodes, 0))
+    if timeout(KILL_TIMEOUT, until_left(world, nodes, 0))
         .await
         .is_err()
     {
@@ -303,7 +304,7 @@ fn prepare_dir(dir: &Path) -> anyhow::Result<PathBuf> {
     Ok(std::path::absolute(dir)?)
 }
 
-fn tell_ready(world: &World, url: &str) {
+fn print_ready(world: &World, url: &str) {
     let bootstrap = world.plan.bootstrap_servers();
     let data = world.plan.data_dir.display();
     let text = format!(

@@ -96,7 +96,7 @@ impl Network {
         }
     }
 
-    /// Listens on a port of its own and passes all to port `target` of `node`; gives the port to advertise. Must run
+    /// Listens on a port of its own and passes all to port `target` of `node`; returns the port to advertise. Must run
     /// inside a tokio runtime.
     ///
     /// # Errors
@@ -296,9 +296,9 @@ mod tests {
         (network, client)
     }
 
-    async fn hears(client: &mut TcpStream, word: &[u8; 4], patience: Duration) -> bool {
+    async fn hears(client: &mut TcpStream, word: &[u8; 4], time_limit: Duration) -> bool {
         let mut heard = [0; 4];
-        let read = timeout(patience, client.read_exact(&mut heard)).await;
+        let read = timeout(time_limit, client.read_exact(&mut heard)).await;
         matches!(read, Ok(Ok(_))) && heard == *word
     }
 

@@ -16,7 +16,7 @@ use super::{admin, log_tail, narrator};
 /// How often the cluster is looked at.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Time for a broker to answer; one that takes longer is shown as one that does not.
-const PATIENCE: Duration = Duration::from_millis(800);
+const TIMEOUT: Duration = Duration::from_millis(800);
 
 /// Looks again and again; nothing is asked while nobody watches.
 pub(super) async fn observe(world: Arc<World>) {
@@ -69,7 +69,7 @@ async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
             let offsets = offsets::of_replicas(client, &partitions).await;
             (belief, offsets)
         };
-        if let Ok((belief, offsets)) = timeout(PATIENCE, asked).await {
+        if let Ok((belief, offsets)) = timeout(TIMEOUT, asked).await {
             view.belief = belief.ok().flatten();
             let offsets = offsets.ok().and_then(|answer| answer.into_values().next());
             if let Some(Ok(offsets)) = offsets {

@@ -188,7 +188,7 @@ fn purpose(at: u16) -> &'static str {
     }
 }
 
-/// Checks that all ports are free, or finds such a block when `first_port` is 0. Gives the first, with the socket of the
+/// Checks that all ports are free, or finds such a block when `first_port` is 0. Returns the first, with the socket of the
 /// page.
 ///
 /// # Errors

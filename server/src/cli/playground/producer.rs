@@ -16,7 +16,7 @@ use tokio::time::timeout;
 /// How long an append may wait for its in-sync replicas.
 pub(super) const PRODUCE_TIMEOUT: Duration = Duration::from_secs(6);
 /// More than the broker takes until it answers that the time is over.
-const PATIENCE: Duration = Duration::from_secs(8);
+const TIMEOUT: Duration = Duration::from_secs(8);
 /// The newest version of Produce that names topics, not their ids.
 const PRODUCE_BY_NAME: i16 = 11;
 const CLIENT_ID: &str = "playground";
@@ -99,7 +99,7 @@ pub(super) fn client(port: u16) -> Client {
 
 fn config() -> Arc<ClientConfig> {
     Arc::new(ClientConfig {
-        request_timeout: PATIENCE,
+        request_timeout: TIMEOUT,
         connection_setup_timeout: Duration::from_secs(1),
         ..ClientConfig::named(CLIENT_ID)
     })
@@ -118,7 +118,7 @@ pub(super) async fn produce(
         Err(reason) => return Outcome::Failed(reason),
     };
     if acks == 0 {
-        let sent = timeout(PATIENCE, send_only(port, &request)).await;
+        let sent = timeout(TIMEOUT, send_only(port, &request)).await;
         return match sent {
             Ok(Ok(())) => Outcome::Sent,
             Ok(Err(reason)) => Outcome::Failed(reason),
@@ -126,7 +126,7 @@ pub(super) async fn produce(
         };
     }
     let answer = client.call_within(PRODUCE_BY_NAME..=PRODUCE_BY_NAME, |_| request);
-    let answer = match timeout(PATIENCE, answer).await {
+    let answer = match timeout(TIMEOUT, answer).await {
         Ok(answer) => answer,
         Err(_) => return Outcome::Failed("no answer in time".to_owned()),
     };

@@ -35,8 +35,8 @@ const ONE_MOVE: Duration = Duration::from_secs(4);
 /// The same refusal is told again after this.
 const TOLD_AGAIN: Duration = Duration::from_secs(3);
 /// How long a process may take to end by SIGKILL, and a broker to serve.
-const KILL_PATIENCE: Duration = Duration::from_secs(10);
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often something that changes soon is looked at.
 const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
@@ -251,7 +251,7 @@ impl World {
     /// Kills a broker and waits until it is gone.
     pub(super) async fn kill(&self, broker: i32) -> Result<(), String> {
         self.signal(broker, Signal::KILL);
-        let gone = self.until(KILL_PATIENCE, || self.process(broker) == Process::Down);
+        let gone = self.until(KILL_TIMEOUT, || self.process(broker) == Process::Down);
         gone.await
             .map_err(|()| format!("broker {broker} does not end"))
     }
@@ -265,7 +265,7 @@ impl World {
 
     /// Waits until a broker that was started serves.
     pub(super) async fn until_serves(&self, broker: i32) -> Result<(), String> {
-        let served = self.until(START_PATIENCE, || self.process(broker) != Process::Starting);
+        let served = self.until(START_TIMEOUT, || self.process(broker) != Process::Starting);
         served
             .await
             .map_err(|()| format!("broker {broker} does not come to serve"))?;
@@ -278,7 +278,7 @@ impl World {
     /// Waits until something is so.
     pub(super) async fn until(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         is_so: impl Fn() -> bool,
     ) -> Result<(), ()> {
         let looking = async {
@@ -286,7 +286,7 @@ impl World {
                 sleep(LOOK).await;
             }
         };
-        timeout(patience, looking).await.map_err(|_| ())
+        timeout(time_limit, looking).await.map_err(|_| ())
     }
 
     /// A broker that answers and is not cut off, to ask the cluster for something.

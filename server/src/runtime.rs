@@ -15,19 +15,19 @@ const MAX_BLOCKING_THREADS: usize = 32;
 const STACK_BYTES: usize = 1024 * 1024;
 
 /// The runtime: one worker a core.
-pub(super) fn build() -> io::Result<Runtime> {
+pub(crate) fn build() -> io::Result<Runtime> {
     let cores = available_parallelism().map_or(1, NonZero::get);
-    Builder::new_multi_thread()
-        .worker_threads(cores.min(MAX_WORKERS))
-        .max_blocking_threads(MAX_BLOCKING_THREADS)
-        .thread_name("highwater")
-        .thread_stack_size(STACK_BYTES)
-        .enable_all()
-        .build()
+    highwater_host::task::build_runtime(
+        Builder::new_multi_thread()
+            .worker_threads(cores.min(MAX_WORKERS))
+            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .thread_name("highwater")
+            .thread_stack_size(STACK_BYTES),
+    )
 }
 
 /// Raises the number of open files to what the system allows this process, as the Java runtime does.
-pub(super) fn raise_open_file_limit() {
+pub(crate) fn raise_open_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     if limit.current == limit.maximum {
         return;

@@ -1,0 +1,194 @@
+//! A broker inside the calling process, for tests.
+
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+
+use anyhow::{Context as _, Result, anyhow};
+use highwater_broker::broker::{BoundListeners, Broker, RunningBroker};
+use highwater_broker::log_dirs;
+use highwater_config::{DynamicConfig, StaticConfig};
+use highwater_network::Listener;
+use tempfile::TempDir;
+use tokio::sync::oneshot;
+
+use crate::runtime;
+
+/// A broker on a free port with its data in a temporary folder. Dropping it stops it and removes the folder.
+///
+/// It has threads of its own, so it works in plain and in async tests, and several can run side by side.
+///
+/// ```
+/// let broker = highwater::EmbeddedBroker::start()?;
+/// let connection = std::net::TcpStream::connect(broker.bootstrap_servers())?;
+/// drop(broker);
+/// # anyhow::Ok(())
+/// ```
+pub struct EmbeddedBroker {
+    started: Started,
+    /// Dropping the sender stops the broker, and the thread ends with the outcome.
+    running: Option<(oneshot::Sender<()>, JoinHandle<Result<()>>)>,
+    _data: TempDir,
+}
+
+struct Started {
+    broker: Arc<Broker>,
+    listeners: Vec<Arc<Listener>>,
+}
+
+impl EmbeddedBroker {
+    /// Starts a broker with the default settings and waits until it serves.
+    ///
+    /// # Errors
+    /// When there is no port, folder or thread for it.
+    pub fn start() -> Result<Self> {
+        Self::start_with(&[])
+    }
+
+    /// As [`start`](Self::start), with these settings under Kafka's keys. A folder given as `log.dirs` is kept.
+    ///
+    /// # Errors
+    /// Also when a setting is invalid.
+    pub fn start_with(settings: &[(&str, &str)]) -> Result<Self> {
+        let data = TempDir::with_prefix("highwater-").context("cannot create a data folder")?;
+        let path = data.path().to_string_lossy();
+        let defaults = [
+            ("log.dir", &*path),
+            ("listeners", "PLAINTEXT://127.0.0.1:0"),
+        ];
+        let entries = defaults.into_iter().chain(settings.iter().copied());
+        let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
+        let (on_started, started) = mpsc::channel();
+        let (stop, stopped) = oneshot::channel();
+        let run = move || runtime::build()?.block_on(run(config, on_started, stopped));
+        let thread = std::thread::Builder::new()
+            .name("highwater".to_owned())
+            .spawn(highwater_host::inherit(run))?;
+        match started.recv() {
+            Ok(started) => Ok(Self {
+                started,
+                running: Some((stop, thread)),
+                _data: data,
+            }),
+            Err(ended) => join(thread).and(Err(ended.into())),
+        }
+    }
+
+    /// The value for a client's `bootstrap.servers`: host and port of the first listener.
+    pub fn bootstrap_servers(&self) -> String {
+        let first = self.listeners().first();
+        first.map_or_else(String::new, |listener| listener.local_address.to_string())
+    }
+
+    /// The bound listeners: those for clients, then those of the controller.
+    pub fn listeners(&self) -> &[Arc<Listener>] {
+        &self.started.listeners
+    }
+
+    /// The broker's parts, to look at its state.
+    pub fn broker(&self) -> &Arc<Broker> {
+        &self.started.broker
+    }
+
+    /// Stops the broker as dropping it does, and reports the outcome.
+    ///
+    /// # Errors
+    /// When its logs cannot be closed.
+    pub fn stop(mut self) -> Result<()> {
+        self.shut_down()
+    }
+
+    fn shut_down(&mut self) -> Result<()> {
+        self.running.take().map_or(Ok(()), |(stop, thread)| {
+            drop(stop);
+            join(thread)
+        })
+    }
+}
+
+impl Drop for EmbeddedBroker {
+    fn drop(&mut self) {
+        if let Err(error) = self.shut_down() {
+            tracing::error!(%error, "the embedded broker did not stop cleanly");
+        }
+    }
+}
+
+fn join(thread: JoinHandle<Result<()>>) -> Result<()> {
+    thread.join().map_err(|_| anyhow!("the broker panicked"))?
+}
+
+async fn run(
+    config: Arc<DynamicConfig>,
+    on_started: mpsc::Sender<Started>,
+    stopped: oneshot::Receiver<()>,
+) -> Result<()> {
+    let current = config.current();
+    let listeners = BoundListeners::bind(&current)?;
+    let dirs = log_dirs::open(current.log_manager(), current.node_id, None)?;
+    if current.quorum.is_quorum_of_one() {
+        dirs.refuse_lost_metadata()?;
+    }
+    let running = RunningBroker::start(listeners, dirs, config).await?;
+    let started = Started {
+        broker: Arc::clone(running.broker()),
+        listeners: running.listeners().to_vec(),
+    };
+    if on_started.send(started).is_ok() {
+        // Nothing is ever sent: the sender is dropped.
+        let _ = stopped.await;
+    }
+    Ok(running.stop().await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, SystemTime};
+
+    use highwater_client::{Client, ClientConfig};
+    use highwater_host::Host;
+    use kafka_protocol::messages::MetadataRequest;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn it_serves_inside_a_runtime_and_leaves_no_folder() {
+        let broker = EmbeddedBroker::start_with(&[("node.id", "7")]).expect("started");
+        let port = broker.listeners()[0].local_address.port();
+        assert_eq!(broker.bootstrap_servers(), format!("127.0.0.1:{port}"));
+        let client = Client::new("127.0.0.1", port, Arc::new(ClientConfig::named("test")));
+        let metadata = client.call(&MetadataRequest::default()).await;
+        assert_eq!(metadata.expect("answered").brokers[0].node_id.0, 7);
+        let folder = broker.broker().config.current().log_dirs[0].clone();
+        assert!(folder.join("meta.properties").exists());
+        drop(broker);
+        assert!(!folder.exists());
+    }
+
+    #[test]
+    fn a_failed_start_returns_its_cause() {
+        let first = EmbeddedBroker::start().expect("started");
+        let taken = format!("PLAINTEXT://{}", first.bootstrap_servers());
+        let second = EmbeddedBroker::start_with(&[("listeners", &taken)]);
+        let error = second.err().expect("the port is in use");
+        assert!(error.to_string().contains("cannot be bound"), "{error}");
+    }
+
+    #[test]
+    fn the_threads_of_a_node_inherit_the_host_of_whoever_starts_it() {
+        const NOW_MS: u64 = 1_234_567_890_123;
+        struct FrozenClock;
+        impl Host for FrozenClock {
+            fn wall_time(&self) -> SystemTime {
+                SystemTime::UNIX_EPOCH + Duration::from_millis(NOW_MS)
+            }
+        }
+        let _entered = highwater_host::enter(Arc::new(FrozenClock));
+        let broker = EmbeddedBroker::start().expect("started");
+        let folder = broker.broker().config.current().log_dirs[0].clone();
+        let log = std::fs::read(folder.join("__cluster_metadata-0/00000000000000000000.log"));
+        let log = log.expect("read");
+        let batches = highwater_storage::record_batch::Batches::new(&log);
+        let times = batches.map(|batch| batch.expect("whole").0.max_timestamp);
+        assert_eq!(times.max(), Some(NOW_MS as i64));
+    }
+}

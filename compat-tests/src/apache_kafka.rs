@@ -9,10 +9,12 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, anyhow};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use kafka_protocol::messages::MetadataRequest;
+use rustix::process::Signal;
 
-use crate::broker::{Broker, BrokerKind, BrokerOptions};
 use crate::cache::{client_sources, copy_folder, digest, get_or_install, run};
-use crate::node::JvmStart;
+use crate::process::{ManagedProcess, START_LIMIT, free_port, poll};
+use crate::raw::Connection;
 
 /// The version that everything is compared with.
 pub const VERSION: &str = "4.4.0";
@@ -29,7 +31,7 @@ const QUICK_START: [&str; 5] = [
 ];
 
 /// Name of the file with classes that are loaded already.
-pub(crate) const LOADED_CLASSES: &str = "classes.jsa";
+const LOADED_CLASSES: &str = "classes.jsa";
 
 const LOG4J: &str = "rootLogger.level=WARN
 rootLogger.appenderRef.c.ref=c
@@ -39,6 +41,17 @@ appender.c.target=SYSTEM_ERR
 appender.c.layout.type=PatternLayout
 appender.c.layout.pattern=[%d] %p %m (%c)%n
 ";
+
+/// What a JVM is started for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum JvmStart {
+    /// To be measured: as Apache Kafka's start script sets it.
+    ByScript,
+    /// To be there soon: the quick compiler, the simple collector, classes that are loaded already.
+    Quick,
+    /// To load classes for the others: when it ends they are in [`LOADED_CLASSES`] in the node's folder.
+    LoadClasses,
+}
 
 /// The folder with `libs/` (Kafka's jars and what they need) and `conf/`, fetched from Maven on first use.
 ///
@@ -113,14 +126,47 @@ fn make_loaded_classes() -> Result<PathBuf> {
     let key = digest([home.as_os_str().as_encoded_bytes(), &jvm]);
     let name = format!("apache-kafka-{VERSION}-loaded-{key}");
     let folder = get_or_install(&name, |folder| {
-        let options = BrokerOptions::for_its_classes();
-        let mut broker = Broker::start(BrokerKind::ApacheKafka, options)?;
-        broker.stop()?;
-        let loaded = broker.log_dir().with_file_name(LOADED_CLASSES);
+        let work = tempfile::tempdir()?;
+        start_and_stop(work.path())?;
+        let loaded = work.path().join(LOADED_CLASSES);
         fs::copy(loaded, folder.join(LOADED_CLASSES)).context("the JVM has kept no classes")?;
         Ok(())
     })?;
     Ok(folder.join(LOADED_CLASSES))
+}
+
+/// Runs a broker in `folder` until it has answered a request, so that its JVM leaves its classes there.
+fn start_and_stop(folder: &Path) -> Result<()> {
+    let (port, controller) = (free_port()?, free_port()?);
+    let listeners = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
+    let properties = [
+        ("process.roles", "broker,controller"),
+        ("node.id", "1"),
+        (
+            "controller.quorum.voters",
+            &format!("1@127.0.0.1:{controller}"),
+        ),
+        ("controller.listener.names", "CONTROLLER"),
+        ("listeners", &listeners),
+        ("log.dirs", &folder.join("data").to_string_lossy()),
+        ("initial.broker.registration.timeout.ms", "240000"),
+    ]
+    .map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let command = command(
+        &properties.into(),
+        &BTreeMap::new(),
+        folder,
+        512,
+        JvmStart::LoadClasses,
+    )?;
+    let mut broker = ManagedProcess::spawn(command, &folder.join("log"), folder)?;
+    poll(START_LIMIT, || {
+        let mut connection = Connection::open(([127, 0, 0, 1], port).into()).ok()?;
+        connection.call(9, &MetadataRequest::default()).ok()
+    })
+    .with_context(|| format!("Apache Kafka does not start:\n{}", broker.log()))?;
+    broker.signal(Signal::TERM)?;
+    broker.wait(START_LIMIT).map(drop)
 }
 
 /// A metadata directory as the storage tool formats it with these levels of features: made once, copied for each new

@@ -14,27 +14,11 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::node::{JavaOptions, JvmStart, Node};
+use crate::apache_kafka::JvmStart;
+pub use crate::node::BrokerKind;
+use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
 use crate::raw::{Connection, topic_name};
-
-/// Which broker.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum BrokerKind {
-    /// Ours.
-    Highwater,
-    /// The reference, version [`crate::apache_kafka::VERSION`].
-    ApacheKafka,
-}
-
-impl fmt::Display for BrokerKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Highwater => "highwater",
-            Self::ApacheKafka => "kafka",
-        })
-    }
-}
 
 /// How a broker is started: server properties over the harness's own, and where its data lies.
 #[derive(Debug, Clone)]
@@ -86,13 +70,6 @@ impl BrokerOptions {
             start: JvmStart::ByScript,
         };
         self
-    }
-
-    /// For [`apache_kafka::java`](crate::apache_kafka::java).
-    pub(crate) fn for_its_classes() -> Self {
-        let mut options = Self::new();
-        options.java.start = JvmStart::LoadClasses;
-        options
     }
 }
 

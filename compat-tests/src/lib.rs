@@ -9,6 +9,7 @@ pub mod apache_kafka;
 pub mod broker;
 pub mod cache;
 pub mod clients;
+mod clock;
 pub mod cluster;
 pub mod each_broker;
 pub mod faults;

@@ -1,6 +1,7 @@
 //! One server process, Highwater or Apache Kafka, and what can be done to it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
@@ -8,13 +9,28 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::process::Signal;
 
-use crate::broker::BrokerKind;
-use crate::cluster::Clock;
-use crate::process::{ManagedProcess, POLL_INTERVAL, poll_at_least_every};
+use crate::apache_kafka::JvmStart;
+use crate::clock::Clock;
+use crate::process::{ManagedProcess, POLL_INTERVAL, START_LIMIT, poll_at_least_every};
 use crate::{apache_kafka, highwater};
 
-/// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
-pub(crate) const START_LIMIT: Duration = Duration::from_secs(240);
+/// Which broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum BrokerKind {
+    /// Ours.
+    Highwater,
+    /// The reference, version [`crate::apache_kafka::VERSION`].
+    ApacheKafka,
+}
+
+impl fmt::Display for BrokerKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Highwater => "highwater",
+            Self::ApacheKafka => "kafka",
+        })
+    }
+}
 
 /// How Apache Kafka's JVM is started.
 #[derive(Debug, Clone, Copy)]
@@ -22,17 +38,6 @@ pub(crate) struct JavaOptions {
     /// Largest heap.
     pub(crate) heap_mib: u32,
     pub(crate) start: JvmStart,
-}
-
-/// What a JVM is started for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum JvmStart {
-    /// To be measured: as Apache Kafka's start script sets it.
-    ByScript,
-    /// To be there soon: the quick compiler, the simple collector, classes that are loaded already.
-    Quick,
-    /// To load classes for the others: when it ends they are in [`apache_kafka::LOADED_CLASSES`] in the node's folder.
-    LoadClasses,
 }
 
 /// A process with its properties, its folder and its log; killed when dropped.

@@ -10,6 +10,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
+/// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
+pub(crate) const START_LIMIT: Duration = Duration::from_secs(240);
+
 /// How often waiting code looks again.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

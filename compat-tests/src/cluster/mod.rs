@@ -3,7 +3,6 @@
 //! Nodes can be killed, stopped, paused, started again, and started on less data than they had; with a [`Network`]
 //! between them, their links can be cut and slowed. All waiting is for conditions ([`Cluster::wait_for_partition`]).
 
-mod clock;
 mod disk;
 mod each_cluster;
 mod hand_made;
@@ -22,9 +21,6 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tempfile::TempDir;
-
-pub(crate) use clock::Clock;
 pub use disk::DataCopy;
 pub use each_cluster::{
     for_each_cluster, for_each_kind, for_each_shared_cluster, for_highwater_cluster,
@@ -35,9 +31,11 @@ pub use leader_log::LeaderLog;
 pub use network::{Link, Network};
 pub use options::{ClusterOptions, Shape};
 pub use small_disk::SmallDisk;
+use tempfile::TempDir;
 pub use view::{PartitionView, Quorum};
 
 use crate::broker::BrokerKind;
+use crate::clock::Clock;
 use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
 use crate::raw::Connection;

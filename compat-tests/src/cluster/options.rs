@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use crate::apache_kafka::JvmStart;
 use crate::broker::BrokerKind;
-use crate::node::JvmStart;
 
 /// Id of the first node that is a controller alone; brokers count from 1.
 const FIRST_CONTROLLER: i32 = 3001;

@@ -12,7 +12,6 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 use super::BoxFuture;
-use super::partition::role::Partition;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
 
@@ -65,6 +64,33 @@ pub trait AlterPartitionChannel: Send + Sync + fmt::Debug {
 
 type Key = (TopicId, i32);
 
+/// A leader that proposes in-sync replicas.
+pub trait Proposer: fmt::Debug + Send + Sync + 'static {
+    /// Topic id and index of its partition.
+    fn key(&self) -> (TopicId, i32);
+
+    /// The controller answered. Returns the proposal if it is to be sent again.
+    fn on_reply(
+        self: Arc<Self>,
+        proposal: &IsrProposal,
+        reply: Result<AlteredPartition, AlterPartitionError>,
+    ) -> Option<IsrProposal>;
+}
+
+impl<P: Proposer> Proposer for Arc<P> {
+    fn key(&self) -> (TopicId, i32) {
+        P::key(self)
+    }
+
+    fn on_reply(
+        self: Arc<Self>,
+        proposal: &IsrProposal,
+        reply: Result<AlteredPartition, AlterPartitionError>,
+    ) -> Option<IsrProposal> {
+        P::on_reply(Arc::unwrap_or_clone(self), proposal, reply)
+    }
+}
+
 /// Proposals that wait for the controller: the latest one of each partition.
 #[derive(Debug, Default)]
 pub struct AlterPartitionQueue {
@@ -74,14 +100,14 @@ pub struct AlterPartitionQueue {
 
 #[derive(Debug)]
 struct Waiting {
-    partition: Arc<Partition>,
+    partition: Arc<dyn Proposer>,
     proposal: IsrProposal,
 }
 
 impl AlterPartitionQueue {
     /// Queues a proposal. It takes the place of an older one of the partition, whose answer would
     /// be ignored.
-    pub fn submit(&self, partition: Arc<Partition>, proposal: IsrProposal) {
+    pub fn submit(&self, partition: Arc<impl Proposer>, proposal: IsrProposal) {
         let waiting = Waiting {
             partition,
             proposal,
@@ -101,8 +127,8 @@ impl AlterPartitionQueue {
     }
 
     /// The proposal of a partition that waits to be sent.
-    pub fn latest(&self, partition: &Partition) -> Option<IsrProposal> {
-        let key = (partition.topic_id(), partition.topic_partition().partition);
+    pub fn latest(&self, partition: &impl Proposer) -> Option<IsrProposal> {
+        let key = partition.key();
         let waiting = self.waiting.lock();
         waiting.get(&key).map(|waiting| waiting.proposal.clone())
     }
@@ -151,7 +177,7 @@ impl AlterPartitionQueue {
                 partition,
                 proposal,
             } = waiting;
-            if let Some(proposal) = partition.on_alter_partition_reply(&proposal, result) {
+            if let Some(proposal) = Arc::clone(&partition).on_reply(&proposal, result) {
                 again.push(Waiting {
                     partition,
                     proposal,
@@ -185,8 +211,7 @@ impl AlterPartitionQueue {
 
 impl Waiting {
     fn key(&self) -> Key {
-        let topic_partition = self.partition.topic_partition();
-        (self.partition.topic_id(), topic_partition.partition)
+        self.partition.key()
     }
 
     fn to_request(&self) -> AlterPartition {

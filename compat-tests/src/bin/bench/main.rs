@@ -4,13 +4,14 @@
 //!
 //! Highwater is built for release, or taken from `HIGHWATER_BIN`; `TMPDIR` says where data directories
 //! are made. It measures and asserts nothing. Compare figures of one run only: the two brokers are measured
-//! next to each other, round by round, and a ratio is the median of the rounds' ratios.
+//! next to each other, round by round, and a ratio is the quotient of the two medians.
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
 mod broker;
 mod clusters;
 mod idle;
 mod load;
+mod plan;
 mod process;
 mod report;
 mod restarts;
@@ -19,13 +20,13 @@ mod workloads;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::{Parser, ValueEnum};
-use compat_tests::broker::BrokerKind;
-
 use broker::Bench;
+use clap::{Parser, ValueEnum};
 use clusters::ClusterWorkload;
+use compat_tests::broker::BrokerKind;
+use plan::{ALL, Setup, Workload};
 use report::{Report, figure};
-use workloads::{ALL, Settings, Setup, Workload};
+use workloads::Settings;
 
 /// Which broker.
 #[derive(Debug, Clone, Copy, ValueEnum)]

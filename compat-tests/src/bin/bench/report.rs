@@ -21,7 +21,7 @@ pub(crate) fn figure(name: &'static str, unit: &'static str, value: f64) -> Figu
 #[derive(Default)]
 struct Row {
     unit: &'static str,
-    /// By round, so that a ratio is of two measurements made next to each other.
+    /// By round.
     highwater: BTreeMap<usize, f64>,
     kafka: BTreeMap<usize, f64>,
 }
@@ -77,18 +77,15 @@ impl Report {
             }
             let shown = if *workload == last { "" } else { workload };
             last = workload;
-            let ratios = row.highwater.iter().filter_map(|(round, ours)| {
-                row.kafka
-                    .get(round)
-                    .filter(|theirs| **theirs > 0.0)
-                    .map(|theirs| ours / theirs)
-            });
+            let ours = median(row.highwater.values().copied());
+            let theirs = median(row.kafka.values().copied());
+            let both = ours.zip(theirs.filter(|theirs| *theirs > 0.0));
             lines.push([
                 shown.to_owned(),
                 format!("{name}, {}", row.unit),
-                number(median(row.highwater.values().copied())),
-                number(median(row.kafka.values().copied())),
-                number(median(ratios)),
+                number(ours),
+                number(theirs),
+                number(both.map(|(ours, theirs)| ours / theirs)),
             ]);
         }
         if markdown {

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-
 use compat_tests::broker::BrokerKind;
 
 use crate::broker::Bench;
@@ -16,24 +15,6 @@ use crate::report::{Figure, figure};
 pub(crate) const MIB: f64 = (1 << 20) as f64;
 const GIB: f64 = (1 << 30) as f64;
 
-/// Which broker a workload wants to be given.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Setup {
-    /// One that has run the earlier workloads too, and is warm.
-    Shared,
-    /// A new process on an empty directory.
-    Fresh,
-}
-
-/// One line of the plan.
-pub(crate) struct Workload {
-    pub(crate) name: &'static str,
-    pub(crate) setup: Setup,
-    /// Rounds when the command line names none.
-    pub(crate) rounds: usize,
-    pub(crate) run: fn(&mut Bench, &Settings) -> Result<Vec<Figure>>,
-}
-
 /// From the command line.
 #[derive(Clone, Copy)]
 pub(crate) struct Settings {
@@ -41,88 +22,6 @@ pub(crate) struct Settings {
     /// The window ends early when this many bytes have passed, so that disks stay out of it.
     pub(crate) max_bytes: u64,
 }
-
-/// Everything, in the order in which it runs.
-pub(crate) const ALL: &[Workload] = &[
-    Workload {
-        name: "ready-empty",
-        setup: Setup::Fresh,
-        rounds: 3,
-        run: ready_empty,
-    },
-    Workload {
-        name: "produce-64k",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: produce_64k,
-    },
-    Workload {
-        name: "produce-1k",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: produce_1k,
-    },
-    Workload {
-        name: "produce-1k-one",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: produce_1k_one,
-    },
-    Workload {
-        name: "fetch-fresh",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: fetch_fresh,
-    },
-    Workload {
-        name: "fetch-old",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::fetch_old,
-    },
-    Workload {
-        name: "idle-connections",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::idle_connections,
-    },
-    Workload {
-        name: "idle-consumers",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::idle_consumers,
-    },
-    Workload {
-        name: "parked-consumers",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::parked_consumers,
-    },
-    Workload {
-        name: "partitions-1000",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::partitions_1000,
-    },
-    Workload {
-        name: "partitions-10000",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::restarts::partitions_10000,
-    },
-    Workload {
-        name: "memory-steady",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: memory_steady,
-    },
-    Workload {
-        name: "ready-after-kill",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::ready_after_kill,
-    },
-];
 
 /// CPU and memory of a broker at one moment.
 pub(crate) struct Used {
@@ -156,7 +55,7 @@ pub(crate) fn cpu_seconds(before: &Used, after: &Used) -> f64 {
     after.cpu.saturating_sub(before.cpu).as_secs_f64()
 }
 
-fn ready_empty(broker: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn ready_empty(broker: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
     // The time to ready was taken when this broker was started; see the caller.
     std::thread::sleep(Duration::from_millis(500));
     let before = used(broker.pid()?)?;
@@ -172,15 +71,15 @@ fn ready_empty(broker: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
     ])
 }
 
-fn produce_64k(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn produce_64k(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     produce(broker, settings, 64 << 10, 4, 8)
 }
 
-fn produce_1k(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn produce_1k(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     produce(broker, settings, 1 << 10, 4, 8)
 }
 
-fn produce_1k_one(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn produce_1k_one(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     produce(broker, settings, 1 << 10, 1, 1)
 }
 
@@ -232,7 +131,7 @@ pub(crate) fn load_figures(
     ]
 }
 
-fn fetch_fresh(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn fetch_fresh(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     let topics = broker.create_topics(1, 2, &[])?;
     let topic = &topics[0];
     fill(broker.address, topic, 2, 64 << 10, 512 << 20)?;
@@ -254,7 +153,7 @@ fn fetch_fresh(broker: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     Ok(load_figures(samples, elapsed, &before, &after))
 }
 
-fn memory_steady(broker: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
+pub(crate) fn memory_steady(broker: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
     let pid = broker.pid()?;
     let mut seen = Vec::new();
     for _ in 0..10 {

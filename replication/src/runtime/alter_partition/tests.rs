@@ -125,7 +125,7 @@ fn the_newest_proposal_of_a_partition_takes_the_place_of_the_one_before() {
     let queue = fixture.context.proposals();
     assert_eq!(queue.len(), 1);
     queue.put_back([Waiting {
-        partition: Arc::clone(&fixture.partition),
+        partition: fixture.partition.clone(),
         proposal: first,
     }]);
     assert_eq!(fixture.proposal(), Some(second));

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use highwater_storage::{AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch};
+use highwater_storage::{AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch, TopicId};
 
 use super::role::{Partition, Role};
 use super::view::{PartitionView, RoleView};
+use crate::runtime::alter_partition::Proposer;
 use crate::runtime::commit_wait::CommitWait;
 use crate::runtime::error::PartitionError;
 use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
@@ -436,5 +437,19 @@ impl Partition {
                 tracing::info!(%topic_partition, leaving = ?isr.leaving(), isr = ?isr.committed(), %leader_epoch, %partition_epoch, high_watermark, log_end_offset, ?followers, "shrinking the in-sync replicas");
             }
         }
+    }
+}
+
+impl Proposer for Partition {
+    fn key(&self) -> (TopicId, i32) {
+        (self.topic_id(), self.topic_partition().partition)
+    }
+
+    fn on_reply(
+        self: Arc<Self>,
+        proposal: &IsrProposal,
+        reply: Result<AlteredPartition, AlterPartitionError>,
+    ) -> Option<IsrProposal> {
+        self.on_alter_partition_reply(proposal, reply)
     }
 }

@@ -15,8 +15,8 @@ WORKDIR /src
 COPY . .
 RUN set -eu; \
     if [ -z "$BINARY" ]; then \
-      CARGO_PROFILE_RELEASE_STRIP=symbols CARGO_PROFILE_RELEASE_DEBUG=0 cargo build --release --locked -p highwater; \
-      BINARY=target/release/highwater; \
+      cargo build --profile dist --locked -p highwater; \
+      BINARY=target/dist/highwater; \
     fi; \
     install -D "$BINARY" /image/usr/bin/highwater
 # Kafka's tools are names of the binary; it knows them itself.

@@ -5,6 +5,8 @@
 //! * [`primitives`]: the decoder of Kafka's primitive types.
 //! * [`runtime`]: what drives the rules against `storage`.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 pub mod cluster;
 pub mod primitives;
 pub mod runtime;

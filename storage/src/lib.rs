@@ -2,6 +2,8 @@
 //!
 //! Knows files, bytes, offsets and epochs. Knows no sockets, brokers, ISR or requests; nothing here is async.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod checkpoint;
 pub mod errors;
 pub mod index;

@@ -3,6 +3,8 @@
 //! Imports run one way: [`broker`] (start and stop) → [`api`], [`console`], [`metrics`] → `node` (the state of a running
 //! node) → [`fetch_session`], [`refusals`]. [`log_dirs`] opens the data directories before the start.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 pub mod api;
 pub mod broker;
 pub mod console;

@@ -1,5 +1,7 @@
 //! A node in this process whose answers a test decides.
 
+#![allow(clippy::disallowed_methods, reason = "test code")]
+
 use std::future::Future;
 use std::sync::Arc;
 

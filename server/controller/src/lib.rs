@@ -8,6 +8,8 @@
 //!
 //! A single node is a quorum of one and takes the same path.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod background;
 mod bootstrap;
 mod broker_sessions;

@@ -12,6 +12,8 @@
 //! [`offsets_log`] is the seam to the replicated log, [`replicated_log`] what is behind it, and
 //! `topic` follows the cluster's metadata.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod ids;
 pub mod offsets_log;
 pub mod records;

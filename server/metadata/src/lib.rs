@@ -2,6 +2,8 @@
 //! those who follow the image. A controller writes the log after consensus; a broker without that role copies it from
 //! the active controller. From there on both are the same.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod batch;
 mod error;
 mod history;

@@ -1,5 +1,7 @@
 //! Sockets: listeners and their acceptors, connections, frames, and the order of responses.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod acceptor;
 mod connection;
 pub mod context;

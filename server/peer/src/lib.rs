@@ -1,6 +1,8 @@
 //! What this node does with others: it follows the active controller, asks it for changes, tells it that it lives, and
 //! fetches from the brokers that lead its partitions.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 pub mod alter_partition;
 pub mod auto_topics;
 pub mod controller_channel;

@@ -3,6 +3,12 @@
 /// A path under `highwater::`, and the target that is logged for it.
 const TARGETS: &[(&str, &str)] = &[
     ("api", "highwater_broker::api"),
+    ("api", "highwater_broker::api::cluster"),
+    ("api", "highwater_broker::api::configs"),
+    ("api", "highwater_broker::api::controller"),
+    ("api", "highwater_broker::api::groups"),
+    ("api", "highwater_broker::api::records"),
+    ("api", "highwater_broker::api::topics"),
     ("api", "highwater_wire"),
     ("broker", "highwater_broker::broker"),
     ("config", "highwater_config"),

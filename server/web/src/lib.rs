@@ -3,6 +3,8 @@
 //! It is bounded: a few connections, a small head, no keep-alive, and little time for each request, except for the
 //! streams of events, of which the handler allows some. A slow or broken client holds nothing up.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod broker_pages;
 pub mod events;
 mod handler;

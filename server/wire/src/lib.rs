@@ -2,6 +2,8 @@
 //!
 //! [`primitives`] is the one decoder of integers, lengths and tagged fields.
 
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
 mod decode;
 pub mod error_code;
 pub mod java;

@@ -4,8 +4,6 @@
 //! Each function asks the [`Host`] of the current thread, which is the operating system unless whoever starts the node
 //! has called [`enter`]. Threads, runtimes and blocking work that are started through this crate inherit it.
 
-#![allow(clippy::disallowed_methods, reason = "this is the one place for them")]
-
 pub mod clock;
 pub mod fs;
 mod host;

@@ -143,7 +143,7 @@ impl RunningBroker {
             .publisher()
             .join(&image, vec![follow_config]);
         // The other controllers are answered at once: without this one they may have no majority.
-        server.start_listeners(ListenerKind::Controller, &broker);
+        serve(&mut server, ListenerKind::Controller, &broker);
         metadata.until_usable(&current).await?;
         let as_controller = controller_registration(&current, server.listeners());
         let metadata = metadata.with_background(&broker, as_controller);
@@ -205,8 +205,7 @@ impl RunningBroker {
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         self.background = Some(Background::start(&broker.replicas, current));
-        self.server
-            .start_listeners(ListenerKind::Broker, &self.broker);
+        serve(&mut self.server, ListenerKind::Broker, &self.broker);
         Ok(())
     }
 
@@ -273,6 +272,13 @@ impl RunningBroker {
             }
         }
     }
+}
+
+/// Begins to accept connections. Not inlined, so that the generic connection loop is compiled in this crate: the body
+/// of an `async fn` is compiled where it is awaited, and the crate of the binary is optimised less.
+#[inline(never)]
+fn serve(server: &mut SocketServer, kind: ListenerKind, broker: &Arc<Broker>) {
+    server.start_listeners(kind, broker);
 }
 
 /// The components of the node; a node without the broker role hosts nothing and coordinates nothing.

@@ -41,7 +41,10 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 
 /// Reads a whole file of UTF-8.
 pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
-    io::read_to_string(open(path)?)
+    // Such files are small. `take` keeps the standard library from asking for size and position first.
+    let mut text = String::with_capacity(256);
+    open(path)?.take(u64::MAX).read_to_string(&mut text)?;
+    Ok(text)
 }
 
 /// Replaces the contents of a file.

@@ -25,7 +25,7 @@ pub(super) struct Listing {
     pub(super) indexes: BTreeSet<i64>,
     pub(super) time_indexes: BTreeSet<i64>,
     pub(super) txn_indexes: BTreeSet<i64>,
-    snapshots: BTreeSet<i64>,
+    pub(super) snapshots: BTreeSet<i64>,
     pub(super) has_metadata: bool,
     swapped_logs: BTreeSet<i64>,
     swapped_txn_indexes: BTreeSet<i64>,

@@ -109,7 +109,7 @@ impl OpenLog {
                 index_builder: IndexBuilder::new(),
             };
         }
-        let log = self.assemble(dir, topic_id, segments, tail, epochs)?;
+        let log = self.assemble(dir, &listing, topic_id, segments, tail, epochs)?;
         // A checkpoint of 0 would make the next recovery take old gaps for new ones.
         if is_recovery_point_unknown
             && let Err(error) = log.flush_below(log.active_segment()?.base_offset())
@@ -245,6 +245,7 @@ impl OpenLog {
     fn assemble(
         self,
         dir: Arc<Path>,
+        listing: &Listing,
         topic_id: Option<crate::types::TopicId>,
         segments: Vec<Segment>,
         tail: Tail,
@@ -262,7 +263,13 @@ impl OpenLog {
         };
         check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
-        self.load_producers(&mut producers, &segments, log_start_offset, log_end_offset)?;
+        self.load_producers(
+            &mut producers,
+            listing,
+            &segments,
+            log_start_offset,
+            log_end_offset,
+        )?;
         let high_watermark = self
             .high_watermark
             .unwrap_or(log_start_offset)
@@ -335,6 +342,7 @@ impl OpenLog {
     fn load_producers(
         &self,
         producers: &mut ProducerStateManager,
+        listing: &Listing,
         segments: &SegmentList,
         log_start_offset: i64,
         end_offset: i64,
@@ -358,6 +366,7 @@ impl OpenLog {
         let mut doubtful = doubtful;
         let replay = Replay {
             dir: &self.dir,
+            may_have_snapshots: !listing.snapshots.is_empty(),
             latest_snapshot,
             log_start_offset,
             end_offset,

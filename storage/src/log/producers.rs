@@ -218,6 +218,8 @@ impl Log {
 pub(super) struct Replay<'a> {
     /// The partition's directory.
     pub(super) dir: &'a std::path::Path,
+    /// `false` if it is known to hold no snapshot.
+    pub(super) may_have_snapshots: bool,
     /// No snapshot above this is used.
     pub(super) latest_snapshot: i64,
     /// Where the log begins.
@@ -234,7 +236,11 @@ fn load_snapshot(
     replay: &Replay<'_>,
     first_offset: i64,
 ) -> Result<i64, StorageError> {
-    for (offset, path) in snapshot_file::list_snapshots(replay.dir)?.into_iter().rev() {
+    let snapshots = match replay.may_have_snapshots {
+        true => snapshot_file::list_snapshots(replay.dir)?,
+        false => Vec::new(),
+    };
+    for (offset, path) in snapshots.into_iter().rev() {
         if offset > replay.end_offset {
             // Of truncated batches. It must be gone for good before others take their offsets.
             remove(&path)?;

@@ -172,6 +172,7 @@ impl Log {
         let now_ms = writer.unflushed_since_ms.unwrap_or(0);
         let replay = Replay {
             dir: &self.dir,
+            may_have_snapshots: true,
             latest_snapshot: end_offset,
             log_start_offset: self.log_start_offset(),
             end_offset,

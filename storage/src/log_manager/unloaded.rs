@@ -1,5 +1,8 @@
 //! Between taking the directories and loading their logs, while a broker waits for current metadata.
 
+use std::collections::HashSet;
+use std::ffi::OsStr;
+
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 use crate::errors::StorageError;
 use crate::log::check_complete;
@@ -30,8 +33,19 @@ impl LogManager {
 
     /// Partitions that the checkpoints name and that are in no log directory: their logs were removed from outside.
     pub fn missing_logs(&self) -> Vec<TopicPartition> {
+        // One listing answers for nearly all. What it lacks, or fails to list, is looked up by name.
+        let listings = self
+            .dirs
+            .iter()
+            .flat_map(|dir| std::fs::read_dir(dir.path()));
+        let listed: HashSet<_> = listings
+            .flatten()
+            .flatten()
+            .map(|entry| entry.file_name())
+            .collect();
         let dirs = self.dirs.iter();
         dirs.flat_map(|log_dir| log_dir.recovery_points.all().into_keys())
+            .filter(|named| !listed.contains(OsStr::new(&named.to_string())))
             .filter(|named| &*named.topic != CLUSTER_METADATA_TOPIC && !self.lies_here(named))
             .collect()
     }

@@ -109,6 +109,39 @@ fn the_last_leader_does_not_lead_without_its_log_although_it_stopped_cleanly() {
     });
 }
 
+#[test]
+fn an_unclean_election_takes_the_replica_with_records_before_those_without_a_log() {
+    for_highwater_cluster(&options(), |cluster| {
+        create_with_records(cluster, "t", &ALL);
+        for id in [3, 2, 1] {
+            cluster.stop(id).unwrap();
+        }
+        cluster.wipe(1).unwrap();
+        fs::remove_dir_all(path(cluster, 2, "t-0")).unwrap();
+        for id in ALL {
+            cluster.start_again(id).unwrap();
+        }
+        assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn a_start_that_is_stopped_while_it_waits_for_a_controller_keeps_the_clean_shutdown() {
+    for_highwater_cluster(&options(), |cluster| {
+        cluster.stop(1).unwrap();
+        cluster.stop(cluster.shape().controllers()[0]).unwrap();
+        let mark = path(cluster, 1, ".kafka_cleanshutdown");
+        let before = fs::read(&mark).unwrap();
+        cluster.spawn(1).unwrap();
+        eventually(Cluster::PATIENCE, "it has started", || {
+            (!mark.exists()).then_some(())
+        });
+        assert!(cluster.stop(1).unwrap().success());
+        assert_eq!(fs::read(&mark).unwrap(), before);
+    });
+}
+
 /// The steps of docs/operations.md.
 #[test]
 fn a_stray_directory_is_brought_back_by_renaming_it() {

@@ -4,9 +4,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker};
+use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker, StartError};
 use highwater_broker::log_dirs;
 use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
+use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_web::{BrokerSite, WebServer, WebSockets};
 
 use super::ready::Ready;
@@ -76,13 +77,14 @@ async fn serve(
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
     let cluster_id = dirs.cluster_id.clone();
-    let running = tokio::select! {
-        started = RunningBroker::start(listeners, dirs, config) => started?,
-        received = signals.next() => {
-            // A broker that the controllers do not let in may wait for long. The next start looks through its logs.
-            tracing::info!(signal = received.name, "stopping before the broker has come to run");
-            return Ok(ExitCode::SUCCESS);
-        }
+    // A broker that the controllers do not let in may wait for long.
+    let cancelled = async {
+        let signal = signals.next().await.name;
+        tracing::info!(signal, "stopping before the broker has come to run");
+    };
+    let running = match RunningBroker::start_unless(listeners, dirs, config, cancelled).await {
+        Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(ExitCode::SUCCESS),
+        started => started?,
     };
     let web = match start_web(web, &running) {
         Ok(web) => web,

@@ -136,7 +136,14 @@ impl ReplicaManager {
             // Nothing can bring the records back, or an unclean election has done without them.
             is_only_replica || partition.leader == Some(own)
         };
-        if !counts_as_complete(partition, own) {
+        if !counts_as_complete(partition, own) && !is_only_replica {
+            if partition.leader.is_none() {
+                // An unclean election could take the empty log, and the other replicas would truncate to it.
+                return Err(StorageError::Offline {
+                    topic_partition: topic_partition.clone(),
+                    reason: "it is missing, and no other replica has all records for certain so far; it will be copied once one leads".to_owned(),
+                });
+            }
             tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
         } else if is_given_up {
             tracing::warn!(%topic_partition, "the partition begins anew, empty: the records that it had are lost");

@@ -14,6 +14,7 @@ use highwater_network::{BindError, Listener, ListenerKind, NetworkMetrics, Socke
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
+use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
@@ -89,6 +90,19 @@ impl RunningBroker {
         listeners: BoundListeners,
         log_dirs: LogDirs,
         config: Arc<DynamicConfig>,
+    ) -> Result<Self, StartError> {
+        Self::start_unless(listeners, log_dirs, config, std::future::pending()).await
+    }
+
+    /// As [`start`](Self::start), but stops in order if `cancelled` completes while the broker waits for the controllers.
+    ///
+    /// # Errors
+    /// As there, and [`LifecycleEnded::Stopping`] when it was cancelled.
+    pub async fn start_unless(
+        listeners: BoundListeners,
+        log_dirs: LogDirs,
+        config: Arc<DynamicConfig>,
+        cancelled: impl Future<Output = ()>,
     ) -> Result<Self, StartError> {
         let BoundListeners {
             mut server,
@@ -167,7 +181,8 @@ impl RunningBroker {
             let failed = running.metadata.until_failed();
             let entered = tokio::select! {
                 entered = running.enter(&current, &image, registration) => entered,
-                reason = failed => Err(StartError::metadata_failure(reason, current.quorum.roles.controller)),
+                reason = failed => Err(StartError::MetadataSource(reason)),
+                () = cancelled => Err(LifecycleEnded::Stopping.into()),
             };
             if let Err(error) = entered {
                 // As if it had been asked to stop: the next start finds closed logs.

@@ -22,33 +22,7 @@ pub enum StartError {
     /// The controllers do not take this broker.
     #[error(transparent)]
     Lifecycle(#[from] LifecycleEnded),
-    /// A node without the controller role cannot follow the cluster's metadata.
+    /// The node's controller has failed, or the node cannot follow the cluster's metadata.
     #[error("{0}")]
-    Observer(Arc<str>),
-}
-
-impl StartError {
-    /// The node's source of metadata failed while the broker was starting.
-    pub(super) fn metadata_failure(reason: Arc<str>, has_controller_role: bool) -> Self {
-        if has_controller_role {
-            ControllerError::Failed(reason).into()
-        } else {
-            Self::Observer(reason)
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_node_with_the_controller_role_blames_its_controller() {
-        let text = |role| StartError::metadata_failure("disk full".into(), role).to_string();
-        assert_eq!(text(false), "disk full");
-        assert_eq!(
-            text(true),
-            ControllerError::Failed("disk full".into()).to_string()
-        );
-    }
+    MetadataSource(Arc<str>),
 }

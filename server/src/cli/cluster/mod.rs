@@ -197,9 +197,9 @@ fn print_ready(
     }
     text += &format!(
         "\nTry it:\n  \
-         kafka-topics.sh --bootstrap-server {bootstrap} --create --topic orders --partitions 3 --replication-factor {}\n  \
+         highwater topics --bootstrap-server {bootstrap} --create --topic orders --partitions 3 --replication-factor {}\n  \
          echo hello | kcat -b {bootstrap} -t orders -P -X acks=all && kcat -b {bootstrap} -t orders -C -e\n  \
-         kill -9 <pid> of one, then kafka-topics.sh --bootstrap-server {bootstrap} --describe --topic orders\n\
+         kill -9 <pid> of one, then highwater topics --bootstrap-server {bootstrap} --describe --topic orders\n\
          Ctrl-C stops all.\n\n",
         nodes.len().min(3)
     );

@@ -222,7 +222,7 @@ fn what_no_other_replica_has_is_not_made_anew_when_its_directory_is_not_there() 
     for (record, is_made) in [
         (placed(id, gone, &[B1]), false),
         (nobody(1), false),
-        (nobody(2), true),
+        (nobody(2), false),
         (placed(id, gone, &[B2, B1]), true),
         (placed(id, LOST_DIRECTORY, &[B2]), true),
         (placed(id, Uuid::nil(), &[B1]), true),

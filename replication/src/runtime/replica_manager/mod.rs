@@ -10,6 +10,7 @@ mod replicating;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use highwater_storage::{BrokerId, LogManager, TopicId};
@@ -17,6 +18,7 @@ use parking_lot::{Mutex, RwLock};
 pub use peers::Peers;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use self::hosted::Hosted;
@@ -28,6 +30,9 @@ pub use super::topic_settings::LogDefaults;
 use super::topic_settings::TopicSettings;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
+
+/// No new log for this long ends a burst of creations.
+const CREATION_PAUSE: Duration = Duration::from_millis(250);
 
 /// Hosts partitions: makes and deletes their logs, tells them who leads, and has them follow.
 #[derive(Debug)]
@@ -149,10 +154,15 @@ impl ReplicaManager {
             })
     }
 
-    /// Waits until a log is created for a replicated partition. Checkpoints are due then: they are how the next start
+    /// Waits until logs were created for replicated partitions. Checkpoints are due then: they are how the next start
     /// tells a lost log from one that was never created. For one waiter.
     pub async fn replica_created(&self) {
         self.created.notified().await;
+        // Once for a whole burst: each creation waits for a checkpoint that is being written.
+        while timeout(CREATION_PAUSE, self.created.notified())
+            .await
+            .is_ok()
+        {}
     }
 
     fn topic_settings(&self, image: &ClusterImage, topic: &str) -> TopicSettings {

@@ -256,11 +256,8 @@ impl LogDir {
 
     /// Total and usable bytes of the file system; zeros when it does not say.
     pub(crate) fn space(&self) -> (u64, u64) {
-        match rustix::fs::statvfs(&self.path) {
-            Ok(space) => (
-                space.f_blocks * space.f_frsize,
-                space.f_bavail * space.f_frsize,
-            ),
+        match fs::space(&self.path) {
+            Ok(space) => (space.total_bytes, space.usable_bytes),
             Err(error) => {
                 tracing::warn!(log_dir = %self.path.display(), %error, "cannot tell the space on the disk");
                 (0, 0)

@@ -169,14 +169,14 @@ impl MappedFile {
         let mut parts = parts;
         IoSlice::advance_slices(&mut parts, 0);
         while !parts.is_empty() {
-            match rustix::io::pwritev(&*file, parts, position) {
+            match fs::write_vectored_at(&file, parts, position) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     position += written as u64;
                     IoSlice::advance_slices(&mut parts, written);
                 }
-                Err(rustix::io::Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
             }
         }
         Ok(())
@@ -184,13 +184,12 @@ impl MappedFile {
 
     /// Cuts what lies behind `len`, which must be unpublished, or fills up with zeros.
     pub(crate) fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file()?.set_len(len)
+        fs::set_len(&*self.file()?, len)
     }
 
     /// Reserves blocks up to `len` without changing the file's length.
     pub(crate) fn reserve(&self, len: u64) -> io::Result<()> {
-        let mode = rustix::fs::FallocateFlags::KEEP_SIZE;
-        rustix::fs::fallocate(&*self.file()?, mode, 0, len).map_err(io::Error::from)
+        fs::reserve(&*self.file()?, len)
     }
 
     /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.

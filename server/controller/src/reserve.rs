@@ -4,7 +4,7 @@
 //! A file of zeros holds the space. When a write that may use it finds the disk full, the file is removed and the write
 //! is tried again; the file is made anew with a later write, when there is space.
 
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
@@ -65,9 +65,7 @@ impl Reserve {
     /// Whether there is more space than the reserve takes: the last of it belongs to those who write records.
     fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
-        rustix::fs::statvfs(dir).is_ok_and(|space| {
-            space.f_bavail.saturating_mul(space.f_frsize) > 4 * RESERVE_BYTES as u64
-        })
+        fs::space(dir).is_ok_and(|space| space.usable_bytes > 4 * RESERVE_BYTES as u64)
     }
 
     /// Keeps the space back again, if it is not. A full disk is no error: it is tried again later.
@@ -75,8 +73,8 @@ impl Reserve {
         if self.is_held || !self.has_free_space() {
             return;
         }
-        let written = fs::create(&self.path).and_then(|mut file| {
-            file.write_all(&vec![0; RESERVE_BYTES])?;
+        let written = fs::create(&self.path).and_then(|file| {
+            fs::write_all(&file, &vec![0; RESERVE_BYTES])?;
             // Space is reserved on some file systems only when it is on disk.
             fs::sync_data(&file)
         });

@@ -1,7 +1,6 @@
 //! The metadata log as others read it: the committed records, and the snapshots that stand for what was before them.
 
 use std::io::ErrorKind;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -104,7 +103,7 @@ impl MetadataLog {
         let size_in_bytes = file.metadata().map_err(failed)?.len();
         let rest = usize::try_from(size_in_bytes.saturating_sub(position)).unwrap_or(usize::MAX);
         let mut bytes = vec![0; rest.min(max_bytes)];
-        file.read_exact_at(&mut bytes, position).map_err(failed)?;
+        fs::read_exact_at(&file, &mut bytes, position).map_err(failed)?;
         Ok(Some(SnapshotSlice {
             bytes: bytes.into(),
             size_in_bytes,

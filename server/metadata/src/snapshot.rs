@@ -3,7 +3,6 @@
 //! The file is KRaft's: `<end offset>-<epoch>.checkpoint`, a header batch, the records, a footer batch. It is written
 //! beside its place and renamed, so that a file with the name is complete.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -26,7 +25,7 @@ const RECORDS_PER_BATCH: usize = 1024;
 pub fn list(dir: &Path) -> Result<Vec<SnapshotId>, MetadataError> {
     let io = |error| StorageError::io("list", dir, error);
     let mut snapshots = Vec::new();
-    for entry in std::fs::read_dir(dir).map_err(io)? {
+    for entry in fs::read_dir(dir).map_err(io)? {
         let name = entry.map_err(io)?.file_name();
         snapshots.extend(name.to_str().and_then(SnapshotId::parse));
     }
@@ -138,8 +137,8 @@ pub fn write_durably(
         let path = path.to_owned();
         move |error| StorageError::io(action, path, error)
     };
-    let mut file = fs::create(&temporary).map_err(io("create", &temporary))?;
-    file.write_all(content).map_err(io("write", &temporary))?;
+    let file = fs::create(&temporary).map_err(io("create", &temporary))?;
+    fs::write_all(&file, content).map_err(io("write", &temporary))?;
     fs::sync_all(&file).map_err(io("flush", &temporary))?;
     fs::rename(&temporary, path).map_err(io("rename", &temporary))?;
     if let Some(dir) = path.parent() {

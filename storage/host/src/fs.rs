@@ -1,10 +1,12 @@
-//! Opening, syncing, renaming and removing files. The functions fail as their namesakes in `std::fs` do.
+//! Files and directories. The functions fail as their namesakes in `std::fs` do.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::fs::{DirEntry, File, OpenOptions};
+use std::io::{self, IoSlice};
 use std::path::Path;
+use std::time::SystemTime;
 
 use crate::host;
+pub use crate::host::Space;
 
 /// Opens a file with these options.
 pub fn open_with(path: impl AsRef<Path>, options: &OpenOptions) -> io::Result<File> {
@@ -34,22 +36,74 @@ pub fn create_new(path: impl AsRef<Path>) -> io::Result<File> {
 
 /// Reads a whole file.
 pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    open(path)?.read_to_end(&mut bytes)?;
-    Ok(bytes)
+    host::with(|host| host.read_to_end(&open(path)?))
 }
 
 /// Reads a whole file of UTF-8.
 pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
-    // Such files are small. `take` keeps the standard library from asking for size and position first.
-    let mut text = String::with_capacity(256);
-    open(path)?.take(u64::MAX).read_to_string(&mut text)?;
-    Ok(text)
+    host::with(|host| host.read_to_string(&open(path)?))
 }
 
 /// Replaces the contents of a file.
 pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    create(path)?.write_all(contents.as_ref())
+    write_all(&create(path)?, contents.as_ref())
+}
+
+/// Lists a directory in the order of the names, so that nothing depends on the file system's order. Errors come first.
+pub fn read_dir(path: impl AsRef<Path>) -> io::Result<std::vec::IntoIter<io::Result<DirEntry>>> {
+    let mut entries: Vec<_> = host::with(|host| host.read_dir(path.as_ref()))?.collect();
+    entries.sort_by_cached_key(|entry| entry.as_ref().ok().map(DirEntry::file_name));
+    Ok(entries.into_iter())
+}
+
+/// Fills `buffer` from `position` on.
+pub fn read_exact_at(file: &File, buffer: &mut [u8], position: u64) -> io::Result<()> {
+    host::with(|host| host.read_exact_at(file, buffer, position))
+}
+
+/// Writes at the file's cursor.
+pub fn write_all(file: &File, bytes: &[u8]) -> io::Result<()> {
+    host::with(|host| host.write_all(file, bytes))
+}
+
+/// Writes at `position`.
+pub fn write_all_at(file: &File, bytes: &[u8], position: u64) -> io::Result<()> {
+    host::with(|host| host.write_all_at(file, bytes, position))
+}
+
+/// Writes some or all of `parts` at `position`, and returns the number of bytes.
+pub fn write_vectored_at(file: &File, parts: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+    host::with(|host| host.write_vectored_at(file, parts, position))
+}
+
+/// Copies up to `max_bytes` from cursor to cursor, and returns the number of bytes.
+pub fn copy(from: &File, to: &File, max_bytes: u64) -> io::Result<u64> {
+    host::with(|host| host.copy(from, to, max_bytes))
+}
+
+/// Truncates a file, or extends it with zeros.
+pub fn set_len(file: &File, len: u64) -> io::Result<()> {
+    host::with(|host| host.set_len(file, len))
+}
+
+/// Reserves blocks for the first `len` bytes of a file, without changing its length.
+pub fn reserve(file: &File, len: u64) -> io::Result<()> {
+    host::with(|host| host.reserve(file, len))
+}
+
+/// The size of the file system that holds `path`.
+pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
+    host::with(|host| host.space(path.as_ref()))
+}
+
+/// The modification time of a file.
+pub fn modified(path: impl AsRef<Path>) -> io::Result<SystemTime> {
+    host::with(|host| host.modified(path.as_ref()))
+}
+
+/// Sets the modification time of a file.
+pub fn set_modified(file: &File, time: SystemTime) -> io::Result<()> {
+    host::with(|host| host.set_modified(file, time))
 }
 
 /// Forces the contents of a file to disk.

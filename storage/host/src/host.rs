@@ -1,10 +1,11 @@
 //! The calls that a test or a simulation can replace, and which implementation a thread uses.
 
 use std::cell::RefCell;
-use std::fs::{File, OpenOptions};
-use std::io;
+use std::fs::{File, OpenOptions, ReadDir};
+use std::io::{self, IoSlice, Read as _, Write as _};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -13,6 +14,15 @@ use uuid::Uuid;
 
 #[cfg(feature = "tokio")]
 use crate::socket::{self, BindOptions, BoundSocket, Connecting};
+
+/// The size of a file system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Space {
+    /// Used or not.
+    pub total_bytes: u64,
+    /// What an ordinary user may still write.
+    pub usable_bytes: u64,
+}
 
 /// The machine under a node. Every method defaults to the operating system; replace those that you need.
 ///
@@ -33,6 +43,12 @@ pub trait Host: Send + Sync + 'static {
         Ok((name, port).to_socket_addrs()?.collect())
     }
 
+    /// Gives a new runtime its timers and whatever this host's sockets need.
+    #[cfg(feature = "tokio")]
+    fn enable_drivers(&self, builder: &mut tokio::runtime::Builder) {
+        builder.enable_all();
+    }
+
     /// Opens a connection.
     #[cfg(feature = "tokio")]
     fn connect(&self, address: SocketAddr, receive_buffer_bytes: Option<usize>) -> Connecting {
@@ -48,6 +64,86 @@ pub trait Host: Send + Sync + 'static {
     /// Opens a file or a directory.
     fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
         options.open(path)
+    }
+
+    /// Lists a directory, in any order.
+    fn read_dir(&self, path: &Path) -> io::Result<ReadDir> {
+        std::fs::read_dir(path)
+    }
+
+    /// Reads from the file's cursor to its end.
+    fn read_to_end(&self, mut file: &File) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    /// Reads UTF-8 from the file's cursor to its end.
+    fn read_to_string(&self, file: &File) -> io::Result<String> {
+        // Such files are small. `take` keeps the standard library from asking for size and position first.
+        let mut text = String::with_capacity(256);
+        file.take(u64::MAX).read_to_string(&mut text)?;
+        Ok(text)
+    }
+
+    /// Fills `buffer` from `position` on.
+    fn read_exact_at(&self, file: &File, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        file.read_exact_at(buffer, position)
+    }
+
+    /// Writes at the file's cursor.
+    fn write_all(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
+        file.write_all(bytes)
+    }
+
+    /// Writes at `position`.
+    fn write_all_at(&self, file: &File, bytes: &[u8], position: u64) -> io::Result<()> {
+        file.write_all_at(bytes, position)
+    }
+
+    /// Writes some or all of `parts` at `position`, and returns the number of bytes.
+    fn write_vectored_at(
+        &self,
+        file: &File,
+        parts: &[IoSlice<'_>],
+        position: u64,
+    ) -> io::Result<usize> {
+        Ok(rustix::io::pwritev(file, parts, position)?)
+    }
+
+    /// Copies up to `max_bytes` from cursor to cursor, and returns the number of bytes.
+    fn copy(&self, from: &File, mut to: &File, max_bytes: u64) -> io::Result<u64> {
+        io::copy(&mut from.take(max_bytes), &mut to)
+    }
+
+    /// Truncates a file, or extends it with zeros.
+    fn set_len(&self, file: &File, len: u64) -> io::Result<()> {
+        file.set_len(len)
+    }
+
+    /// Reserves blocks for the first `len` bytes of a file, without changing its length.
+    fn reserve(&self, file: &File, len: u64) -> io::Result<()> {
+        let mode = rustix::fs::FallocateFlags::KEEP_SIZE;
+        Ok(rustix::fs::fallocate(file, mode, 0, len)?)
+    }
+
+    /// The size of the file system that holds `path`.
+    fn space(&self, path: &Path) -> io::Result<Space> {
+        let space = rustix::fs::statvfs(path)?;
+        Ok(Space {
+            total_bytes: space.f_blocks.saturating_mul(space.f_frsize),
+            usable_bytes: space.f_bavail.saturating_mul(space.f_frsize),
+        })
+    }
+
+    /// The modification time of a file.
+    fn modified(&self, path: &Path) -> io::Result<SystemTime> {
+        std::fs::metadata(path)?.modified()
+    }
+
+    /// Sets the modification time of a file.
+    fn set_modified(&self, file: &File, time: SystemTime) -> io::Result<()> {
+        file.set_modified(time)
     }
 
     /// Forces the contents of a file to disk.

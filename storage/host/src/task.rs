@@ -12,7 +12,8 @@ use crate::host;
 /// # Errors
 /// When the operating system has no threads or descriptors left.
 pub fn build_runtime(builder: &mut Builder) -> io::Result<Runtime> {
-    build_inheriting(builder.enable_all())
+    host::with(|host| host.enable_drivers(builder));
+    build_inheriting(builder)
 }
 
 /// Builds a single-threaded runtime with timers only, which needs no file descriptors.

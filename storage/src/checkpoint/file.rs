@@ -1,6 +1,6 @@
 //! Replacing a small file atomically, and reading it.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 
 use highwater_host::fs;
@@ -26,8 +26,8 @@ pub(crate) fn write_atomically(
     let path = dir.join(name);
     let temporary = dir.join(format!("{name}.tmp"));
     let write = || -> io::Result<()> {
-        let mut file = fs::create(&temporary)?;
-        file.write_all(text)?;
+        let file = fs::create(&temporary)?;
+        fs::write_all(&file, text)?;
         if durability == Durability::Synced {
             fs::sync_data(&file)?;
         }

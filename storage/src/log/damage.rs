@@ -3,7 +3,7 @@
 //! Only a torn tail beyond the recovery point is dropped. Everything else goes to a `.damaged` file in the partition's
 //! directory, which the broker neither reads nor removes while the partition exists.
 
-use std::io::{self, Seek, SeekFrom};
+use std::io::{Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
@@ -83,10 +83,10 @@ impl Damage {
     /// Truncates the segment at the damage, once a copy of the rest is on disk.
     pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
         let kept = unused_name(&segment.path())?;
-        let copied = fs::create_new(&kept).and_then(|mut file| {
+        let copied = fs::create_new(&kept).and_then(|file| {
             let mut from = fs::open(segment.path())?;
             from.seek(SeekFrom::Start(self.position.into()))?;
-            io::copy(&mut from, &mut file)?;
+            fs::copy(&from, &file, u64::MAX)?;
             fs::sync_data(&file)?;
             kept.parent().map_or(Ok(()), sync_dir)
         });

@@ -1,7 +1,6 @@
 //! The files in a partition's directory, and finishing what a crash interrupted there.
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use highwater_host::fs;
@@ -36,7 +35,7 @@ impl Listing {
     pub(super) fn of(dir: &Path) -> Result<Self, StorageError> {
         let failed = |error| StorageError::io("list", dir, error);
         let mut listing = Self::default();
-        for file in std::fs::read_dir(dir).map_err(failed)? {
+        for file in fs::read_dir(dir).map_err(failed)? {
             let name = file.map_err(failed)?.file_name();
             let Some(name) = name.to_str() else { continue };
             if let Some(base_offset) = base_offset_of(name, LOG_SUFFIX) {
@@ -175,7 +174,7 @@ fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
                 return Err(corrupt(BatchError::Truncated { needed, available }));
             }
             let mut bytes = vec![0; needed];
-            file.read_exact_at(&mut bytes, position).map_err(failed)?;
+            fs::read_exact_at(&file, &mut bytes, position).map_err(failed)?;
             Ok(bytes)
         };
         let header = BatchHeader::parse(&read(BATCH_HEADER_BYTES)?).map_err(corrupt)?;

@@ -1,7 +1,6 @@
 //! Recognises message formats 0 and 1 (Apache Kafka before 0.11), so that recovery does not mistake them for damage.
 
-use std::io::{self, Read, Seek, SeekFrom};
-use std::os::unix::fs::FileExt as _;
+use std::io;
 use std::path::Path;
 
 use highwater_host::fs;
@@ -33,18 +32,24 @@ pub(super) fn refuse_old_format(path: &Path, position: u32) -> Result<(), Storag
 
 /// The checksum tells an old message from zeros, and from a batch whose magic byte is damaged.
 fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
-    let mut file = fs::open(path)?;
+    let file = fs::open(path)?;
     let mut prefix = [0; PREFIX_BYTES];
-    file.read_exact_at(&mut prefix, position.into())?;
+    fs::read_exact_at(&file, &mut prefix, position.into())?;
     let [.., l0, l1, l2, l3, c0, c1, c2, c3, magic] = prefix;
     let length = u32::from_be_bytes([l0, l1, l2, l3]);
     if magic > 1 || length < MIN_LENGTH {
         return Ok(None);
     }
-    file.seek(SeekFrom::Start(u64::from(position) + PREFIX_BYTES as u64))?;
     // The length counts from the checksum on, the checksum from the magic on.
-    let rest = file.take(u64::from(length) - 5);
-    let mut body = flate2::CrcReader::new(prefix[PREFIX_BYTES - 1..].chain(rest));
-    io::copy(&mut body, &mut io::sink())?;
-    Ok((body.crc().sum() == u32::from_be_bytes([c0, c1, c2, c3])).then_some(magic))
+    let start = u64::from(position) + PREFIX_BYTES as u64;
+    let end = (start + u64::from(length) - 5).min(file.metadata()?.len());
+    let mut crc = flate2::Crc::new();
+    crc.update(&[magic]);
+    let mut buffer = [0; 8192];
+    for at in (start..end).step_by(buffer.len()) {
+        let len = buffer.len().min((end - at) as usize);
+        fs::read_exact_at(&file, &mut buffer[..len], at)?;
+        crc.update(&buffer[..len]);
+    }
+    Ok((crc.sum() == u32::from_be_bytes([c0, c1, c2, c3])).then_some(magic))
 }

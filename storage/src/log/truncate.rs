@@ -88,9 +88,8 @@ impl Log {
         let name = file_name(segment.base_offset(), LOG_SUFFIX);
         let temporary = self.dir.join(format!("{name}{TEMPORARY_SUFFIX}"));
         let copy = || -> io::Result<()> {
-            let mut to = fs::create(&temporary)?;
-            let mut from = io::Read::take(fs::open(segment.path())?, u64::from(end));
-            let copied = io::copy(&mut from, &mut to)?;
+            let to = fs::create(&temporary)?;
+            let copied = fs::copy(&fs::open(segment.path())?, &to, u64::from(end))?;
             if copied != u64::from(end) {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

@@ -55,7 +55,7 @@ fn find_in(
     suffixes: &[&str],
     is_wanted: impl Fn(&DirName) -> bool,
 ) -> io::Result<Option<PathBuf>> {
-    for entry in std::fs::read_dir(log_dir)? {
+    for entry in highwater_host::fs::read_dir(log_dir)? {
         let entry = entry?;
         let name = entry.file_name();
         let is_wanted = name
@@ -71,7 +71,7 @@ fn find_in(
 }
 
 fn is_filled(dir: &Path, suffixes: &[&str]) -> io::Result<bool> {
-    for entry in std::fs::read_dir(dir)? {
+    for entry in highwater_host::fs::read_dir(dir)? {
         let entry = entry?;
         let name = entry.file_name();
         let is_kind = |suffix: &&str| name.as_encoded_bytes().ends_with(suffix.as_bytes());

@@ -93,7 +93,7 @@ impl LogManager {
     /// The partitions' directories in a log directory. What was deleted before is put on the list to be removed.
     fn find_logs(&self, log_dir: &Arc<LogDir>) -> Vec<(TopicPartition, PathBuf)> {
         let path = log_dir.path();
-        let entries = match std::fs::read_dir(path) {
+        let entries = match highwater_host::fs::read_dir(path) {
             Ok(entries) => entries,
             Err(error) => {
                 tracing::error!(log_dir = %path.display(), %error, "cannot list the log directory");

@@ -37,7 +37,7 @@ impl LogManager {
         let listings = self
             .dirs
             .iter()
-            .flat_map(|dir| std::fs::read_dir(dir.path()));
+            .flat_map(|dir| highwater_host::fs::read_dir(dir.path()));
         let listed: HashSet<_> = listings
             .flatten()
             .flatten()

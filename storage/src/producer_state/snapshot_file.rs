@@ -1,6 +1,5 @@
 //! Producer snapshots as files: `<offset, 20 digits>.snapshot` in the partition's directory.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
@@ -29,7 +28,7 @@ pub fn snapshot_offset(file_name: &str) -> Option<i64> {
 pub fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
     let failed = |error| StorageError::io("list", dir, error);
     let mut snapshots = Vec::new();
-    for file in std::fs::read_dir(dir).map_err(failed)? {
+    for file in fs::read_dir(dir).map_err(failed)? {
         let file = file.map_err(failed)?;
         if let Some(offset) = file.file_name().to_str().and_then(snapshot_offset) {
             snapshots.push((offset, file.path()));
@@ -53,8 +52,8 @@ pub fn write_snapshot(
 ) -> Result<PathBuf, StorageError> {
     let path = dir.join(snapshot_file_name(offset));
     let unfinished = path.with_extension("snapshot.tmp");
-    let written = fs::create(&unfinished).and_then(|mut file| {
-        file.write_all(&snapshot.encode())?;
+    let written = fs::create(&unfinished).and_then(|file| {
+        fs::write_all(&file, &snapshot.encode())?;
         if sync { fs::sync_all(&file) } else { Ok(()) }
     });
     written.map_err(|error| StorageError::io("write", &unfinished, error))?;

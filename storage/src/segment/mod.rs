@@ -276,7 +276,7 @@ impl Segment {
 
     /// When the log file was last changed, in ms.
     pub(crate) fn modified_ms(&self) -> Option<i64> {
-        let modified = std::fs::metadata(self.path()).ok()?.modified().ok()?;
+        let modified = fs::modified(self.path()).ok()?;
         let since = modified.duration_since(UNIX_EPOCH).ok()?;
         i64::try_from(since.as_millis()).ok()
     }
@@ -374,8 +374,9 @@ impl Segment {
 
     /// Makes the files as old as those of `other`, which they replace.
     pub(crate) fn copy_modified_time(&self, other: &Self) -> io::Result<()> {
-        let modified = std::fs::metadata(other.path())?.modified()?;
-        fs::open_with(self.path(), std::fs::File::options().write(true))?.set_modified(modified)
+        let modified = fs::modified(other.path())?;
+        let file = fs::open_with(self.path(), std::fs::File::options().write(true))?;
+        fs::set_modified(&file, modified)
     }
 
     /// Gives the files of a segment with names in `from` names in `to`. `order` says which goes when.

@@ -3,8 +3,8 @@
 //! There is no separate format step. A directory without anything in it becomes one of this node in this cluster;
 //! `meta.properties` is what Apache Kafka's `kafka-storage format` writes.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,
@@ -223,7 +223,7 @@ const HALF_WRITTEN: &str = "meta.properties.tmp";
 /// there.
 fn refuse_foreign_files(dir: &Path) -> Result<(), LogDirError> {
     let mut example = None;
-    for entry in fs::read_dir(dir).map_err(|source| unusable(dir, source))? {
+    for entry in highwater_host::fs::read_dir(dir).map_err(|source| unusable(dir, source))? {
         let name = entry.map_err(|source| unusable(dir, source))?.file_name();
         let name = name.to_string_lossy();
         if name == "meta.properties" {

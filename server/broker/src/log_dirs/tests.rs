@@ -1,5 +1,7 @@
 //! Tests of taking the data directories.
 
+use std::fs;
+
 use super::*;
 
 const CLUSTER: &str = "5L6g3nShT-eMCtK--X86sw";

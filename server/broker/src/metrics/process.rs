@@ -54,6 +54,7 @@ pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
             families.gauge(name, help, value * unit)?;
         }
     }
+    #[allow(clippy::disallowed_methods, reason = "a count needs no sorted list")]
     if let Ok(entries) = fs::read_dir("/proc/self/fd") {
         let open = i64::try_from(entries.count()).unwrap_or(i64::MAX);
         families.gauge("process_open_fds", "Open file descriptors.", open)?;

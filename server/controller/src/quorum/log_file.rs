@@ -6,7 +6,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
@@ -133,9 +132,9 @@ impl LogFile {
             });
             put_frame(&mut buffer, self.synced, content);
         }
-        if let Err(error) = self.file.write_all_at(&buffer, self.end) {
+        if let Err(error) = fs::write_all_at(&self.file, &buffer, self.end) {
             // What is left behind the end is overwritten by the next append, or truncated at the next start.
-            let _ = self.file.set_len(self.end);
+            let _ = fs::set_len(&self.file, self.end);
             self.reserved = self.end;
             return Err(StorageError::io("append to", &self.path, error).into());
         }
@@ -174,8 +173,7 @@ impl LogFile {
             return Ok(());
         }
         let target = needed.next_multiple_of(RESERVE_STEP_BYTES);
-        let mode = rustix::fs::FallocateFlags::KEEP_SIZE;
-        match rustix::fs::fallocate(&self.file, mode, 0, target).map_err(io::Error::from) {
+        match fs::reserve(&self.file, target) {
             Err(error) if error.kind() == ErrorKind::Unsupported => Ok(()),
             Err(error) => Err(StorageError::io("reserve space for", &self.path, error).into()),
             Ok(()) => {
@@ -230,9 +228,9 @@ impl LogFile {
     pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
         let backup = self.path.with_extension("backup");
         let copy = || {
-            let (mut source, mut target) = (fs::open(&self.path)?, fs::create(&backup)?);
+            let (source, target) = (fs::open(&self.path)?, fs::create(&backup)?);
             target.set_permissions(source.metadata()?.permissions())?;
-            io::copy(&mut source, &mut target)?;
+            fs::copy(&source, &target, u64::MAX)?;
             fs::sync_all(&target)
         };
         copy().map_err(|error| StorageError::io("write", &backup, error))?;
@@ -242,16 +240,14 @@ impl LogFile {
     fn write_header(&mut self) -> Result<(), MetadataError> {
         let mut header = MAGIC.to_vec();
         header.extend_from_slice(&VERSION.to_be_bytes());
-        self.file
-            .set_len(0)
-            .and_then(|()| self.file.write_all_at(&header, 0))
+        fs::set_len(&self.file, 0)
+            .and_then(|()| fs::write_all_at(&self.file, &header, 0))
             .map_err(|error| StorageError::io("write", &self.path, error).into())
     }
 
     fn check_header(&self) -> Result<(), MetadataError> {
         let mut header = [0; HEADER_BYTES as usize];
-        self.file
-            .read_exact_at(&mut header, 0)
+        fs::read_exact_at(&self.file, &mut header, 0)
             .map_err(|error| StorageError::io("read", &self.path, error))?;
         if header[..MAGIC.len()] != MAGIC[..] {
             return Err(self.corrupt("it is no log of a quorum".to_owned()));
@@ -274,16 +270,13 @@ impl LogFile {
             return Ok(None);
         }
         let mut frame = [0; FRAME_BYTES];
-        self.file
-            .read_exact_at(&mut frame, position)
-            .map_err(failed)?;
+        fs::read_exact_at(&self.file, &mut frame, position).map_err(failed)?;
         let len = be_u32(&frame[..4]) as usize;
         if len > MAX_RECORD_BYTES || (len + FRAME_BYTES) as u64 > rest {
             return Ok(None);
         }
         let mut content = vec![0; len];
-        self.file
-            .read_exact_at(&mut content, position + FRAME_BYTES as u64)
+        fs::read_exact_at(&self.file, &mut content, position + FRAME_BYTES as u64)
             .map_err(failed)?;
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&frame[8..]), &content);
         let durable = u64::from(be_u32(&frame[8..12])) << 32 | u64::from(be_u32(&frame[12..]));
@@ -293,8 +286,7 @@ impl LogFile {
     /// Truncates a record that was not written whole, unless a later one says that it had been on disk.
     fn truncate_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
-        self.file
-            .read_exact_at(&mut rest, self.end)
+        fs::read_exact_at(&self.file, &mut rest, self.end)
             .map_err(|error| StorageError::io("read", &self.path, error))?;
         for position in 1..rest.len() {
             let Some(frame) = rest[position..].first_chunk::<FRAME_BYTES>() else {
@@ -316,8 +308,7 @@ impl LogFile {
             }
         }
         tracing::warn!(path = %self.path.display(), position = self.end, bytes = rest.len(), "cutting off a record that was not written whole");
-        self.file
-            .set_len(self.end)
+        fs::set_len(&self.file, self.end)
             .map_err(|error| StorageError::io("cut", &self.path, error))?;
         self.reserved = self.end;
         Ok(())

@@ -1,0 +1,117 @@
+//! The faults that are set on a running disk, and which call they hit. Pure.
+
+use fastrand::Rng;
+
+/// On a slow disk, one in this many calls other than fsync stalls.
+const STALL_ODDS: u32 = 50;
+
+/// A kind of call that a fault can hit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Operation {
+    /// Reading a file other than through a map, or listing a directory.
+    Read,
+    /// Writing, truncating or reserving space.
+    Write,
+    /// An fsync of a file or a directory.
+    Sync,
+    /// Renaming a file or a directory.
+    Rename,
+    /// Removing a file or a directory.
+    Remove,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fault {
+    IoError,
+    CrashBefore,
+    CrashDuring,
+    CrashAfter,
+}
+
+#[derive(Debug)]
+pub(super) struct Full {
+    pub(super) free_bytes: usize,
+    /// Whether a new name needs space too, which depends on the file system.
+    pub(super) refuses_names: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Faults {
+    pub(super) max_delay_ms: u64,
+    pub(super) full: Option<Full>,
+    /// Each with the number of calls that it still lets pass.
+    armed: Vec<(Operation, u32, Fault)>,
+}
+
+impl Faults {
+    pub(super) fn arm(&mut self, operation: Operation, skip: u32, fault: Fault) {
+        self.armed.push((operation, skip, fault));
+    }
+
+    /// Counts a call, and returns the fault that hits it.
+    pub(super) fn on_call(&mut self, operation: Operation) -> Option<Fault> {
+        let due = self
+            .armed
+            .iter()
+            .position(|&(kind, skip, _)| kind == operation && skip == 0);
+        for (kind, skip, _) in &mut self.armed {
+            *skip = skip.saturating_sub(u32::from(*kind == operation));
+        }
+        due.map(|index| self.armed.remove(index).2)
+    }
+
+    pub(super) fn delay_ms(&self, operation: Operation, rng: &mut Rng) -> u64 {
+        let is_slow =
+            self.max_delay_ms > 0 && (operation == Operation::Sync || rng.u32(..STALL_ODDS) == 0);
+        if is_slow {
+            rng.u64(..=self.max_delay_ms)
+        } else {
+            0
+        }
+    }
+
+    pub(super) fn refuses_names(&self) -> bool {
+        self.full
+            .as_ref()
+            .is_some_and(|full| full.refuses_names && full.free_bytes == 0)
+    }
+
+    /// The size to which a file with `allocated` bytes can grow.
+    pub(super) fn max_len(&self, allocated: usize) -> usize {
+        self.full
+            .as_ref()
+            .map_or(usize::MAX, |full| allocated + full.free_bytes)
+    }
+
+    /// Changes the space of a file to `len`, which is at most [`Self::max_len`].
+    pub(super) fn allocate(&mut self, allocated: &mut usize, len: usize) {
+        if let Some(full) = &mut self.full {
+            full.free_bytes = full.free_bytes + *allocated - len;
+        }
+        *allocated = len;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Operation::{Read, Write};
+    use super::*;
+
+    #[test]
+    fn each_fault_hits_one_call_of_its_kind() {
+        let mut faults = Faults::default();
+        faults.arm(Write, 1, Fault::IoError);
+        faults.arm(Write, 1, Fault::CrashAfter);
+        assert_eq!(
+            [Read, Write, Read, Write, Write, Write].map(|call| faults.on_call(call)),
+            [
+                None,
+                None,
+                None,
+                Some(Fault::IoError),
+                Some(Fault::CrashAfter),
+                None
+            ]
+        );
+    }
+}

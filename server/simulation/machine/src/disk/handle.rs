@@ -1,0 +1,176 @@
+//! What a simulation can do to a disk.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use fastrand::Rng;
+
+use super::faults::{Fault, Faults, Full, Operation};
+use super::model::{Entry, Listing};
+use super::state::State;
+use super::{leaks, maps};
+
+/// The disk of one node. It outlives the node's processes.
+///
+/// Paths are relative to the root, and `""` is the whole disk. The methods panic if the real file system fails.
+#[derive(Debug, Clone)]
+pub struct Disk {
+    root: Arc<Path>,
+    state: Arc<Mutex<State>>,
+}
+
+/// All files of a disk as a reader saw them at one moment.
+#[derive(Debug, Clone)]
+pub struct Backup(Listing);
+
+impl Disk {
+    /// Creates an empty disk at `root`, which is best on tmpfs. Only the node's host may write below it.
+    pub fn new(root: PathBuf, rng: Rng) -> Self {
+        std::fs::create_dir_all(&root).expect("the root of a disk can be created");
+        let root = Arc::from(root);
+        Self {
+            state: Arc::new(Mutex::new(State::new(Arc::clone(&root), rng))),
+            root,
+        }
+    }
+
+    /// Where the real files are.
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Must not be held where a thread can lose control: its process may be killed there.
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no disk call has panicked")
+    }
+
+    /// Makes every fsync, and now and then another call, take up to `max_ms`.
+    pub fn set_sync_delay(&self, max_ms: u64) {
+        self.state().faults.max_delay_ms = max_ms;
+    }
+
+    /// A full disk has a few bytes left, besides what files have reserved and what is freed later.
+    pub fn set_full(&self, is_full: bool) {
+        let state = &mut *self.state();
+        state.faults.full = is_full.then(|| Full {
+            free_bytes: state.rng.usize(..256),
+            refuses_names: state.rng.bool(),
+        });
+    }
+
+    /// Lets `skip` such calls pass and fails the next with EIO.
+    pub fn fail_next(&self, operation: Operation, skip: u32) {
+        self.state().faults.arm(operation, skip, Fault::IoError);
+    }
+
+    /// Lets `skip` such calls pass and kills the calling process before, during or after the next.
+    pub fn crash_after(&self, operation: Operation, skip: u32) {
+        let mut state = self.state();
+        let fault =
+            [Fault::CrashBefore, Fault::CrashDuring, Fault::CrashAfter][state.rng.usize(..3)];
+        state.faults.arm(operation, skip, fault);
+    }
+
+    /// Makes the present maps of one file unreadable for good; later maps work. `false` if no file is mapped.
+    pub fn fail_mapped_reads(&self) -> bool {
+        let failed = maps::fail_one(&self.root, |mut paths| {
+            let state = &mut *self.state();
+            // The maps of killed processes are still there.
+            paths.retain(|path| {
+                state
+                    .model
+                    .find(path)
+                    .is_some_and(|id| state.opened.contains(&id))
+            });
+            state.rng.choice(paths)
+        });
+        let Some(path) = failed.expect("a map can be replaced") else {
+            return false;
+        };
+        tracing::info!("disk: the map of {} cannot be read", path.display());
+        true
+    }
+
+    /// Ends delays and lack of space, and cancels errors and crashes to come. What is detached stays so.
+    pub fn clear_faults(&self) {
+        self.state().faults = Faults::default();
+    }
+
+    /// The kernel's writeback: makes everything durable, except what a failed fsync dropped.
+    pub fn sync_everything(&self) {
+        self.state().model.sync_everything();
+    }
+
+    /// Takes a copy, also of what is detached.
+    pub fn backup(&self) -> Backup {
+        Backup(self.state().model.list(Path::new("")))
+    }
+}
+
+/// For a disk whose process has died.
+impl Disk {
+    /// Closes every descriptor below the root, which frees the lock files. Their owners must never be used or dropped.
+    pub fn release(&self) {
+        self.state().descriptors.clear();
+        self.state().opened.clear();
+        leaks::close_descriptors(&self.root).expect("the open descriptors can be listed");
+    }
+
+    /// Loses some or all of what was not synced.
+    pub fn cut_power(&self) {
+        let mut losses = Vec::new();
+        self.rewrite(|state| {
+            losses = state
+                .model
+                .cut_power(state.rng.u8(..3) == 0, &mut state.rng)
+        });
+        for (path, loss) in losses {
+            tracing::info!("disk: power cut: ./{}: {loss}", path.display());
+        }
+    }
+
+    /// Removes all that is in a directory, or a file.
+    pub fn empty(&self, path: impl AsRef<Path>) {
+        let path = path.as_ref();
+        tracing::info!("disk: ./{} is emptied", path.display());
+        self.rewrite(|state| {
+            let mut kept = state.model.list(path);
+            kept.retain(|other, entry| other == path && *entry == Entry::Directory);
+            state.model.replace(path, &kept);
+        });
+    }
+
+    /// Makes `path` as it is in the backup, or removes it if it is not there.
+    pub fn restore(&self, backup: &Backup, path: impl AsRef<Path>) {
+        tracing::info!(
+            "disk: ./{} is restored from a backup",
+            path.as_ref().display()
+        );
+        self.rewrite(|state| state.model.replace(path.as_ref(), &backup.0));
+    }
+
+    /// Takes a directory away like a dead mount: opening or creating anything there fails with EIO.
+    pub fn detach(&self, name: impl AsRef<Path>) {
+        tracing::info!("disk: {} is detached", name.as_ref().display());
+        self.rewrite(|state| {
+            state.detached.insert(name.as_ref().to_owned());
+        });
+    }
+
+    /// Brings a directory back if it is detached. The process may be running.
+    pub fn attach(&self, name: impl AsRef<Path>) {
+        let name = name.as_ref();
+        if self.state().detached.contains(name) {
+            tracing::info!("disk: {} is attached", name.display());
+            self.rewrite(|state| {
+                state.detached.remove(name);
+            });
+        }
+    }
+
+    fn rewrite(&self, change: impl FnOnce(&mut State)) {
+        self.state()
+            .rewrite(change)
+            .expect("the real files are as in the model");
+    }
+}

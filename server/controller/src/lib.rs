@@ -36,7 +36,8 @@ pub use error::ControllerError;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
 pub use quorum::{
-    QUORUM_API_KEY, QuorumServer, QuorumSettings, is_rebuilt, mark_rebuilt, replay_quorum_log,
+    QUORUM_API_KEY, QuorumServer, QuorumSettings, QuorumVote, is_rebuilt, mark_rebuilt,
+    replay_quorum_log,
 };
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 pub use start::{Controller, ControllerSettings};

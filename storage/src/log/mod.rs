@@ -24,6 +24,7 @@ mod recovery;
 mod retention;
 mod roll;
 mod roll_clock;
+mod status;
 mod swap;
 mod throttle;
 mod truncate;
@@ -38,6 +39,7 @@ pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
 use roll_clock::RollClock;
+pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
 pub use types::{AppendInfo, LogRead, ProducerStateView, TimestampedOffset};
 
@@ -68,6 +70,8 @@ pub struct Log {
     log_start_offset: AtomicI64,
     high_watermark: AtomicI64,
     log_end_offset: AtomicI64,
+    /// The log end offset when the log was opened.
+    recovered_end_offset: i64,
     first_unstable_offset: AtomicI64,
     /// Everything below is on disk.
     recovery_point: AtomicI64,
@@ -90,6 +94,8 @@ pub struct Log {
 struct Rewrites {
     /// How often records were truncated. What compaction has read before a truncation is not valid after it.
     truncations: u64,
+    /// How often compaction has replaced segments.
+    swaps: u64,
 }
 
 /// What only the holder of the writer lock may use.

@@ -289,6 +289,7 @@ impl OpenLog {
             log_start_offset: AtomicI64::new(log_start_offset),
             high_watermark: AtomicI64::new(high_watermark),
             log_end_offset: AtomicI64::new(log_end_offset),
+            recovered_end_offset: log_end_offset,
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
             has_unreplicated_txns: AtomicBool::new(false),

@@ -120,21 +120,7 @@ impl Log {
 
     /// The producers that are known, by id: an idle one until a sweep forgets it, as in Apache Kafka.
     pub fn active_producers(&self) -> Vec<ProducerStateView> {
-        let writer = self.writer.lock();
-        let mut views: Vec<_> = writer
-            .producers
-            .entries()
-            .map(|(producer_id, entry)| ProducerStateView {
-                producer_id,
-                producer_epoch: entry.producer_epoch,
-                last_sequence: entry.last_sequence(),
-                last_timestamp: entry.last_timestamp,
-                coordinator_epoch: entry.coordinator_epoch,
-                current_txn_start_offset: entry.current_txn_first_offset,
-            })
-            .collect();
-        views.sort_unstable_by_key(|view| view.producer_id);
-        views
+        self.writer.lock().producer_views()
     }
 
     /// The aborted transactions that overlap `[from_offset, to_offset)`, in order of their markers.
@@ -211,6 +197,25 @@ impl Log {
         let high_watermark = self.high_watermark.load(Ordering::Acquire);
         producers.on_high_watermark_updated(high_watermark);
         self.publish_unstable_offset(producers, high_watermark);
+    }
+}
+
+impl Writer {
+    pub(super) fn producer_views(&self) -> Vec<ProducerStateView> {
+        let mut views: Vec<_> = self
+            .producers
+            .entries()
+            .map(|(producer_id, entry)| ProducerStateView {
+                producer_id,
+                producer_epoch: entry.producer_epoch,
+                last_sequence: entry.last_sequence(),
+                last_timestamp: entry.last_timestamp,
+                coordinator_epoch: entry.coordinator_epoch,
+                current_txn_start_offset: entry.current_txn_first_offset,
+            })
+            .collect();
+        views.sort_unstable_by_key(|view| view.producer_id);
+        views
     }
 }
 

@@ -32,7 +32,7 @@ impl Log {
         group: &[Arc<Segment>],
         truncations: u64,
     ) -> Result<(), CompactionError> {
-        let _rewriting = self.lock_unless_truncated(truncations)?;
+        let mut rewrites = self.lock_unless_truncated(truncations)?;
         let segments = self.segments.load_full();
         if !group.iter().all(|old| segments.contains(old)) {
             return Err(CompactionError::Outdated);
@@ -50,11 +50,16 @@ impl Log {
         let new = self
             .swap_files(base_offset, group)
             .inspect_err(|error| self.set_failed(error.clone()))?;
+        rewrites.swaps += 1;
         {
             let _writer = self.writer.lock();
             let at = segments.floor(base_offset);
             // Loaded again: an append may have rolled.
             let mut list = self.segments.load().as_slice().to_vec();
+            assert!(
+                at + group.len() < list.len(),
+                "compaction replaces the active segment"
+            );
             list.splice(at..at + group.len(), [Arc::new(new)]);
             self.segments.store(Arc::new(SegmentList::new(list)));
         }

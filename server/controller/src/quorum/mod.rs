@@ -33,4 +33,5 @@ pub use message::QUORUM_API_KEY;
 pub use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use rpc::QuorumServer;
 pub(super) use running::Quorum;
+pub use types::QuorumVote;
 pub(super) use types::{Applied, MetadataEntry};

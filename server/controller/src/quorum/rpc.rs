@@ -16,7 +16,7 @@ use super::election::Electorate;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
 use super::message::{Answer, Envelope, Message, QUORUM_API_VERSION};
-use super::types::{Entry, LogId, QuorumTypes, Raft};
+use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote};
 use super::{Events, QuorumEvent};
 
 /// Longest snapshot that is received: more than any cluster's metadata.
@@ -26,6 +26,7 @@ const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 pub struct QuorumServer {
     raft: Raft,
     electorate: Electorate,
+    initial_vote: QuorumVote,
     cluster_id: Arc<str>,
     disk_space: Arc<DiskSpace>,
     log: Arc<MetadataLog>,
@@ -53,6 +54,7 @@ impl QuorumServer {
     ) -> Self {
         Self {
             raft,
+            initial_vote: quorum_vote(electorate.store.vote().unwrap_or_default()),
             electorate,
             cluster_id,
             disk_space,
@@ -60,6 +62,18 @@ impl QuorumServer {
             events,
             receiving: Mutex::default(),
         }
+    }
+
+    /// The vote that this node had before it took the first message.
+    pub fn initial_vote(&self) -> QuorumVote {
+        self.initial_vote
+    }
+
+    /// Waits until a vote other than `known` is saved; `None` once the consensus has ended.
+    pub async fn next_vote(&self, known: QuorumVote) -> Option<QuorumVote> {
+        let mut metrics = self.raft.server_metrics();
+        let changed = metrics.wait_for(|metrics| quorum_vote(metrics.vote) != known);
+        Some(quorum_vote(changed.await.ok()?.vote))
     }
 
     /// How much of the quorum's log is on disk for sure.

@@ -65,6 +65,25 @@ pub(super) type StoredMembership = openraft::StoredMembership<u64, ()>;
 pub(super) type StorageError = openraft::StorageError<u64>;
 pub(crate) type Raft = openraft::Raft<QuorumTypes>;
 
+/// Whom a controller supports in its newest epoch.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct QuorumVote {
+    /// The epoch.
+    pub epoch: i32,
+    /// The candidate that it voted for, or the leader that it follows.
+    pub voted_id: Option<i32>,
+    /// Whether that one is known to have won.
+    pub is_elected: bool,
+}
+
+pub(super) fn quorum_vote(vote: Vote) -> QuorumVote {
+    QuorumVote {
+        epoch: epoch_of(vote.leader_id.term),
+        voted_id: vote.leader_id.voted_for().map(node_id),
+        is_elected: vote.committed,
+    }
+}
+
 /// The id of a node as the consensus has it; those of Kafka are not negative.
 pub(crate) fn raft_id(node_id: i32) -> u64 {
     u64::from(node_id.unsigned_abs())

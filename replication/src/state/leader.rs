@@ -426,6 +426,10 @@ impl LeaderState {
     }
 
     fn propose(&mut self, isr: Vec<BrokerId>, moment: &Moment<'_>) -> IsrProposal {
+        assert!(
+            self.isr.pending().is_none(),
+            "two changes of the ISR are under way"
+        );
         self.last_proposal += 1;
         let broker_epoch = |broker: BrokerId| -> Option<BrokerEpoch> {
             if broker == self.local_broker {

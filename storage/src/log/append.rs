@@ -241,8 +241,11 @@ impl Log {
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<(), StorageError> {
-        let (mut has_producers, mut records, mut size, mut end) = (false, 0, 0, 0);
+        let (mut has_producers, mut records) = (false, 0);
+        let (mut size, mut end) = (active.size(), self.log_end_offset());
         for (position, header, bytes) in batches {
+            assert!(header.base_offset >= end, "an offset is used twice");
+            debug_assert_eq!(*position, size, "a batch is not at the segment's end");
             if header.has_producer_id() {
                 has_producers = true;
                 Self::apply_to_producers(&mut writer.producers, active, header, bytes)?;

@@ -139,6 +139,10 @@ impl Log {
         let new_start = kept
             .first()
             .map_or(log_end_offset, |first| first.base_offset());
+        assert!(
+            new_start <= high_watermark,
+            "retention deletes records that are not committed"
+        );
         self.log_start_offset.fetch_max(new_start, Ordering::AcqRel);
         self.segments
             .store(Arc::new(SegmentList::new(kept.to_vec())));

@@ -366,6 +366,14 @@ impl Partition {
     /// Does what can be done under the role lock.
     pub(super) fn carry_out(&self, effects: LeaderEffects) -> DeferredEffects {
         if let Some(high_watermark) = effects.high_watermark {
+            assert!(
+                high_watermark <= self.log.log_end_offset(),
+                "a leader commits records that it does not have"
+            );
+            debug_assert!(
+                high_watermark >= self.log.high_watermark(),
+                "a leader's high watermark goes back"
+            );
             self.log.set_high_watermark(high_watermark);
         }
         DeferredEffects {

@@ -1,0 +1,141 @@
+//! Reads a node's files with the standard library: that meets no simulated fault, and no other thread runs meanwhile.
+
+use std::fs::{self, File};
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use highwater_storage::{LeaderEpoch, TopicId, TopicPartition};
+
+use super::sample::{Batch, Checkpoints, Contents};
+use super::verdict::{Verdict, ensure, violated};
+
+fn names(dir: &Path) -> impl Iterator<Item = String> {
+    let entries = fs::read_dir(dir).into_iter().flatten();
+    entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+}
+
+fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
+    dir.join(format!("{base_offset:020}.log"))
+}
+
+fn base_offsets(dir: &Path) -> Vec<i64> {
+    let offsets = names(dir).filter_map(|name| name.strip_suffix(".log")?.parse().ok());
+    let mut offsets: Vec<i64> = offsets.collect();
+    offsets.sort_unstable();
+    offsets
+}
+
+/// A range of a segment's bytes.
+pub(super) fn read_range(dir: &Path, base_offset: i64, range: Range<u32>) -> Option<Bytes> {
+    let mut bytes = vec![0; range.len()];
+    let file = File::open(segment_path(dir, base_offset)).ok()?;
+    file.read_exact_at(&mut bytes, range.start.into()).ok()?;
+    Some(bytes.into())
+}
+
+/// The valid batches of one segment, and whether that is all of it.
+pub(super) fn read_segment(dir: &Path, base_offset: i64) -> Option<(Contents, bool)> {
+    let bytes = fs::read(segment_path(dir, base_offset)).ok()?;
+    let (batches, is_whole) = Batch::parse_all(&bytes.into());
+    let contents = Contents {
+        start_offset: base_offset,
+        end_offset: batches
+            .last()
+            .map_or(base_offset, |last| last.next_offset()),
+        batches: Arc::new(batches),
+    };
+    Some((contents, is_whole))
+}
+
+/// The last segment. Unlike the others it is never missing in the middle of a compaction.
+pub(super) fn read_tail(dir: &Path) -> Option<Contents> {
+    Some(read_segment(dir, base_offsets(dir).pop()?)?.0)
+}
+
+/// A log that was closed cleanly.
+pub(super) fn read_closed(dir: &Path, checkpoints: Checkpoints) -> Verdict<Contents> {
+    let base_offsets = base_offsets(dir);
+    let Some(&first) = base_offsets.first() else {
+        violated!("valid-batches", "the log has no segment");
+    };
+    let (mut batches, mut end_offset) = (Vec::new(), first);
+    for base_offset in base_offsets {
+        let Some((segment, true)) = read_segment(dir, base_offset) else {
+            violated!("valid-batches", "segment {base_offset} is damaged");
+        };
+        ensure!(
+            base_offset >= end_offset,
+            "valid-batches",
+            "segment {base_offset} overlaps the one before it"
+        );
+        batches.extend_from_slice(&segment.batches);
+        end_offset = segment.end_offset;
+    }
+    Ok(Contents {
+        start_offset: first.max(checkpoints.log_start_offset.unwrap_or(0)),
+        end_offset,
+        batches: Arc::new(batches),
+    })
+}
+
+/// The topic that a partition's directory belongs to.
+pub(super) fn topic_id(dir: &Path) -> Option<TopicId> {
+    let text = fs::read_to_string(dir.join("partition.metadata")).ok()?;
+    text.split_once("topic_id:")?.1.trim().parse().ok()
+}
+
+/// The directories that may hold a partition of this topic. A log directory that was away can bring a second one.
+pub(super) fn find(log_dirs: &[PathBuf], name: &TopicPartition, id: TopicId) -> Vec<PathBuf> {
+    let dirs = log_dirs.iter().map(|dir| dir.join(name.to_string()));
+    dirs.filter(|dir| topic_id(dir).map_or_else(|| dir.is_dir(), |found| found == id))
+        .collect()
+}
+
+/// Whether none of the log directories is away.
+pub(super) fn are_present(log_dirs: &[PathBuf]) -> bool {
+    !log_dirs.is_empty()
+        && log_dirs
+            .iter()
+            .all(|dir| dir.join("meta.properties").exists())
+}
+
+/// The checkpoints of the partition in `dir`.
+pub(super) fn checkpoints(dir: &Path, name: &TopicPartition) -> Checkpoints {
+    let prefix = format!("{} {} ", name.topic, name.partition);
+    let entry = |file| {
+        let text = fs::read_to_string(dir.with_file_name(file)).ok()?;
+        text.lines()
+            .find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
+    };
+    Checkpoints {
+        log_start_offset: entry("log-start-offset-checkpoint"),
+        recovery_point: entry("recovery-point-offset-checkpoint"),
+        high_watermark: entry("replication-offset-checkpoint"),
+        cleaner_offset: entry("cleaner-offset-checkpoint"),
+    }
+}
+
+/// The entries of `leader-epoch-checkpoint`.
+pub(super) fn leader_epochs(dir: &Path) -> Vec<(LeaderEpoch, i64)> {
+    let text = fs::read_to_string(dir.join("leader-epoch-checkpoint")).unwrap_or_default();
+    let entry = |line: &str| {
+        let (epoch, offset) = line.split_once(' ')?;
+        Some((LeaderEpoch(epoch.parse().ok()?), offset.parse().ok()?))
+    };
+    text.lines().filter_map(entry).collect()
+}
+
+/// Topic and partition of the logs that were set aside.
+pub(super) fn strays(log_dir: &Path) -> Vec<(TopicId, i32)> {
+    let stray = |name: String| {
+        let (partition, _unique) = name.strip_suffix("-stray")?.rsplit_once('.')?;
+        let index = partition.rsplit_once('-')?.1.parse().ok()?;
+        Some((topic_id(&log_dir.join(&name))?, index))
+    };
+    let mut strays: Vec<_> = names(log_dir).filter_map(stray).collect();
+    strays.sort_unstable();
+    strays
+}

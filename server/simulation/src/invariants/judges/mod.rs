@@ -1,0 +1,13 @@
+//! The invariants, as functions of samples: no files, clock or locks.
+
+pub(super) mod committed;
+pub(super) mod derived;
+pub(super) mod health;
+pub(super) mod leadership;
+pub(super) mod metadata;
+pub(super) mod quorum;
+pub(super) mod replica;
+pub(super) mod stopped;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,5 @@
+//! Each judge passes what is right and names what is wrong.
+
+mod cluster;
+mod logs;
+mod samples;

@@ -1,0 +1,70 @@
+//! What the rest of the simulation sees of the invariants.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use highwater_broker::broker::Broker;
+use highwater_replication::cluster::ClusterImage;
+use parking_lot::Mutex;
+
+use super::cluster::Cluster;
+use super::probe::{self, enforce};
+use crate::exposure::Exposure;
+use crate::plan::Plan;
+
+/// Watches the state of all nodes, and ends the seed when an invariant is broken.
+#[derive(Clone)]
+pub(crate) struct Observer {
+    cluster: Arc<Mutex<Cluster>>,
+}
+
+impl Observer {
+    /// An observer of the nodes of `plan`, none of which is up yet.
+    pub(crate) fn new(plan: &Plan, exposure: Exposure) -> Self {
+        Self {
+            cluster: Arc::new(Mutex::new(Cluster::new(plan, exposure))),
+        }
+    }
+
+    /// Begins to watch a node that has started. To be called inside its process and runtime.
+    pub(crate) fn watch(&self, id: i32, broker: Arc<Broker>) {
+        probe::start(id, &broker, Arc::clone(&self.cluster));
+    }
+
+    /// The node's process has ended or was killed.
+    pub(crate) fn on_down(&self, id: i32) {
+        self.cluster.lock().on_down(id);
+    }
+
+    /// The node may lack records that it had.
+    pub(crate) fn on_data_loss(&self, id: i32) {
+        self.cluster.lock().on_data_loss(id);
+    }
+
+    /// The node's disk was emptied or replaced by an older copy, so that even synced data is gone.
+    pub(crate) fn on_disk_replaced(&self, id: i32) {
+        self.cluster.lock().on_disk_replaced(id);
+    }
+
+    /// The newest metadata that any node has had.
+    pub(crate) fn image(&self) -> Option<Arc<ClusterImage>> {
+        self.cluster.lock().metadata.newest().cloned()
+    }
+
+    /// The running node that takes itself for the active controller, in the newest epoch if several do.
+    pub(crate) fn active_controller(&self) -> Option<i32> {
+        self.cluster.lock().active_controller()
+    }
+
+    /// Why the cluster is not fully available and in sync; `None` when it is.
+    pub(crate) fn unhealthy(&self) -> Option<String> {
+        self.cluster.lock().check_health().err()
+    }
+
+    /// Judges the files in the log directories of a healthy cluster whose nodes were then stopped cleanly.
+    pub(crate) fn check_stopped(&self, dirs: &BTreeMap<i32, Vec<PathBuf>>) {
+        let verdict = self.cluster.lock().check_stopped(dirs);
+        enforce(verdict);
+    }
+}

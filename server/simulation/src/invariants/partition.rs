@@ -1,0 +1,285 @@
+//! All that is known of one partition; passes each observation to its judges.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use highwater_replication::cluster::{
+    ClusterImage, PartitionImage, ReplicationDefaults, TopicImage, TopicRules,
+};
+use highwater_replication::runtime::partition::{Leadership, RoleView};
+use highwater_storage::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
+use simulation_machine::now_ms;
+
+use super::files;
+use super::judges::committed::Committed;
+use super::judges::leadership::LeadershipHistory;
+use super::judges::replica::{self, Kept, Step};
+use super::sample::{Contents, ReplicaSample};
+use super::verdict::{Verdict, ensure};
+use crate::exposure::Exposure;
+
+/// The storage of a node.
+#[derive(Default)]
+pub(super) struct Disk {
+    pub(super) log_dirs: Vec<PathBuf>,
+    /// It may have lost records, and has not registered since.
+    pub(super) has_unreported_loss: bool,
+}
+
+#[derive(Default)]
+struct Replica {
+    /// The last one of the node's current run.
+    sample: Option<ReplicaSample>,
+    /// Its last segment, if that was read since the sample.
+    tail: Option<Contents>,
+    /// Below this offset it was compared with what is committed.
+    compared_below: i64,
+    /// What its next start must find.
+    kept: Option<Kept>,
+}
+
+/// A member of the ISR or ELR was found without committed records. That is a violation unless it has acted on
+/// metadata that no probe had reported yet, so the verdict waits for its next report.
+struct Lack {
+    node: i32,
+    leader_epoch: LeaderEpoch,
+    committed_since_ms: u64,
+    message: String,
+}
+
+pub(super) struct PartitionHistory {
+    pub(super) name: TopicPartition,
+    topic_id: TopicId,
+    exposure: Exposure,
+    /// In the newest image.
+    state: Arc<PartitionImage>,
+    leaderships: LeadershipHistory,
+    committed: Committed,
+    replicas: BTreeMap<i32, Replica>,
+    /// Nodes that a reassignment has ever taken it from.
+    removed_from: BTreeSet<i32>,
+    lack: Option<Lack>,
+}
+
+impl PartitionHistory {
+    pub(super) fn new(
+        topic: &TopicImage,
+        index: i32,
+        state: &Arc<PartitionImage>,
+        exposure: Exposure,
+    ) -> Self {
+        Self {
+            name: TopicPartition::new(Arc::clone(&topic.name), index),
+            topic_id: topic.id,
+            exposure,
+            state: Arc::clone(state),
+            leaderships: LeadershipHistory::default(),
+            committed: Committed::new(now_ms()),
+            replicas: BTreeMap::new(),
+            removed_from: BTreeSet::new(),
+            lack: None,
+        }
+    }
+
+    pub(super) fn replicas(&self) -> impl Iterator<Item = i32> {
+        self.state.replicas.iter().map(|id| id.0)
+    }
+
+    pub(super) fn has_stayed_on(&self, node: i32) -> bool {
+        self.state.replicas.contains(&BrokerId(node)) && !self.removed_from.contains(&node)
+    }
+
+    pub(super) fn is_compacted(&self) -> bool {
+        self.committed.is_compacted
+    }
+
+    /// The end of what is committed, once the current leader has been sampled.
+    pub(super) fn committed_end(&self) -> Option<i64> {
+        (self.committed.leader_epoch == self.state.leader_epoch)
+            .then_some(self.committed.end_offset)
+    }
+
+    pub(super) fn on_image(
+        &mut self,
+        image: &ClusterImage,
+        state: &Arc<PartitionImage>,
+        disks: &BTreeMap<i32, Disk>,
+    ) -> Verdict {
+        let configs = image.topic_configs(&self.name.topic);
+        let policy = configs.and_then(|configs| configs.get("cleanup.policy"));
+        self.committed.is_compacted |= policy.is_some_and(|policy| policy.contains("compact"));
+        self.leaderships
+            .on_leadership(&Leadership::from(&**state))?;
+        let before = std::mem::replace(&mut self.state, Arc::clone(state));
+        if before == *state {
+            return Ok(());
+        }
+        for BrokerId(node) in before
+            .replicas
+            .iter()
+            .filter(|id| !state.replicas.contains(id))
+        {
+            self.removed_from.insert(*node);
+            self.replicas.remove(node);
+            self.lack.take_if(|lack| lack.node == *node);
+        }
+        self.look_for_lack(disks);
+        Ok(())
+    }
+
+    /// `image` is the node's own metadata.
+    pub(super) fn on_sample(
+        &mut self,
+        node: i32,
+        sample: ReplicaSample,
+        image: Option<&ClusterImage>,
+        disks: &BTreeMap<i32, Disk>,
+    ) -> Verdict {
+        let may_have_lost = |since_ms| self.exposure.may_have_lost(&self.name.topic, since_ms);
+        let replica = self.replicas.entry(node).or_default();
+        let before = replica.sample.take().filter(|_| !sample.is_first);
+        if sample.view.role != RoleView::None
+            && before
+                .as_ref()
+                .is_none_or(|before| before.view != sample.view)
+        {
+            self.leaderships.on_view(node, &sample.view)?;
+        }
+        let min_isr = image.filter(|_| sample.view.is_leader()).and_then(|image| {
+            let topic = image.topic_by_id(self.topic_id)?;
+            let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+            Some(rules.effective_min_isr(&sample.view.replicas))
+        });
+        replica::check(&Step {
+            before: before.as_ref(),
+            now: &sample,
+            kept: replica.kept.take(),
+            min_isr,
+            is_compacted: self.committed.is_compacted,
+        })?;
+        let was_cut = sample.view.is_leader()
+            && self
+                .committed
+                .on_leader(&sample, now_ms(), &may_have_lost)?;
+        let from = if sample.is_rewritten {
+            0
+        } else {
+            replica.compared_below
+        };
+        replica.compared_below = self.committed.compare(&sample, from, &may_have_lost)?;
+        (replica.sample, replica.tail) = (Some(sample), None);
+        if was_cut {
+            self.replicas
+                .values_mut()
+                .for_each(|replica| replica.compared_below = 0);
+        }
+        self.look_for_lack(disks);
+        Ok(())
+    }
+
+    /// Whether an election after `leader_epoch` may have given up what was committed at `since_ms`.
+    fn may_be_given_up(&self, leader_epoch: LeaderEpoch, since_ms: u64) -> bool {
+        self.state.leader_epoch > leader_epoch
+            && self.exposure.may_have_lost(&self.name.topic, since_ms)
+    }
+
+    /// Whoever the controller may elect cleanly must have all that is committed.
+    fn look_for_lack(&mut self, disks: &BTreeMap<i32, Disk>) {
+        let (state, committed) = (&self.state, &self.committed);
+        // The answer to a leader's AlterPartition can overtake the metadata.
+        let is_outdated = self.leaderships.is_outdated(state.partition_epoch);
+        if self.lack.is_some() || is_outdated || committed.end_offset == 0 {
+            return;
+        }
+        for &BrokerId(node) in state.isr.iter().chain(&state.eligible_leader_replicas) {
+            let Some(disk) = disks.get(&node).filter(|disk| !disk.has_unreported_loss) else {
+                continue;
+            };
+            let replica = self.replicas.entry(node).or_default();
+            let sampled = replica.sample.as_ref().map(|sample| &sample.contents);
+            if replica
+                .tail
+                .as_ref()
+                .or(sampled)
+                .is_some_and(|known| committed.ends_in(known))
+            {
+                continue;
+            }
+            // The sample may be old; the files never are.
+            let dirs = files::find(&disk.log_dirs, &self.name, self.topic_id);
+            let tails = dirs.iter().filter_map(|dir| files::read_tail(dir));
+            replica.tail = tails.max_by_key(|tail| committed.ends_in(tail));
+            let tail = replica.tail.clone().unwrap_or_default();
+            if committed.ends_in(&tail)
+                || !files::are_present(&disk.log_dirs)
+                || self.may_be_given_up(committed.leader_epoch, committed.oldest_since_ms())
+            {
+                continue;
+            }
+            let message = format!(
+                "at {} ms {} was committed up to {} ({:?}) with ISR {:?} and ELR {:?}, but on node {node} it ended at {} ({:?})",
+                now_ms(),
+                self.name,
+                committed.end_offset,
+                committed.last_batch(),
+                state.isr,
+                state.eligible_leader_replicas,
+                tail.end_offset,
+                tail.batches.last(),
+            );
+            self.lack = Some(Lack {
+                node,
+                leader_epoch: committed.leader_epoch,
+                committed_since_ms: committed.oldest_since_ms(),
+                message,
+            });
+            return;
+        }
+    }
+
+    /// The node has reported its metadata.
+    pub(super) fn confirm_lack(&mut self, node: i32) -> Verdict {
+        if let Some(lack) = self.lack.take_if(|lack| lack.node == node) {
+            ensure!(
+                self.may_be_given_up(lack.leader_epoch, lack.committed_since_ms),
+                "isr-has-committed",
+                "{}",
+                lack.message
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_down(&mut self, node: i32, disk: &Disk) {
+        self.replicas.remove(&node);
+        if self.has_stayed_on(node)
+            && let [dir] = &files::find(&disk.log_dirs, &self.name, self.topic_id)[..]
+            && files::topic_id(dir).is_some()
+            && let Some(tail) = files::read_tail(dir)
+        {
+            let checkpoints = files::checkpoints(dir, &self.name);
+            let flushed_offset = checkpoints.recovery_point.unwrap_or(0).min(tail.end_offset);
+            self.replicas.entry(node).or_default().kept = Some(Kept {
+                start_offset: checkpoints.log_start_offset.unwrap_or(0),
+                end_offset: tail.end_offset,
+                flushed_offset,
+            });
+            // The files may still hold what recovery has to drop.
+            if disk.has_unreported_loss {
+                self.on_data_loss(node);
+            }
+        }
+    }
+
+    pub(super) fn on_data_loss(&mut self, node: i32) {
+        if let Some(replica) = self.replicas.get_mut(&node) {
+            replica.tail = None;
+            replica.kept = replica.kept.map(Kept::after_power_cut);
+        }
+    }
+
+    pub(super) fn forget_log(&mut self, node: i32) {
+        self.replicas.remove(&node);
+    }
+}

@@ -1,0 +1,183 @@
+//! The tasks that watch a node from inside its process.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use highwater_broker::broker::Broker;
+use highwater_controller::{QuorumServer, QuorumVote};
+use highwater_metadata::MetadataSubscriber;
+use highwater_replication::runtime::offset_watch::Registration;
+use highwater_replication::runtime::partition::Partition;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::cluster::Cluster;
+use super::judges::derived;
+use super::sample::{NodeSample, PartitionId};
+use super::sampler::Sampler;
+use super::verdict::Verdict;
+use crate::story;
+
+/// Commits and changes of the metadata are sampled at once; all else at least this often.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// How far a wall clock may have been ahead of where it is now.
+const CLOCK_JUMP_MS: i64 = 120_000;
+
+/// Ends the seed if an invariant is broken.
+pub(super) fn enforce(verdict: Verdict) {
+    if let Err(violation) = verdict {
+        story::fail(violation.invariant, violation.message);
+    }
+}
+
+/// The way from one run of a node to the state that all processes share.
+#[derive(Clone)]
+struct Reporter {
+    id: i32,
+    cluster: Arc<Mutex<Cluster>>,
+}
+
+impl Reporter {
+    /// `report` must not block or yield.
+    fn report(&self, report: impl FnOnce(&mut Cluster, i32) -> Verdict) {
+        let verdict = report(&mut self.cluster.lock(), self.id);
+        enforce(verdict);
+    }
+}
+
+pub(super) fn start(id: i32, broker: &Arc<Broker>, cluster: Arc<Mutex<Cluster>>) {
+    let reporter = Reporter { id, cluster };
+    let wake = Arc::new(Notify::new());
+    let (image, log_dirs) = (broker.image(), broker.config.current().log_dirs.clone());
+    reporter.report(|cluster, id| {
+        cluster.on_image(id, &image)?;
+        cluster.on_up(id, log_dirs)
+    });
+    if let Some(server) = broker.controller.quorum_server() {
+        reporter.report(|cluster, id| cluster.quorum.on_start(id, server.initial_vote()));
+        tokio::spawn(watch_votes(Arc::clone(server), reporter.clone()));
+    }
+    let subscriber: MetadataSubscriber = {
+        let (reporter, wake) = (reporter.clone(), Arc::clone(&wake));
+        Box::new(move |image, _| {
+            reporter.report(|cluster, id| cluster.on_image(id, image));
+            wake.notify_one();
+        })
+    };
+    let probe = Probe {
+        reporter,
+        wake,
+        replicas: BTreeMap::new(),
+        is_stopping: false,
+    };
+    tokio::spawn(probe.run(Arc::downgrade(broker)));
+    broker.controller.publisher().join(&image, vec![subscriber]);
+}
+
+async fn watch_votes(server: Arc<QuorumServer>, reporter: Reporter) {
+    let mut known = QuorumVote::default();
+    while let Some(vote) = server.next_vote(known).await {
+        reporter.report(|cluster, id| cluster.quorum.on_vote(id, vote));
+        known = vote;
+    }
+}
+
+struct Probe {
+    reporter: Reporter,
+    wake: Arc<Notify>,
+    replicas: BTreeMap<PartitionId, (Sampler, Option<Registration>)>,
+    is_stopping: bool,
+}
+
+impl Probe {
+    async fn run(mut self, broker: Weak<Broker>) {
+        while broker.upgrade().map(|broker| self.look(&broker)).is_some() {
+            // Woken or not, it is time to look.
+            let _ = tokio::time::timeout(INTERVAL, self.wake.notified()).await;
+        }
+    }
+
+    fn look(&mut self, broker: &Broker) {
+        let partitions = broker.replicas.partitions();
+        let published = broker.image();
+        let applying = Arc::clone(&broker.replicas.context().image());
+        let is_settled = applying.offset() <= published.offset();
+        let controller = broker.controller.active_controller();
+        let node = NodeSample {
+            metadata_offset: published.offset(),
+            broker_epoch: broker.controller.broker_epoch(),
+            controller: controller
+                .borrow()
+                .as_ref()
+                .map(|node| (node.id, node.epoch)),
+            offline_replicas: broker.replicas.offline_count(),
+            is_stopping: broker.is_stopping(),
+        };
+        // The metadata first: replicas are judged by metadata that is no older than what they have acted on.
+        self.reporter.report(|cluster, id| {
+            cluster.on_image(id, if is_settled { &published } else { &applying })?;
+            cluster.on_node(id, node)
+        });
+        if node.is_stopping && !self.is_stopping {
+            self.is_stopping = true;
+            self.replicas
+                .values_mut()
+                .for_each(|(sampler, _)| sampler.is_asking_due = true);
+        }
+        if self.replicas.len() > partitions.len() {
+            self.replicas
+                .retain(|_, (sampler, _)| partitions.iter().any(|hosted| sampler.is_of(hosted)));
+        }
+        for partition in &partitions {
+            let verdict = self.look_at(partition, is_settled.then_some(node.metadata_offset));
+            self.enforce_at(partition, verdict);
+        }
+        // Last, because it lets other threads run.
+        for partition in &partitions {
+            let verdict = self.check_derived_state(broker, partition);
+            self.enforce_at(partition, verdict);
+        }
+    }
+
+    fn enforce_at(&self, partition: &Partition, verdict: Verdict) {
+        let (name, id) = (partition.topic_partition(), self.reporter.id);
+        enforce(verdict.map_err(|violation| violation.at(format!("{name} on node {id}"))));
+    }
+
+    fn check_derived_state(&mut self, broker: &Broker, partition: &Partition) -> Verdict {
+        let replica = self.replicas.get_mut(&key_of(partition));
+        let Some((sampler, _)) = replica.filter(|(sampler, _)| sampler.is_asking_due) else {
+            return Ok(());
+        };
+        let expiration_ms = i64::from(broker.config.current().producer_id_expiration_ms);
+        match sampler.ask(broker.now_ms() + CLOCK_JUMP_MS - expiration_ms)? {
+            Some((sample, answers)) => derived::check(sample, &answers),
+            None => Ok(()),
+        }
+    }
+
+    fn look_at(&mut self, partition: &Arc<Partition>, metadata_offset: Option<i64>) -> Verdict {
+        let key = key_of(partition);
+        let entry = self.replicas.entry(key);
+        let (sampler, registration) = entry.or_insert_with(|| (Sampler::new(partition), None));
+        if !sampler.is_of(partition) {
+            *sampler = Sampler::new(partition);
+        }
+        let Some(sample) = sampler.sample(partition, metadata_offset)? else {
+            return Ok(());
+        };
+        let wake_at_offset = match sample.view.is_leader() {
+            true => sample.status.high_watermark + 1,
+            false => i64::MAX,
+        };
+        let watch = partition.high_watermark_watch();
+        *registration = Some(watch.register(wake_at_offset, Arc::clone(&self.wake)));
+        let Reporter { id, cluster } = &self.reporter;
+        cluster.lock().on_replica(*id, key, sample)
+    }
+}
+
+fn key_of(partition: &Partition) -> PartitionId {
+    (partition.topic_id(), partition.topic_partition().partition)
+}

@@ -1,0 +1,192 @@
+//! What is observed, as plain data that may be used outside the node's process.
+
+use std::fmt;
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use highwater_replication::runtime::partition::{PartitionView, RoleView};
+use highwater_storage::log::LogStatus;
+use highwater_storage::record_batch::{
+    BatchHeader, Batches, DecompressLimits, Record, decode_records, verify_crc,
+};
+use highwater_storage::{BrokerEpoch, LeaderEpoch, TopicId};
+
+/// A partition of one incarnation of a topic.
+pub(super) type PartitionId = (TopicId, i32);
+
+/// A stored batch with a valid CRC.
+pub(crate) struct Batch {
+    pub(super) header: BatchHeader,
+    pub(super) bytes: Bytes,
+    records: OnceLock<Vec<Record>>,
+}
+
+impl Batch {
+    /// The valid batches at the start of `bytes`, and whether nothing else follows.
+    pub(super) fn parse_all(bytes: &Bytes) -> (Vec<Arc<Self>>, bool) {
+        let valid = Batches::new(bytes)
+            .map_while(Result::ok)
+            .take_while(|(_, batch)| verify_crc(batch).is_ok());
+        let batches: Vec<_> = valid
+            .map(|(header, batch)| {
+                Arc::new(Self {
+                    header,
+                    bytes: bytes.slice_ref(batch),
+                    records: OnceLock::new(),
+                })
+            })
+            .collect();
+        let size: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
+        (batches, size == bytes.len())
+    }
+
+    pub(super) fn records(&self) -> &[Record] {
+        self.records.get_or_init(|| {
+            decode_records(&self.bytes, DecompressLimits::default())
+                .and_then(Iterator::collect)
+                .expect("a stored batch with a valid CRC can be decoded")
+        })
+    }
+
+    /// Whether both are the same append. Compaction may have removed different records from each.
+    pub(super) fn matches(&self, other: &Self, is_compacted: bool) -> bool {
+        let identity = |batch: &Self| {
+            let offsets = (batch.base_offset, batch.last_offset_delta);
+            let producer = (batch.producer_id, batch.producer_epoch, batch.base_sequence);
+            (offsets, batch.partition_leader_epoch, producer)
+        };
+        let agrees = |ours: &Record| {
+            let mut theirs = other.records().iter();
+            theirs.all(|theirs| theirs.offset != ours.offset || theirs == ours)
+        };
+        self.bytes == other.bytes
+            || (is_compacted
+                && identity(self) == identity(other)
+                && self.records().iter().all(agrees))
+    }
+}
+
+impl Deref for Batch {
+    type Target = BatchHeader;
+
+    fn deref(&self) -> &BatchHeader {
+        &self.header
+    }
+}
+
+impl fmt::Debug for Batch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (first, last) = (self.base_offset, self.last_offset());
+        let (epoch, crc) = (self.partition_leader_epoch, self.crc);
+        write!(f, "batch {first}..={last} (epoch {epoch}, CRC {crc:08x})")
+    }
+}
+
+/// The batches of a replica.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Contents {
+    pub(super) start_offset: i64,
+    pub(super) end_offset: i64,
+    /// With those of the first segments that lie below the start.
+    pub(super) batches: Arc<Vec<Arc<Batch>>>,
+}
+
+impl Contents {
+    /// The batches that reach `offset`, also below the start.
+    pub(super) fn reaching(&self, offset: i64) -> &[Arc<Batch>] {
+        let before = self
+            .batches
+            .partition_point(|batch| batch.last_offset() < offset);
+        &self.batches[before..]
+    }
+
+    /// The batches that can be fetched.
+    pub(super) fn visible(&self) -> &[Arc<Batch>] {
+        self.reaching(self.start_offset)
+    }
+
+    /// The first batch that shares an offset with `other`.
+    pub(super) fn overlapping(&self, other: &Batch) -> Option<&Arc<Batch>> {
+        let found = self.reaching(other.base_offset).first();
+        found.filter(|found| found.base_offset <= other.last_offset())
+    }
+
+    /// Whether `batch` is here, or retention or compaction may have removed it.
+    pub(super) fn covers(&self, batch: &Batch, is_compacted: bool) -> bool {
+        batch.last_offset() < self.start_offset
+            || match self.overlapping(batch) {
+                Some(own) => own.matches(batch, is_compacted),
+                None => is_compacted && batch.last_offset() < self.end_offset,
+            }
+    }
+}
+
+/// A replica at one instant.
+#[derive(Debug, Clone)]
+pub(crate) struct ReplicaSample {
+    pub(super) view: Arc<PartitionView>,
+    pub(super) status: LogStatus,
+    pub(super) contents: Contents,
+    /// Whether the log was opened or created since the last sample.
+    pub(super) is_first: bool,
+    /// Whether anything but appends and retention has changed the batches since the last sample.
+    pub(super) is_rewritten: bool,
+    /// `flush.messages=1`.
+    pub(super) is_flushed: bool,
+    /// Offset of the node's metadata; `None` while it is applying a change.
+    pub(super) metadata_offset: Option<i64>,
+}
+
+impl ReplicaSample {
+    /// Of a leader: the epoch since which it leads without a break.
+    pub(super) fn led_since(&self) -> Option<LeaderEpoch> {
+        match self.view.role {
+            RoleView::Leader { led_since, .. } => Some(led_since),
+            RoleView::Follower | RoleView::None => None,
+        }
+    }
+
+    /// Of a leader: its log end offset when the epoch began.
+    pub(super) fn epoch_start_offset(&self) -> Option<i64> {
+        match self.view.role {
+            RoleView::Leader {
+                epoch_start_offset, ..
+            } => Some(epoch_start_offset),
+            RoleView::Follower | RoleView::None => None,
+        }
+    }
+}
+
+/// A partition's entries in the checkpoint files of its log directory.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Checkpoints {
+    pub(super) log_start_offset: Option<i64>,
+    pub(super) recovery_point: Option<i64>,
+    pub(super) high_watermark: Option<i64>,
+    pub(super) cleaner_offset: Option<i64>,
+}
+
+/// The answers of a log's derived state, at the instant of a [`ReplicaSample`].
+#[derive(Debug, Default)]
+pub(crate) struct Answers {
+    /// Fetch offsets, and the base offset of the batch that was read.
+    pub(super) by_offset: Vec<(i64, Option<i64>)>,
+    /// Timestamps, and the offset that was found.
+    pub(super) by_time: Vec<(i64, Option<i64>)>,
+    pub(super) segment_max_timestamps: Vec<Option<i64>>,
+    pub(super) checkpoints: Checkpoints,
+    /// Producers whose last batch is older may have expired.
+    pub(super) producers_since_ms: i64,
+}
+
+/// A node at one instant.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NodeSample {
+    pub(super) metadata_offset: i64,
+    pub(super) broker_epoch: BrokerEpoch,
+    /// Id and epoch of the controller that it takes for active.
+    pub(super) controller: Option<(i32, i32)>,
+    pub(super) offline_replicas: usize,
+    pub(super) is_stopping: bool,
+}

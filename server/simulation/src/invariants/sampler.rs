@@ -1,0 +1,177 @@
+//! Takes the samples of one replica, inside its node's process.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+
+use highwater_replication::runtime::partition::{Partition, PartitionView};
+use highwater_storage::log::LogStatus;
+use highwater_storage::record_batch::BatchHeader;
+use highwater_storage::{Log, ReadError, StorageError};
+
+use super::files;
+use super::sample::{Answers, Batch, Contents, ReplicaSample};
+use super::verdict::{Verdict, ensure, violated};
+
+/// About so many batches of a log are looked up by offset and by time.
+const LOOKUPS: usize = 16;
+
+/// What is cheap to read and tells whether a sample is due.
+type Fingerprint = ([i64; 4], u64, Option<i64>, Arc<PartitionView>);
+
+pub(super) struct Sampler {
+    partition: Weak<Partition>,
+    dir: PathBuf,
+    fingerprint: Option<Fingerprint>,
+    last: Option<ReplicaSample>,
+    /// Whether the derived state is still to be asked.
+    pub(super) is_asking_due: bool,
+}
+
+impl Sampler {
+    pub(super) fn new(partition: &Arc<Partition>) -> Self {
+        Self {
+            partition: Arc::downgrade(partition),
+            dir: partition.log().dir(),
+            fingerprint: None,
+            last: None,
+            is_asking_due: false,
+        }
+    }
+
+    pub(super) fn is_of(&self, partition: &Arc<Partition>) -> bool {
+        self.partition.as_ptr() == Arc::as_ptr(partition)
+    }
+
+    /// The answers of the derived state, if the log has not changed since the last sample.
+    /// Other threads may run meanwhile.
+    pub(super) fn ask(
+        &mut self,
+        producers_since_ms: i64,
+    ) -> Verdict<Option<(&ReplicaSample, Answers)>> {
+        let (Some(partition), Some(last)) = (self.partition.upgrade(), &self.last) else {
+            return Ok(None);
+        };
+        if partition.log().try_status().is_none() {
+            return Ok(None);
+        }
+        let answers = ask(partition.log(), &last.contents, producers_since_ms);
+        if partition.log().try_status().as_ref() != Some(&last.status) {
+            self.fingerprint = None;
+            return Ok(None);
+        }
+        self.is_asking_due = false;
+        match answers {
+            Ok(answers) => Ok(Some((last, answers))),
+            Err(ReadError::Storage(StorageError::Io { .. })) => Ok(None),
+            Err(error) => violated!("offset-index", "valid batches cannot be looked up: {error}"),
+        }
+    }
+
+    /// A sample, unless nothing has changed, a change is under way, or the log cannot be read. Never yields.
+    pub(super) fn sample(
+        &mut self,
+        partition: &Partition,
+        metadata_offset: Option<i64>,
+    ) -> Verdict<Option<ReplicaSample>> {
+        let (log, view) = (partition.log(), partition.view());
+        let offsets = [
+            log.log_start_offset(),
+            log.high_watermark(),
+            log.log_end_offset(),
+            log.recovery_point(),
+        ];
+        // Only leaders are judged by their metadata.
+        let metadata = metadata_offset.filter(|_| view.is_leader());
+        let fingerprint = Some((offsets, log.size_in_bytes(), metadata, Arc::clone(&view)));
+        if fingerprint == self.fingerprint {
+            return Ok(None);
+        }
+        let Some(status) = log.try_status() else {
+            return Ok(None);
+        };
+        let rewrites = |status: &LogStatus| (status.truncations, status.swaps);
+        let known = self
+            .last
+            .as_ref()
+            .filter(|last| rewrites(&last.status) == rewrites(&status));
+        let Some(contents) = self.read(&status, known)? else {
+            return Ok(None);
+        };
+        let sample = ReplicaSample {
+            view,
+            status,
+            contents,
+            is_first: self.last.is_none(),
+            is_rewritten: known.is_none(),
+            is_flushed: log.config().flush_messages == 1,
+            metadata_offset,
+        };
+        self.fingerprint = fingerprint;
+        self.last = Some(sample.clone());
+        self.is_asking_due |= sample.is_rewritten;
+        Ok(Some(sample))
+    }
+
+    /// Reads the bytes that are not `known` yet.
+    fn read(&self, status: &LogStatus, known: Option<&ReplicaSample>) -> Verdict<Option<Contents>> {
+        let mut batches = match known {
+            Some(last) if last.status.segments == status.segments => {
+                Arc::clone(&last.contents.batches)
+            }
+            Some(last) => Arc::new(last.contents.reaching(status.segments[0].0).to_vec()),
+            None => Arc::default(),
+        };
+        let known_end = known.and_then(|last| last.status.segments.last().copied());
+        let (known_base, known_size) = known_end.unwrap_or((-1, 0));
+        let unread = status
+            .segments
+            .partition_point(|segment| *segment <= (known_base, known_size));
+        for &(base_offset, size) in &status.segments[unread..] {
+            let position = if base_offset == known_base {
+                known_size
+            } else {
+                0
+            };
+            let Some(bytes) = files::read_range(&self.dir, base_offset, position..size) else {
+                return Ok(None);
+            };
+            let (new, is_whole) = Batch::parse_all(&bytes);
+            Arc::make_mut(&mut batches).extend(new);
+            ensure!(
+                is_whole,
+                "valid-batches",
+                "segment {base_offset} is damaged after {:?}",
+                batches.last()
+            );
+        }
+        Ok(Some(Contents {
+            start_offset: status.log_start_offset,
+            end_offset: status.log_end_offset,
+            batches,
+        }))
+    }
+}
+
+/// Reads through maps only, so it uses up no fault that waits for a file call.
+fn ask(log: &Log, contents: &Contents, producers_since_ms: i64) -> Result<Answers, ReadError> {
+    let mut answers = Answers {
+        segment_max_timestamps: log.segment_max_timestamps()?,
+        checkpoints: files::checkpoints(&log.dir(), log.topic_partition()),
+        producers_since_ms,
+        ..Answers::default()
+    };
+    let batches = contents.visible();
+    for batch in batches.iter().rev().step_by(1 + batches.len() / LOOKUPS) {
+        let offset = batch.base_offset.max(contents.start_offset);
+        let read = BatchHeader::parse(&log.read(offset, 1, i64::MAX, true)?.records);
+        answers
+            .by_offset
+            .push((offset, read.ok().map(|read| read.base_offset)));
+        let time = batch.max_timestamp.max(0);
+        let found = log.offset_for_timestamp(time, i64::MAX)?;
+        answers
+            .by_time
+            .push((time, found.map(|found| found.offset)));
+    }
+    Ok(answers)
+}

@@ -1,0 +1,19 @@
+//! Judges what clients were told. Pure: times, answers and what the faults excuse are arguments.
+//!
+//! Two things keep the judge from false alarms. A deposed leader may give old answers, so a broker
+//! only has to know what it provably could know (`freshness`). And a fact that the faults may have
+//! wiped out is never held against a broker ([`MayHaveLost`]).
+
+mod cluster;
+mod freshness;
+mod group;
+mod partition;
+mod register;
+mod verdict;
+
+pub(crate) use cluster::{ClusterHistory, TopicState};
+pub(crate) use group::{Commit, GroupHistory};
+pub(crate) use partition::{
+    Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,
+};
+pub(crate) use verdict::{Answer, MayHaveLost, Verdict};

@@ -1,0 +1,107 @@
+//! What all clients share: the topics, the history, and the switch for quiet times.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, Topic};
+use crate::exposure::Exposure;
+use crate::history::{ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory, Verdict};
+use crate::story;
+
+pub(super) struct Context {
+    pub(super) brokers: Vec<i32>,
+    pub(super) topics: Vec<Arc<Topic>>,
+    pub(super) exposure: Exposure,
+    pub(super) cluster: Mutex<ClusterHistory>,
+    pub(super) group: Mutex<GroupHistory>,
+    partitions: Mutex<BTreeMap<PartitionId, PartitionHistory>>,
+    next_unique: AtomicU64,
+    is_paused: watch::Sender<bool>,
+}
+
+impl Context {
+    pub(super) fn new(brokers: Vec<i32>, topics: Vec<Arc<Topic>>, exposure: Exposure) -> Self {
+        Context {
+            brokers,
+            topics,
+            exposure,
+            cluster: Mutex::default(),
+            group: Mutex::default(),
+            partitions: Mutex::default(),
+            next_unique: AtomicU64::new(1),
+            is_paused: watch::Sender::new(false),
+        }
+    }
+
+    pub(super) fn topic(&self, name: &str) -> Option<&Arc<Topic>> {
+        self.topics.iter().find(|topic| topic.name == name)
+    }
+
+    pub(super) fn unique(&self) -> u64 {
+        self.next_unique.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub(super) fn set_paused(&self, is_paused: bool) {
+        self.is_paused.send_replace(is_paused);
+    }
+
+    /// Waits between two operations, and through quiet times.
+    pub(super) async fn idle(&self, ms: u64) {
+        tokio::time::sleep(Duration::from_millis(ms)).await;
+        let mut is_paused = self.is_paused.subscribe();
+        is_paused
+            .wait_for(|is_paused| !is_paused)
+            .await
+            .expect("the sender is in self");
+    }
+
+    pub(super) fn history<T>(
+        &self,
+        partition: &Partition,
+        access: impl FnOnce(&mut PartitionHistory) -> T,
+    ) -> T {
+        let mut partitions = self.partitions.lock();
+        access(
+            partitions
+                .entry(partition.id())
+                .or_insert_with(|| PartitionHistory::new(partition.topic.cleanup)),
+        )
+    }
+
+    pub(super) fn judge(
+        &self,
+        partition: &Partition,
+        check: impl FnOnce(&mut PartitionHistory, MayHaveLost<'_>) -> Verdict,
+    ) {
+        let lost = |since_ms| self.exposure.may_have_lost(partition.topic.name, since_ms);
+        enforce(
+            partition,
+            self.history(partition, |history| check(history, &lost)),
+        );
+    }
+
+    pub(super) fn judge_group(
+        &self,
+        check: impl FnOnce(&mut GroupHistory, MayHaveLost<'_>) -> Verdict,
+    ) {
+        let lost = |since_ms| self.exposure.may_have_lost(OFFSETS_TOPIC, since_ms);
+        let verdict = check(&mut self.group.lock(), &lost);
+        enforce("group", verdict);
+    }
+}
+
+/// Ends the seed if the verdict is a violation.
+pub(super) fn enforce(subject: impl Display, verdict: Verdict) {
+    if let Err(violation) = verdict {
+        story::fail(
+            violation.invariant,
+            format_args!("{subject}: {}", violation.message),
+        );
+    }
+}

@@ -1,0 +1,81 @@
+//! The clients. They speak the wire protocol and report every answer to the `history`.
+//!
+//! Each kind of client is a loop over its own `Operation` enum. A new operation needs a variant, a
+//! weight in the table below it, and a method that calls `report` with the outcome.
+
+mod admin;
+mod batch;
+mod client;
+mod commits;
+mod consumer;
+mod context;
+mod fetch_session;
+mod finish;
+mod member;
+mod offsets;
+mod operator;
+mod producer;
+mod topics;
+
+use std::sync::Arc;
+
+use tokio::task::{JoinHandle, JoinSet};
+
+use self::admin::Admin;
+use self::consumer::Consumer;
+use self::context::Context;
+use self::member::Member;
+use self::producer::Producer;
+use crate::exposure::Exposure;
+use crate::plan::Plan;
+
+/// All clients of a seed.
+pub(crate) struct Load {
+    context: Arc<Context>,
+    clients: JoinSet<()>,
+    operator: JoinHandle<()>,
+}
+
+impl Load {
+    /// Creates the first topics and starts the clients.
+    pub(crate) async fn start(plan: &Plan, exposure: Exposure) -> Load {
+        let mut rng = simulation_machine::rng();
+        let context = Arc::new(Context::new(
+            plan.brokers().collect(),
+            topics::draw(&mut rng),
+            exposure,
+        ));
+        let mut admin = Admin::new(&context);
+        admin.create_first_topics().await;
+        let mut clients = JoinSet::new();
+        clients.spawn(admin.run());
+        clients.spawn(offsets::run(Arc::clone(&context)));
+        for number in 1..=rng.u32(2..=3) {
+            clients.spawn(Producer::new(&context, format!("producer-{number}")).run());
+        }
+        for number in 1..=rng.u32(1..=2) {
+            clients.spawn(Consumer::new(&context, format!("consumer-{number}")).run());
+        }
+        for number in 1..=rng.u32(1..=2) {
+            clients.spawn(Member::new(&context, format!("member-{number}")).run());
+        }
+        let operator = tokio::spawn(operator::run(Arc::clone(&context)));
+        Load {
+            context,
+            clients,
+            operator,
+        }
+    }
+
+    /// While paused, clients begin no new operation.
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.context.set_paused(is_paused);
+    }
+
+    /// Stops the clients, proves that everything is available, reads it all back and judges it.
+    pub(crate) async fn finish(mut self) {
+        self.clients.shutdown().await;
+        Box::pin(finish::run(&self.context)).await;
+        self.operator.abort();
+    }
+}

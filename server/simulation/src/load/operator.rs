@@ -1,0 +1,108 @@
+//! An operator who asks for an unclean election where the faults may have left no complete replica.
+//! Every other partition has to find a leader by itself.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
+use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
+
+use super::client::{Client, Outcome, TIMEOUT_MS, check};
+use super::context::Context;
+use super::topics::OFFSETS_TOPIC;
+use crate::exposure::Guarantee;
+
+/// A partition gets its election when it has no leader at two looks in a row.
+const LOOK_EVERY: Duration = Duration::from_secs(4);
+
+pub(super) async fn run(context: Arc<Context>) {
+    let mut client = Client::new(&context, "operator");
+    let mut offline = BTreeSet::new();
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let before = std::mem::replace(&mut offline, exposed_and_offline(&mut client).await);
+        for (topic, index) in &before & &offline {
+            if elect(&mut client, Election::Unclean, topic, index)
+                .await
+                .is_ok()
+            {
+                offline.remove(&(topic, index));
+            }
+        }
+    }
+}
+
+async fn exposed_and_offline(client: &mut Client) -> BTreeSet<(&'static str, i32)> {
+    let names = client
+        .context
+        .topics
+        .iter()
+        .map(|topic| topic.name)
+        .chain([OFFSETS_TOPIC]);
+    let exposed: Vec<_> = names
+        .filter(|name| client.context.exposure.may_have_lost(name, 0))
+        .collect();
+    let mut offline = BTreeSet::new();
+    if !exposed.is_empty()
+        && let Some(metadata) = client.refresh().await
+    {
+        for name in exposed {
+            let topics = metadata
+                .topics
+                .iter()
+                .filter(|topic| topic.name.as_ref().is_some_and(|own| own.as_str() == name));
+            let partitions = topics
+                .flat_map(|topic| &topic.partitions)
+                .filter(|partition| partition.leader_id.0 < 0);
+            offline.extend(partitions.map(|partition| (name, partition.partition_index)));
+        }
+    }
+    offline
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Election {
+    Preferred = 0,
+    Unclean = 1,
+}
+
+pub(super) async fn elect(
+    client: &mut Client,
+    election: Election,
+    topic: &'static str,
+    index: i32,
+) -> Outcome<()> {
+    let operation = match election {
+        Election::Preferred => "preferred election",
+        Election::Unclean => {
+            // The weakest declaration counts, so this one changes nothing else.
+            let guarantee = Guarantee {
+                min_insync_replicas: usize::MAX,
+                is_flushed: true,
+                allows_unclean_election: true,
+            };
+            client.context.exposure.declare_topic(topic, guarantee);
+            "unclean election"
+        }
+    };
+    let partitions = TopicPartitions::default()
+        .with_topic(TopicName(topic.into()))
+        .with_partitions(vec![index]);
+    let request = ElectLeadersRequest::default()
+        .with_election_type(election as i8)
+        .with_topic_partitions(Some(vec![partitions]))
+        .with_timeout_ms(TIMEOUT_MS);
+    client
+        .administer(
+            operation,
+            &format!("{topic}-{index}"),
+            &request,
+            |response| {
+                check(response.error_code)?;
+                check(response.replica_election_results[0].partition_result[0].error_code)
+            },
+        )
+        .await
+        .map(drop)
+}

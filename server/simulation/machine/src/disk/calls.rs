@@ -43,6 +43,9 @@ impl Disk {
             0 => preempt(),
             _ => std::thread::sleep(Duration::from_millis(delay_ms)),
         }
+        if operation != Operation::Read {
+            self.state().faults.on_change(path);
+        }
         let fault = self.state().faults.on_call(operation);
         let result = work(&mut self.state(), fault);
         if let Some(fault) = fault {
@@ -202,6 +205,7 @@ impl Disk {
     pub(crate) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         match (self.relative(from), self.relative(to)) {
             (Some(from), Some(to)) => {
+                self.state().faults.on_change(to);
                 self.atomic_call(Operation::Rename, from, |state| state.rename(from, to))
             }
             (None, None) => fs::rename(from, to),

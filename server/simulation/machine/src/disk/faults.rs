@@ -1,5 +1,7 @@
 //! The faults that are set on a running disk, and which call they hit. Pure.
 
+use std::path::Path;
+
 use fastrand::Rng;
 
 /// On a slow disk, one in this many calls other than fsync stalls.
@@ -28,6 +30,12 @@ pub(super) enum Fault {
     CrashAfter,
 }
 
+impl Fault {
+    pub(super) fn any_crash(rng: &mut Rng) -> Self {
+        [Self::CrashBefore, Self::CrashDuring, Self::CrashAfter][rng.usize(..3)]
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Full {
     pub(super) free_bytes: usize,
@@ -39,23 +47,40 @@ pub(super) struct Full {
 pub(super) struct Faults {
     pub(super) max_delay_ms: u64,
     pub(super) full: Option<Full>,
-    /// Each with the number of calls that it still lets pass.
-    armed: Vec<(Operation, u32, Fault)>,
+    /// Each with the number of calls that it still lets pass. No operation stands for all but reads.
+    armed: Vec<(Option<Operation>, u32, Fault)>,
+    /// Armed when a path that contains the text is changed.
+    waiting: Vec<(String, u32, Fault)>,
 }
 
 impl Faults {
     pub(super) fn arm(&mut self, operation: Operation, skip: u32, fault: Fault) {
-        self.armed.push((operation, skip, fault));
+        self.armed.push((Some(operation), skip, fault));
+    }
+
+    pub(super) fn arm_on_change(&mut self, part: &str, skip: u32, fault: Fault) {
+        self.waiting.push((part.to_owned(), skip, fault));
+    }
+
+    pub(super) fn on_change(&mut self, path: &Path) {
+        let due = self
+            .waiting
+            .extract_if(.., |(part, ..)| path.to_string_lossy().contains(&**part));
+        self.armed
+            .extend(due.map(|(_, skip, fault)| (None, skip, fault)));
     }
 
     /// Counts a call, and returns the fault that hits it.
     pub(super) fn on_call(&mut self, operation: Operation) -> Option<Fault> {
+        let counts = |kind: Option<Operation>| {
+            kind.map_or(operation != Operation::Read, |kind| kind == operation)
+        };
         let due = self
             .armed
             .iter()
-            .position(|&(kind, skip, _)| kind == operation && skip == 0);
+            .position(|&(kind, skip, _)| counts(kind) && skip == 0);
         for (kind, skip, _) in &mut self.armed {
-            *skip = skip.saturating_sub(u32::from(*kind == operation));
+            *skip = skip.saturating_sub(u32::from(counts(*kind)));
         }
         due.map(|index| self.armed.remove(index).2)
     }

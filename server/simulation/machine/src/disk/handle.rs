@@ -66,9 +66,15 @@ impl Disk {
     /// Lets `skip` such calls pass and kills the calling process before, during or after the next.
     pub fn crash_after(&self, operation: Operation, skip: u32) {
         let mut state = self.state();
-        let fault =
-            [Fault::CrashBefore, Fault::CrashDuring, Fault::CrashAfter][state.rng.usize(..3)];
+        let fault = Fault::any_crash(&mut state.rng);
         state.faults.arm(operation, skip, fault);
+    }
+
+    /// As [`Self::crash_after`], but counts all calls except reads, beginning with the next on a path that contains `part`.
+    pub fn crash_after_change_of(&self, part: &str, skip: u32) {
+        let mut state = self.state();
+        let fault = Fault::any_crash(&mut state.rng);
+        state.faults.arm_on_change(part, skip, fault);
     }
 
     /// Makes the present maps of one file unreadable for good; later maps work. `false` if no file is mapped.

@@ -158,6 +158,21 @@ fn a_crash_comes_before_during_or_after_the_call() {
 }
 
 #[test]
+fn a_crash_can_wait_for_a_name() {
+    let left = outcomes(|disk| {
+        disk.crash_after_change_of(".swap", 1);
+        until_crash(disk, |disk| {
+            put(disk, "a", "1")?;
+            disk.rename(&at(disk, "a"), &at(disk, "a.swap"))?;
+            disk.read_dir(disk.root())?;
+            put(disk, "b", "2").map(drop)
+        });
+        Ok(texts(disk, &["a.swap", "b"]))
+    });
+    assert_eq!(left, ["1", "12"]);
+}
+
+#[test]
 fn release_frees_locks_and_spares_reused_descriptors() {
     outcomes(|disk| {
         drop(put(disk, "lock", "")?);

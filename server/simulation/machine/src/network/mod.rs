@@ -1,0 +1,9 @@
+//! TCP between simulated machines, as a program sees it: ordered bytes that may be late, stuck, or end in a reset.
+
+mod fabric;
+mod handle;
+mod socket;
+
+pub use fabric::{ConnectionFault, LinkFault};
+pub use handle::Network;
+pub use socket::Interface;

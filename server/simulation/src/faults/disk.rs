@@ -1,0 +1,155 @@
+//! Faults of disks, and what operators do to them.
+
+use fastrand::Rng;
+use simulation_machine::disk::Operation;
+
+use super::process::{power_cycle, stop_or_kill};
+use super::stage::{Claim, Stage, announce, duration_ms, wait};
+use crate::exposure::Loss;
+use crate::plan::one_of;
+
+const WHOLE_DISK: &str = "";
+const METADATA_LOG: &str = "data0/__cluster_metadata-0";
+const SECOND_LOG_DIR: &str = "data1";
+/// A controller whose disk is replaced stays down until the others have had time to elect a leader.
+const CONTROLLER_REPLACEMENT_MS: u64 = 8000;
+
+pub(super) fn slow_sync(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let (node, max_ms) = (stage.any_node(rng), one_of(rng, &[20, 200, 2000]));
+    announce(
+        "slow fsync",
+        format_args!("node {}, up to {max_ms} ms", node.plan.id),
+    );
+    node.disk.set_sync_delay(max_ms);
+    wait(rng.u64(2000..8000));
+    node.disk.set_sync_delay(0);
+    Some(())
+}
+
+/// A node that survives it must recover without a restart.
+pub(super) fn full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |_| true)?;
+    announce("full disk", format_args!("node {}", node.plan.id));
+    node.disk.set_full(true);
+    wait(duration_ms(rng));
+    tracing::info!("node {} has space again", node.plan.id);
+    node.disk.set_full(false);
+    Some(())
+}
+
+/// One call fails, in a running node or in its start. The node is restarted later.
+pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let operation = one_of(rng, &[Operation::Read, Operation::Write, Operation::Sync]);
+    let loses_data = operation == Operation::Sync;
+    let node = stage.claim(rng, |node| !loses_data || stage.may_damage(node))?;
+    announce(
+        "I/O error",
+        format_args!("node {}, {operation:?}", node.plan.id),
+    );
+    if loses_data {
+        stage.damage(node.plan, Loss::Unsynced);
+    }
+    if rng.u8(..3) == 0 {
+        stop_or_kill(&node, rng);
+        node.start();
+    }
+    node.allow_failure();
+    node.disk.fail_next(operation, rng.u32(..25));
+    wait(rng.u64(1000..6000));
+    stop_or_kill(&node, rng);
+    node.disk.clear_faults();
+    if loses_data {
+        // What a failed fsync did not write is gone once it has left the page cache.
+        power_cycle(stage, &node, rng);
+    }
+    node.start();
+    Some(())
+}
+
+/// A node starts without one of its log directories, and later with it again.
+pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.log_dirs > 1)?;
+    announce(
+        "directory away",
+        format_args!("{SECOND_LOG_DIR} of node {}", node.plan.id),
+    );
+    stop_or_kill(&node, rng);
+    node.disk.detach(SECOND_LOG_DIR);
+    node.start();
+    wait(duration_ms(rng));
+    stop_or_kill(&node, rng);
+    node.disk.attach(SECOND_LOG_DIR);
+    node.start();
+    Some(())
+}
+
+pub(super) fn emptied(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| stage.may_damage(node))?;
+    let path = one_of(rng, &[WHOLE_DISK, SECOND_LOG_DIR][..node.plan.log_dirs]);
+    replace(stage, &node, rng, "emptied disk", path, || {
+        node.disk.empty(path)
+    })
+}
+
+pub(super) fn older_copy(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| {
+        stage.may_damage(node) && stage.backup(node.id).is_some()
+    })?;
+    let backup = stage.backup(node.plan.id)?;
+    replace(stage, &node, rng, "older copy", WHOLE_DISK, || {
+        node.disk.restore(&backup, WHOLE_DISK)
+    })
+}
+
+/// A node's copy of the metadata is gone, or older than its records.
+pub(super) fn older_metadata(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker)?;
+    let backup = stage.backup(node.plan.id).filter(|_| rng.bool());
+    replace(
+        stage,
+        &node,
+        rng,
+        "older metadata",
+        METADATA_LOG,
+        || match backup {
+            Some(backup) => node.disk.restore(&backup, METADATA_LOG),
+            None => node.disk.empty(METADATA_LOG),
+        },
+    )
+}
+
+/// Restarts a node after `change` has replaced what is under `path`.
+fn replace(
+    stage: &Stage<'_>,
+    node: &Claim<'_>,
+    rng: &mut Rng,
+    name: &str,
+    path: &str,
+    change: impl FnOnce(),
+) -> Option<()> {
+    let (cluster, id) = (stage.cluster, node.plan.id);
+    // Raft allows a voter to forget only while the others have a majority without it.
+    let forgets_votes = node.plan.is_controller && path != SECOND_LOG_DIR;
+    if forgets_votes {
+        cluster.plan.controllers().find(|&other| other != id)?;
+        stage.make_exclusive()?;
+    }
+    announce(name, format_args!("node{id}/{path}"));
+    if path != METADATA_LOG {
+        stage.damage(node.plan, Loss::Synced);
+    }
+    stop_or_kill(node, rng);
+    change();
+    cluster.observer.on_data_loss(id);
+    cluster.observer.on_disk_replaced(id);
+    wait(if forgets_votes {
+        CONTROLLER_REPLACEMENT_MS
+    } else {
+        duration_ms(rng)
+    });
+    node.start();
+    if forgets_votes {
+        cluster.wait_until_whole();
+    }
+    Some(())
+}

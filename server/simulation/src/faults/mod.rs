@@ -1,0 +1,74 @@
+//! What goes wrong, and when. A fault is a function that breaks something, waits, and puts it right as an operator
+//! would. Each runs on a thread of its own, so that they overlap.
+
+mod disk;
+mod network;
+mod process;
+mod stage;
+
+use std::thread;
+
+use fastrand::Rng;
+use simulation_machine::now_ms;
+
+use self::stage::{Stage, wait};
+use crate::cluster::Cluster;
+use crate::plan::{Weights, one_of};
+
+/// Returns `None`, without having done anything, if it is not possible at present.
+type Fault = fn(&Stage<'_>, &mut Rng) -> Option<()>;
+
+/// With their usual weights.
+const FAULTS: &[(Fault, u32)] = &[
+    (process::crash, 10),
+    (process::power_cut, 10),
+    (process::outage, 3),
+    (process::restart, 8),
+    (process::pause, 10),
+    (process::overload, 3),
+    (process::clock_jump, 2),
+    (network::isolate, 8),
+    (network::cut_link, 8),
+    (network::slow_link, 4),
+    (network::reset_connections, 5),
+    (network::hang_connections, 3),
+    (disk::slow_sync, 4),
+    (disk::full, 3),
+    (disk::io_error, 4),
+    (disk::directory_away, 3),
+    (disk::emptied, 4),
+    (disk::older_copy, 3),
+    (disk::older_metadata, 3),
+];
+
+/// One round of faults.
+pub(crate) struct Faults<'a> {
+    stage: Stage<'a>,
+    weights: Weights<Fault>,
+    max_interval_ms: u64,
+}
+
+impl<'a> Faults<'a> {
+    pub(crate) fn draw(cluster: &'a Cluster, rng: &mut Rng) -> Self {
+        Self {
+            stage: Stage::new(cluster, rng),
+            weights: Weights::draw(rng, FAULTS),
+            max_interval_ms: one_of(rng, &[1500, 3000, 6000]),
+        }
+    }
+
+    /// Starts faults for so long, and returns when the last has ended.
+    pub(crate) fn inject_for(self, duration_ms: u64, rng: &mut Rng) {
+        let (stage, end_ms) = (&self.stage, now_ms() + duration_ms);
+        thread::scope(|scope| {
+            while now_ms() < end_ms {
+                wait(rng.u64(..self.max_interval_ms));
+                stage.between_faults(rng);
+                let (fault, mut rng) = (self.weights.pick(rng), rng.fork());
+                scope.spawn(move || stage.run(|| fault(stage, &mut rng)));
+            }
+        });
+        stage.cluster.network.spare_connections();
+        tracing::info!("the faults have ended");
+    }
+}

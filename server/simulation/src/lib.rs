@@ -1,0 +1,18 @@
+//! Whole Highwater clusters under faults, from one seed. `docs/testing.md` says how to run and extend it.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+
+pub mod cli;
+mod cluster;
+mod defects;
+mod exposure;
+mod faults;
+mod history;
+mod invariants;
+mod load;
+mod node;
+mod plan;
+mod runner;
+mod scenario;
+mod settings;
+mod story;

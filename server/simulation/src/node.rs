@@ -1,0 +1,223 @@
+//! One machine of the cluster, and the Highwater process on it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use highwater_broker::broker::{BoundListeners, RunningBroker, StartError};
+use highwater_broker::log_dirs;
+use highwater_config::{DynamicConfig, StaticConfig};
+use highwater_peer::lifecycle::LifecycleEnded;
+use parking_lot::{Condvar, Mutex};
+use simulation_machine::disk::Disk;
+use simulation_machine::network::{Interface, Network};
+use simulation_machine::{Machine, Process, rng};
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
+
+use crate::invariants::Observer;
+use crate::plan::{NodePlan, ip, one_of};
+use crate::settings::{self, Settings};
+use crate::story;
+
+const CLUSTER_ID: &str = "c2ltdWxhdGVkY2x1c3Rlcg";
+/// An orderly stop may take so long, whatever else is wrong.
+const STOP_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// From a start until the process has ended and its sockets and files are closed.
+struct Run {
+    process: Process,
+    /// Dropping it is SIGTERM.
+    stop: Option<oneshot::Sender<()>>,
+    may_fail: bool,
+    ends_silently: bool,
+}
+
+#[derive(Default)]
+struct State {
+    run: Option<Run>,
+    wall_clock_offset_ms: i64,
+}
+
+pub(crate) struct Node {
+    pub(crate) plan: NodePlan,
+    pub(crate) disk: Disk,
+    settings: Settings,
+    network: Network,
+    observer: Observer,
+    state: Mutex<State>,
+    ended: Condvar,
+}
+
+impl Node {
+    /// Its disk is a new folder in the working directory.
+    pub(crate) fn new(
+        plan: NodePlan,
+        common: Settings,
+        network: Network,
+        observer: Observer,
+    ) -> Self {
+        let mut node = Self {
+            plan,
+            disk: Disk::new(PathBuf::from(format!("node{}", plan.id)), rng()),
+            settings: common,
+            network,
+            observer,
+            state: Mutex::default(),
+            ended: Condvar::new(),
+        };
+        let dirs: Vec<_> = node
+            .log_dirs()
+            .map(|dir| dir.display().to_string())
+            .collect();
+        node.settings.extend(settings::of_node(plan, &dirs));
+        node
+    }
+
+    pub(crate) fn log_dirs(&self) -> impl Iterator<Item = PathBuf> {
+        (0..self.plan.log_dirs).map(|index| self.disk.root().join(format!("data{index}")))
+    }
+
+    pub(crate) fn start(self: &Arc<Self>) {
+        let name = format!("node {}", self.plan.id);
+        tracing::info!("{name} starts");
+        let (stop, stopped) = oneshot::channel();
+        let node = Arc::clone(self);
+        let process = Process::spawn(&name, move || node.main(stopped));
+        let mut state = self.state.lock();
+        assert!(state.run.is_none(), "{name} runs already");
+        process.set_wall_clock_offset(state.wall_clock_offset_ms);
+        state.run = Some(Run {
+            process,
+            stop: Some(stop),
+            may_fail: false,
+            ends_silently: false,
+        });
+        let node = Arc::clone(self);
+        thread::spawn(move || node.clean_up_after(process));
+    }
+
+    /// Stops it in order and waits for the end.
+    pub(crate) fn stop(&self) {
+        let id = self.plan.id;
+        if let Some(stop) = self.with_run(|run| run.stop.take()) {
+            tracing::info!("node {id} is asked to stop");
+            drop(stop);
+        }
+        if !self.ends_within(STOP_TIMEOUT) {
+            story::fail(
+                "a node stops",
+                format_args!("node {id} still runs after {STOP_TIMEOUT:?}"),
+            );
+        }
+    }
+
+    pub(crate) fn kill(&self) {
+        if let Some(process) = self.process() {
+            tracing::info!("node {} is killed", self.plan.id);
+            process.kill();
+            assert!(self.ends_within(STOP_TIMEOUT));
+        }
+    }
+
+    pub(crate) fn ends_within(&self, timeout: Duration) -> bool {
+        let mut state = self.state.lock();
+        self.ended
+            .wait_while_for(&mut state, |state| state.run.is_some(), timeout);
+        state.run.is_none()
+    }
+
+    pub(crate) fn process(&self) -> Option<Process> {
+        self.with_run(|run| Some(run.process))
+    }
+
+    /// From now on this run may exit with an error without failing the seed.
+    pub(crate) fn allow_failure(&self) {
+        if let Some(run) = &mut self.state.lock().run {
+            run.may_fail = true;
+        }
+    }
+
+    /// When this run ends, no kernel is left to close its connections.
+    pub(crate) fn end_silently(&self) {
+        if let Some(run) = &mut self.state.lock().run {
+            run.ends_silently = true;
+        }
+    }
+
+    pub(crate) fn set_wall_clock_offset(&self, offset_ms: i64) {
+        self.state.lock().wall_clock_offset_ms = offset_ms;
+        if let Some(process) = self.process() {
+            process.set_wall_clock_offset(offset_ms);
+        }
+    }
+
+    fn with_run<R>(&self, call: impl FnOnce(&mut Run) -> Option<R>) -> Option<R> {
+        self.state.lock().run.as_mut().and_then(call)
+    }
+
+    fn clean_up_after(&self, process: Process) {
+        process.wait();
+        let id = self.plan.id;
+        self.observer.on_down(id);
+        self.disk.release();
+        match self.with_run(|run| Some(run.ends_silently)) {
+            Some(true) => self.network.forget_sockets(ip(id)),
+            _ => self.network.close_sockets(ip(id)),
+        }
+        let run = self.state.lock().run.take();
+        drop(run);
+        self.ended.notify_all();
+    }
+
+    /// What `highwater start` does, without arguments, signals and the console.
+    fn main(&self, stopped: oneshot::Receiver<()>) {
+        let _entered = highwater_host::enter(Arc::new(Machine {
+            disk: self.disk.clone(),
+            network: Interface::new(&self.network, ip(self.plan.id)),
+        }));
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(one_of(&mut rng(), &[1, 2, 2]));
+        let runtime = highwater_host::task::build_runtime(&mut builder).expect("a runtime");
+        match runtime.block_on(self.serve(stopped)) {
+            Ok(()) => tracing::info!("exits"),
+            Err(error) if self.with_run(|run| Some(run.may_fail)) == Some(true) => {
+                tracing::info!("exits: {error:#}");
+            }
+            Err(error) => story::fail(
+                "a node stays up",
+                format_args!("node {} exits: {error:#}", self.plan.id),
+            ),
+        }
+        runtime.shutdown_background();
+    }
+
+    async fn serve(&self, mut stopped: oneshot::Receiver<()>) -> anyhow::Result<()> {
+        let entries = self
+            .settings
+            .iter()
+            .map(|(key, value)| (*key, value.as_str()));
+        let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
+        let current = config.current();
+        let listeners = BoundListeners::bind(&current)?;
+        let dirs = log_dirs::open(current.log_manager(), current.node_id, Some(CLUSTER_ID))?;
+        if current.quorum.is_quorum_of_one() {
+            dirs.refuse_lost_metadata()?;
+        }
+        let cancelled = async { drop((&mut stopped).await) };
+        let running = match RunningBroker::start_unless(listeners, dirs, config, cancelled).await {
+            Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(()),
+            started => started?,
+        };
+        tracing::info!("ready");
+        self.observer
+            .watch(self.plan.id, Arc::clone(running.broker()));
+        let failure = tokio::select! {
+            _ = stopped => None,
+            reason = running.until_failed() => Some(reason),
+        };
+        running.stop().await?;
+        failure.map_or(Ok(()), |reason| Err(anyhow::anyhow!("{reason}")))
+    }
+}

@@ -1,0 +1,128 @@
+//! The shape of a seed's cluster.
+
+use std::net::IpAddr;
+
+use fastrand::Rng;
+
+pub(crate) const CLIENT_PORT: u16 = 9092;
+pub(crate) const CONTROLLER_PORT: u16 = 9093;
+/// The machine of the clients, where a node's id is expected.
+pub(crate) const CLIENTS: i32 = 100;
+
+/// The address of a machine in the simulated network.
+pub(crate) fn ip(id: i32) -> IpAddr {
+    IpAddr::from([192, 0, 2, id as u8])
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NodePlan {
+    pub(crate) id: i32,
+    pub(crate) is_broker: bool,
+    pub(crate) is_controller: bool,
+    pub(crate) log_dirs: usize,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Plan {
+    pub(crate) seed: u64,
+    pub(crate) nodes: Vec<NodePlan>,
+}
+
+impl Plan {
+    /// At least three brokers, and one, three or five controllers.
+    pub(crate) fn draw(seed: u64, rng: &mut Rng, nodes: Option<i32>) -> Self {
+        let count = nodes.unwrap_or(one_of(rng, &[3, 3, 3, 4, 4, 5]));
+        let controllers = one_of(rng, &[1, 1, 3, 3, if count == 5 { 5 } else { 3 }]);
+        let without_broker = rng.i32(0..=controllers.min(count - 3));
+        let node = |id| NodePlan {
+            id,
+            is_broker: id > without_broker,
+            is_controller: id <= controllers,
+            log_dirs: if id > without_broker {
+                rng.usize(1..=2)
+            } else {
+                1
+            },
+        };
+        let nodes = (1..=count).map(node).collect();
+        Self { seed, nodes }
+    }
+
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
+        self.nodes
+            .iter()
+            .filter(|node| node.is_broker)
+            .map(|node| node.id)
+    }
+
+    pub(crate) fn controllers(&self) -> impl Iterator<Item = i32> {
+        self.nodes
+            .iter()
+            .filter(|node| node.is_controller)
+            .map(|node| node.id)
+    }
+}
+
+pub(crate) fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.usize(..choices.len())]
+}
+
+/// How often each of some choices comes up in this seed.
+#[derive(Debug, Clone)]
+pub(crate) struct Weights<T>(Vec<(T, u32)>);
+
+impl<T: Clone> Weights<T> {
+    /// Varies the usual weights. Some seeds keep nearly all choices and some only one, so that rare combinations
+    /// come up.
+    pub(crate) fn draw(rng: &mut Rng, usual: &[(T, u32)]) -> Self {
+        assert!(usual.iter().any(|(_, weight)| *weight > 0), "no choice");
+        let kept_percent = one_of(rng, &[15, 40, 70, 100]);
+        let mut weights = Vec::new();
+        while weights.is_empty() {
+            for (choice, weight) in usual {
+                if *weight > 0 && rng.u8(..100) < kept_percent {
+                    weights.push((choice.clone(), weight << rng.u8(..3)));
+                }
+            }
+        }
+        Self(weights)
+    }
+
+    pub(crate) fn pick(&self, rng: &mut Rng) -> T {
+        let mut point = rng.u32(..self.0.iter().map(|(_, weight)| weight).sum::<u32>());
+        for (choice, weight) in &self.0 {
+            match point.checked_sub(*weight) {
+                Some(rest) => point = rest,
+                None => return choice.clone(),
+            }
+        }
+        unreachable!("the point is below the sum")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_plan_has_three_brokers_an_odd_quorum_and_no_idle_node() {
+        for seed in 0..500 {
+            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None);
+            assert!(plan.brokers().count() >= 3, "{plan:?}");
+            assert_eq!(plan.controllers().count() % 2, 1, "{plan:?}");
+            assert!(plan.nodes.iter().all(|n| n.is_broker || n.is_controller));
+        }
+    }
+
+    #[test]
+    fn every_combination_of_choices_comes_up_in_some_seed() {
+        let picked = |seed| -> BTreeSet<char> {
+            let rng = &mut Rng::with_seed(seed);
+            let weights = Weights::draw(rng, &[('a', 1), ('b', 2), ('c', 3), ('x', 0)]);
+            (0..300).map(|_| weights.pick(rng)).collect()
+        };
+        assert_eq!((0..200).map(picked).collect::<BTreeSet<_>>().len(), 7);
+    }
+}

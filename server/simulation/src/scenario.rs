@@ -1,0 +1,117 @@
+//! One seed from start to end.
+
+use std::sync::Arc;
+
+use simulation_machine::disk::Disk;
+use simulation_machine::network::Interface;
+use simulation_machine::{Halt, Machine, Process, now_ms, rng, try_run};
+use tokio::sync::mpsc;
+
+use crate::cluster::Cluster;
+use crate::faults::Faults;
+use crate::load::Load;
+use crate::plan::{CLIENTS, Plan, ip};
+use crate::story::{self, Failure, Outcome};
+
+/// Between two rounds of a long seed, at most. Longer than the time after which idle connections are closed.
+const MAX_QUIET_MS: u64 = 20 * 60_000;
+
+/// What decides a run besides its seed.
+#[derive(Debug, Clone, Copy, Default, clap::Args)]
+pub(crate) struct Options {
+    /// Nodes of each cluster [default: chosen by the seed]
+    #[arg(long, value_parser = clap::value_parser!(i32).range(3..=5))]
+    pub(crate) nodes: Option<i32>,
+    /// Simulated hours of each seed, as rounds of load and faults with quiet time between [default: one round]
+    #[arg(long, value_parser = parse_hours)]
+    pub(crate) hours: Option<f64>,
+}
+
+fn parse_hours(text: &str) -> Result<f64, &'static str> {
+    let hours = text
+        .parse()
+        .ok()
+        .filter(|hours| (0.0..=24.0).contains(hours));
+    hours.ok_or("a number from 0 to 24 is expected")
+}
+
+/// Runs a seed with its disks in the working directory. A process can do that once.
+pub(crate) fn run(seed: u64, options: Options) -> Outcome {
+    story::fail_on_panic();
+    let ended = try_run(seed, move || play(seed, options));
+    let mut outcome = story::take_outcome();
+    if let Err(halt @ (Halt::Deadlock | Halt::Livelock(_))) = ended {
+        outcome.failure = Some(Failure {
+            invariant: "progress".to_owned(),
+            message: halt.to_string(),
+        });
+    }
+    outcome
+}
+
+fn play(seed: u64, options: Options) {
+    let rng = &mut rng();
+    let plan = Plan::draw(seed, rng, options.nodes);
+    let (brokers, controllers) = (
+        Vec::from_iter(plan.brokers()),
+        Vec::from_iter(plan.controllers()),
+    );
+    tracing::info!(
+        "seed {}: brokers {brokers:?}, controllers {controllers:?}",
+        plan.seed
+    );
+    let cluster = Cluster::start(plan, rng);
+    cluster.wait_until_whole();
+
+    let (clients, pause) = start_clients(&cluster);
+    let set_paused = |is_paused| pause.send(is_paused).expect("the clients run");
+    let end_ms = (options.hours.unwrap_or(0.0) * 3_600_000.0) as u64;
+    loop {
+        Faults::draw(&cluster, rng).inject_for(rng.u64(12_000..24_000), rng);
+        set_paused(true);
+        cluster.wait_until_whole();
+        let Some(left_ms) = end_ms.checked_sub(now_ms()) else {
+            break;
+        };
+        std::thread::sleep(std::time::Duration::from_millis(
+            rng.u64(..MAX_QUIET_MS).min(left_ms),
+        ));
+        set_paused(false);
+    }
+    drop(pause);
+    clients.wait();
+
+    cluster.wait_until_whole();
+    cluster.stop();
+    let dirs = cluster
+        .nodes
+        .iter()
+        .map(|node| (node.plan.id, node.log_dirs().collect()));
+    cluster.observer.check_stopped(&dirs.collect());
+    story::end();
+}
+
+/// Starts the load. The sender pauses and resumes it; once that is dropped, it reads everything back and ends.
+fn start_clients(cluster: &Cluster) -> (Process, mpsc::UnboundedSender<bool>) {
+    let (pause, mut pauses) = mpsc::unbounded_channel();
+    let (on_started, started) = std::sync::mpsc::channel();
+    let (plan, exposure) = (cluster.plan.clone(), cluster.exposure.clone());
+    let machine = Machine {
+        disk: Disk::new("clients".into(), rng()),
+        network: Interface::new(&cluster.network, ip(CLIENTS)),
+    };
+    let process = Process::spawn("clients", move || {
+        let _entered = highwater_host::enter(Arc::new(machine));
+        let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
+        runtime.block_on(async {
+            let load = Load::start(&plan, exposure).await;
+            on_started.send(()).expect("the scenario waits");
+            while let Some(is_paused) = pauses.recv().await {
+                load.set_paused(is_paused);
+            }
+            load.finish().await;
+        });
+    });
+    started.recv().expect("the load starts");
+    (process, pause)
+}

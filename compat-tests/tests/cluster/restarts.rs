@@ -8,7 +8,7 @@ use compat_tests::process::eventually;
 use compat_tests::raw::{code, s};
 use kafka_protocol::messages::FindCoordinatorRequest;
 
-use crate::support::{elect, epochs_of_batches, produce_all};
+use crate::support::{elect, epochs_of_batches, produce_all, set_topic_config};
 
 const ALL: [i32; 3] = [1, 2, 3];
 const RECORDS: i64 = 10;
@@ -122,6 +122,64 @@ fn an_unclean_election_takes_the_replica_with_records_before_those_without_a_log
             cluster.start_again(id).unwrap();
         }
         assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+/// Kills the brokers of a new topic `t`, its leader 1 last, and cuts the log of `damaged` in half.
+fn crash_all(cluster: &mut Cluster, damaged: i32) {
+    create_with_records(cluster, "t", &ALL);
+    set_topic_config(cluster, "t", "min.insync.replicas", "1");
+    for (id, isr) in [(3, &[1, 2][..]), (2, &[1])] {
+        cluster.kill(id).unwrap();
+        cluster.wait_for_leader_and_isr("t", 0, 1, isr);
+    }
+    cluster.kill(1).unwrap();
+    let segment = path(cluster, damaged, "t-0/00000000000000000000.log");
+    let bytes = fs::read(&segment).unwrap();
+    let written = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+    fs::write(segment, &bytes[..written / 2]).unwrap();
+}
+
+#[test]
+fn after_a_crash_of_all_the_most_complete_replica_leads_also_under_a_new_controller() {
+    let options = options().set("unclean.recovery.timeout.ms", 3_600_000);
+    for_highwater_cluster(&options, |cluster| {
+        crash_all(cluster, 1);
+        cluster.start_again(1).unwrap();
+        let controller = cluster.shape().controllers()[0];
+        wait_for_log_line(cluster, controller, "elections wait for replicas");
+        cluster.kill(controller).unwrap();
+        for id in [controller, 2, 3] {
+            cluster.start_again(id).unwrap();
+        }
+        cluster.wait_for_leader_and_isr("t", 0, 2, &ALL);
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn the_last_leader_leads_alone_when_the_others_stay_away() {
+    let options = options().set("unclean.recovery.timeout.ms", 500);
+    for_highwater_cluster(&options, |cluster| {
+        crash_all(cluster, 2);
+        cluster.start_again(1).unwrap();
+        cluster.wait_for_leader_and_isr("t", 0, 1, &[1]);
+        let controller = cluster.shape().controllers()[0];
+        wait_for_log_line(cluster, controller, "unclean.recovery.timeout.ms is over");
+    });
+}
+
+#[test]
+fn an_unclean_election_takes_the_most_complete_live_replica() {
+    for_highwater_cluster(&options(), |cluster| {
+        crash_all(cluster, 2);
+        for id in [2, 3] {
+            cluster.start_again(id).unwrap();
+        }
+        cluster.wait_for_partition("t", 0, "nobody leads", |view| view.leader == -1);
+        assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
+        cluster.start_again(1).unwrap();
         assert_all_have_the_records(cluster, "t");
     });
 }

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use highwater_storage::types::BrokerId;
+
 use super::error::{ClusterError, EntryResult, check_record_count};
 use super::image::{ClusterImage, PartitionImage, TopicImage};
 use super::partition_change::{Election, PartitionChangeBuilder};
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
+use super::unclean_recovery::UncleanRecovery;
 
 /// Which kind of election is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +47,25 @@ pub fn elect_leaders(
     election_type: ElectionType,
     partitions: Option<&[(String, Vec<i32>)]>,
 ) -> Result<(Vec<MetadataRecord>, Vec<TopicElections>), ClusterError> {
+    let no_reports = UncleanRecovery::default();
+    elect_leaders_by_log_ends(image, defaults, &no_reports, election_type, partitions)
+}
+
+/// As [`elect_leaders`]; an unclean election takes the most complete live replica that `recovery` knows of.
+pub fn elect_leaders_by_log_ends(
+    image: &ClusterImage,
+    defaults: &ReplicationDefaults,
+    recovery: &UncleanRecovery,
+    election_type: ElectionType,
+    partitions: Option<&[(String, Vec<i32>)]>,
+) -> Result<(Vec<MetadataRecord>, Vec<TopicElections>), ClusterError> {
+    let elect_now = |rules: &TopicRules, index: i32, partition: &PartitionImage| {
+        let best = match election_type {
+            ElectionType::Preferred => None,
+            ElectionType::Unclean => recovery.best_live_replica(image, rules, index, partition),
+        };
+        elect(image, rules, index, partition, election_type, best)
+    };
     let mut records = Vec::new();
     let mut results: Vec<TopicElections> = Vec::new();
     match partitions {
@@ -52,7 +74,7 @@ pub fn elect_leaders(
                 let rules = TopicRules::of(image, topic, defaults);
                 let mut of_topic = Vec::new();
                 for (index, partition) in topic.partitions.iter().enumerate() {
-                    let elected = elect(image, &rules, index as i32, partition, election_type);
+                    let elected = elect_now(&rules, index as i32, partition);
                     let elected = elected.map(|record| records.push(record));
                     if elected != Err(ClusterError::ElectionNotNeeded) {
                         of_topic.push((index as i32, elected));
@@ -74,7 +96,7 @@ pub fn elect_leaders(
                             find(topic.map(|topic| &**topic), name, *id).and_then(|partition| {
                                 let rules =
                                     rules.as_ref().ok_or_else(ClusterError::unknown_topic)?;
-                                elect(image, rules, *id, partition, election_type)
+                                elect_now(rules, *id, partition)
                             })
                         }
                     };
@@ -109,6 +131,7 @@ fn elect(
     partition_id: i32,
     partition: &PartitionImage,
     election_type: ElectionType,
+    unclean_leader: Option<BrokerId>,
 ) -> Result<MetadataRecord, ClusterError> {
     let (is_needed, election, unavailable) = match election_type {
         ElectionType::Preferred => (
@@ -130,6 +153,7 @@ fn elect(
     }
     PartitionChangeBuilder::new(image, rules, partition_id, partition)
         .election(election)
+        .unclean_leader(unclean_leader)
         .build_or_begin_anew()
         .map(MetadataRecord::from)
         .ok_or(unavailable)
@@ -148,7 +172,7 @@ pub fn balance_leaders(
 }
 
 /// Elects any live replica where there is no leader and the topic allows it, at most `max` in one pass. The flag says
-/// that there may be more: then the next pass is due at once.
+/// that there may be more: then the next pass is due at once. Where logs can be compared, [`UncleanRecovery`] elects.
 pub fn elect_unclean_leaders(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -177,7 +201,7 @@ fn elections(
             if records.len() >= max {
                 return (records, true);
             }
-            records.extend(elect(image, &rules, index as i32, partition, election_type).ok());
+            records.extend(elect(image, &rules, index as i32, partition, election_type, None).ok());
         }
     }
     (records, false)

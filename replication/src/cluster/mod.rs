@@ -24,8 +24,10 @@ pub mod heartbeat;
 pub mod image;
 pub mod inert;
 pub mod liveness;
+pub mod log_ends;
 pub mod lone_broker;
 mod merge;
+mod most_complete;
 mod observers;
 mod partition_change;
 mod placement;
@@ -39,6 +41,7 @@ pub mod replay;
 mod to_records;
 pub mod topic_name;
 pub mod topic_rules;
+pub mod unclean_recovery;
 
 #[cfg(test)]
 mod tests;

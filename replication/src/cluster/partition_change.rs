@@ -22,7 +22,7 @@ pub enum Election {
     Preferred,
     /// The current leader if it can, else the first that can without loss.
     Online,
-    /// As [`Election::Online`], and when there is none, the first live replica although records may be lost.
+    /// As [`Election::Online`], and when there is none, a live replica although records may be lost.
     Unclean,
 }
 
@@ -38,6 +38,7 @@ pub(super) struct PartitionChangeBuilder<'a> {
     arriving: Option<BrokerId>,
     unclean_shutdown: Option<BrokerId>,
     begins_anew: Option<BrokerId>,
+    unclean_leader: Option<BrokerId>,
     target_isr: Vec<BrokerId>,
     target_replicas: Vec<BrokerId>,
     target_removing: Vec<BrokerId>,
@@ -72,6 +73,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             arriving: None,
             unclean_shutdown: None,
             begins_anew: None,
+            unclean_leader: None,
             target_isr: partition.isr.clone(),
             target_replicas: partition.replicas.clone(),
             target_removing: partition.removing_replicas.clone(),
@@ -94,6 +96,12 @@ impl<'a> PartitionChangeBuilder<'a> {
             true => self.election(Election::Unclean),
             false => self.election(Election::Online),
         }
+    }
+
+    /// Who leads if nobody can without loss. Without this, a choice between [contenders](Self::contenders) is left open.
+    pub(super) fn unclean_leader(mut self, leader: Option<BrokerId>) -> Self {
+        self.unclean_leader = leader;
+        self
     }
 
     /// Takes a broker out of the ISR; it cannot be elected, although the image still shows it as active.
@@ -280,21 +288,37 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(leader) = without_loss {
             return clean(leader);
         }
-        if let Some(leader) = self.last_known_leader() {
-            return unclean(leader);
-        }
-        if self.election == Election::Unclean
-            && let Some(leader) = self
-                .target_replicas
-                .iter()
-                .copied()
-                .find(|id| self.is_acceptable(*id))
-        {
-            return unclean(leader);
-        }
+        let uncontested = || {
+            self.default_unclean_leader()
+                .filter(|_| self.contenders().is_empty())
+        };
+        let leader = self.unclean_leader.or_else(uncontested);
         Elected {
-            leader: None,
-            unclean: false,
+            leader,
+            unclean: leader.is_some(),
+        }
+    }
+
+    /// Who may lead at the risk of a loss when nothing is known of the logs: Kafka's choice.
+    pub(super) fn default_unclean_leader(&self) -> Option<BrokerId> {
+        self.last_known_leader().or_else(|| {
+            let mut replicas = self.target_replicas.iter().copied();
+            replicas.find(|id| self.election == Election::Unclean && self.is_acceptable(*id))
+        })
+    }
+
+    /// The replicas whose logs are compared before one leads at the risk of a loss. Empty when there is no choice, or
+    /// when one of the brokers does not report its logs.
+    pub(super) fn contenders(&self) -> Vec<BrokerId> {
+        let contends = |id: &&BrokerId| match self.election {
+            Election::Unclean => self.is_acceptable(**id),
+            Election::Preferred | Election::Online => !self.rules.is_observer(**id),
+        };
+        let ids = self.target_replicas.iter().filter(contends);
+        let brokers: Vec<_> = ids.filter_map(|id| self.image.broker(*id)).collect();
+        match brokers.len() > 1 && brokers.iter().all(|broker| broker.reports_log_ends()) {
+            true => brokers.iter().map(|broker| broker.id).collect(),
+            false => Vec::new(),
         }
     }
 
@@ -319,7 +343,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Whether a broker may lead: active, its log directory online, and no observer.
-    fn is_acceptable(&self, broker: BrokerId) -> bool {
+    pub(super) fn is_acceptable(&self, broker: BrokerId) -> bool {
         self.may_serve(broker) && self.has_online_directory(broker)
     }
 

@@ -142,6 +142,7 @@ broker_config! {
     auto_leader_rebalance_enable: bool = "auto.leader.rebalance.enable",
     leader_imbalance_check_interval_seconds: i64 = "leader.imbalance.check.interval.seconds",
     unclean_leader_election_interval_ms: i64 = "unclean.leader.election.interval.ms",
+    unclean_recovery_timeout_ms: i64 = "unclean.recovery.timeout.ms",
 
     metadata_log_segment_bytes: i32 = "metadata.log.segment.bytes",
     metadata_log_segment_ms: i64 = "metadata.log.segment.ms",

@@ -1,5 +1,6 @@
 //! What the active controller does by itself: it fences brokers that are silent, gives leaderships back to preferred
-//! leaders, and elects unclean leaders where a topic allows it. A node that is not active does none of it.
+//! leaders, elects unclean leaders where a topic allows it, and the most complete replica where all have crashed.
+//! A node that is not active does none of it.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -13,7 +14,7 @@ use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_uncle
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, sleep_until};
 
 use super::process_probe::processes_gone;
 use super::{BrokerSessions, ControllerError, ControllerHandle, Decision, replication_defaults};
@@ -50,6 +51,7 @@ impl ControllerBackground {
         let current = config.current();
         let mut tasks = JoinSet::new();
         tasks.spawn(work.clone().check_sessions());
+        tasks.spawn(work.clone().recover_partitions());
         if current.auto_leader_rebalance_enable {
             let seconds = current.leader_imbalance_check_interval_seconds;
             tasks.spawn(every(millis(seconds.saturating_mul(1000)), {
@@ -173,6 +175,68 @@ impl Work {
                 Err(error) => return log_failure("fencing", &error),
             }
         }
+    }
+
+    /// Runs the unclean recovery when reports arrive, the metadata changes, or a wait for replicas is over.
+    async fn recover_partitions(self) {
+        let reports = self.sessions.log_ends();
+        let mut arrivals = reports.arrivals();
+        let mut published = self.controller.publisher().published_offset();
+        loop {
+            let has_work = self.controller.is_active()
+                && !reports.with(&self.controller.image(), |recovery| recovery.is_empty());
+            let due_ms = match has_work {
+                true => self.elect_most_complete().await,
+                false => None,
+            };
+            let is_due = async {
+                match due_ms {
+                    Some(ms) => sleep(millis((ms - self.sessions.now_ms()).max(0))).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                Ok(()) = arrivals.changed() => {}
+                Ok(()) = published.changed(), if has_work => {}
+                () = is_due => {}
+            }
+        }
+    }
+
+    /// Returns when the next pass is due. One that fails is repeated with the next heartbeat's reports.
+    async fn elect_most_complete(&self) -> Option<i64> {
+        let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
+        let timeout_ms = self.config.current().unclean_recovery_timeout_ms;
+        let submitted = self.controller.submit(move |image, _| {
+            let now_ms = sessions.now_ms();
+            let mut pass = sessions.log_ends().with(image, |recovery| {
+                recovery.elect(image, &defaults, timeout_ms, MAX_ELECTIONS, now_ms)
+            });
+            let records = std::mem::take(&mut pass.records);
+            Decision {
+                response: (records.len(), pass),
+                records,
+            }
+        });
+        let failed = |error| log_failure("unclean recovery", &error);
+        let (elected, pass) = submitted.await.map_err(failed).ok()?;
+        if let partitions @ 1.. = pass.began_waiting {
+            tracing::info!(
+                partitions,
+                timeout_ms,
+                "elections wait for replicas that may have more records"
+            );
+        }
+        if elected > 0 {
+            tracing::info!(elected, "elected the most complete replicas");
+        }
+        if let partitions @ 1.. = pass.timed_out {
+            tracing::warn!(
+                partitions,
+                "unclean.recovery.timeout.ms is over: records that only absent replicas have are lost"
+            );
+        }
+        pass.due_ms
     }
 
     async fn run_elections(self, kind: &'static str, elections: Elections) {

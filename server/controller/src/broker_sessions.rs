@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::log_end_reports::LogEndReports;
+
 /// Sessions of all brokers, under the clock of this process. Every use names the epoch that this node leads in; the
 /// first one of an epoch begins afresh.
 #[derive(Debug)]
@@ -21,6 +23,7 @@ pub struct BrokerSessions {
     connections: Mutex<BTreeMap<BrokerId, (u64, BrokerEpoch)>>,
     /// The connection of a broker's heartbeats has ended.
     disconnected: Notify,
+    log_ends: LogEndReports,
 }
 
 impl BrokerSessions {
@@ -32,12 +35,18 @@ impl BrokerSessions {
             sessions: Mutex::new(None),
             connections: Mutex::default(),
             disconnected: Notify::new(),
+            log_ends: LogEndReports::default(),
         }
     }
 
     /// How long brokers may be silent.
     pub fn config(&self) -> &LivenessConfig {
         &self.config
+    }
+
+    /// What the heartbeats have said about partitions without a leader.
+    pub fn log_ends(&self) -> &LogEndReports {
+        &self.log_ends
     }
 
     /// Milliseconds of a clock that never goes back.

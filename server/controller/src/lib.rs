@@ -17,6 +17,7 @@ mod config_rules;
 mod error;
 mod features;
 mod handle;
+mod log_end_reports;
 mod process_probe;
 mod quorum;
 mod quorum_state;
@@ -35,6 +36,7 @@ pub use config_rules::{ServerConfigRules, replication_defaults};
 pub use error::ControllerError;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
+pub use log_end_reports::LogEndReports;
 pub use quorum::{
     QUORUM_API_KEY, QuorumServer, QuorumSettings, QuorumVote, is_rebuilt, mark_rebuilt,
     replay_quorum_log,

@@ -19,6 +19,7 @@ mod observers;
 mod placement;
 mod reassign;
 mod registration;
+mod unclean_recovery;
 
 use highwater_storage::types::{BrokerId, TopicId};
 use uuid::Uuid;

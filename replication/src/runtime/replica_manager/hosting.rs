@@ -15,6 +15,7 @@ use crate::runtime::topic_settings::TopicSettings;
 impl ReplicaManager {
     /// The topic is gone, and with it our replicas.
     pub(super) fn delete_topic(&self, topic: &TopicImage, now_ms: i64) {
+        self.leaderless.on_deleted(topic.id);
         let gone = self.hosted.write().remove(&topic.name, topic.id);
         for (index, replica) in (0..).zip(gone.iter().flat_map(|gone| &gone.replicas)) {
             self.give_up(topic, index, replica, now_ms);
@@ -85,6 +86,8 @@ impl ReplicaManager {
             }
         }
         self.hosted.write().insert(hosted);
+        self.leaderless
+            .on_hosted(self.local_broker(), topic, partitions.iter().copied());
         if is_place_unknown {
             self.context.on_places_changed();
         }

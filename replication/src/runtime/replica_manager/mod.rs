@@ -3,6 +3,7 @@
 mod directories;
 mod hosted;
 mod hosting;
+mod leaderless;
 mod loading;
 mod peers;
 mod replicating;
@@ -22,6 +23,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use self::hosted::Hosted;
+use self::leaderless::Leaderless;
 use super::context::ReplicaContext;
 use super::error::PartitionError;
 use super::fetcher::ReplicaFetcherManager;
@@ -30,6 +32,7 @@ pub use super::topic_settings::LogDefaults;
 use super::topic_settings::TopicSettings;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::image::{ClusterImage, ResourceType};
+use crate::cluster::log_ends::LogEndReport;
 
 /// No new log for this long ends a burst of creations.
 const CREATION_PAUSE: Duration = Duration::from_millis(250);
@@ -51,6 +54,7 @@ pub struct ReplicaManager {
     missing: Mutex<BTreeSet<(TopicId, i32)>>,
     /// A log was created for a partition that has other replicas.
     created: Notify,
+    leaderless: Leaderless,
 }
 
 impl ReplicaManager {
@@ -68,6 +72,7 @@ impl ReplicaManager {
             directory_ids: OnceLock::new(),
             missing: Mutex::default(),
             created: Notify::new(),
+            leaderless: Leaderless::default(),
         }
     }
 
@@ -163,6 +168,16 @@ impl ReplicaManager {
             .await
             .is_ok()
         {}
+    }
+
+    /// What the next heartbeat reports about the replicas of partitions without a leader.
+    pub fn next_log_end_reports(&self) -> Vec<LogEndReport> {
+        self.leaderless.next_reports(&self.hosted)
+    }
+
+    /// Waits until there are such reports that were not sent yet. For one waiter.
+    pub async fn log_end_reports_due(&self) {
+        self.leaderless.due.notified().await;
     }
 
     fn topic_settings(&self, image: &ClusterImage, topic: &str) -> TopicSettings {

@@ -115,6 +115,8 @@ impl Membership {
             .channel("directories", session_timeout(config));
         let lifecycle = Arc::clone(&self.lifecycle);
         replicas.start(peers(broker, config), &Handle::current());
+        self.tasks
+            .spawn(Arc::clone(&lifecycle).report_log_ends(Arc::clone(&replicas)));
         self.tasks.spawn(async move {
             // Before it is unfenced: a replica without a usable log must not be elected.
             send_assignments(&replicas, &controller, &channel).await;

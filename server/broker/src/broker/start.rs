@@ -336,6 +336,7 @@ fn broker(
         }),
         cluster: Arc::new(ClusterPart {
             controller: controller.clone(),
+            broker_sessions: Arc::clone(&broker_sessions),
             config: Arc::clone(&config),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),

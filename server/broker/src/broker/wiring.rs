@@ -13,6 +13,7 @@ use highwater_metadata::{
     metadata_topic_partition, refuse_inert,
 };
 use highwater_network::{Listener, ListenerKind, NetworkSettings};
+use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::Endpoint;
 use highwater_replication::cluster::registration::{
     BrokerRegistrationRequest, ControllerRegistrationRequest,
@@ -104,7 +105,7 @@ pub(super) fn registration(
             cluster_id: cluster_id.to_owned(),
             incarnation_id: random::uuid(),
             end_points: end_points(listeners, ListenerKind::Broker, config),
-            features: supported_features(),
+            features: [supported_features(), vec![log_ends_feature()]].concat(),
             rack: config.broker_rack.clone(),
             log_dirs: directory_ids.iter().map(|id| id.0).collect(),
             previous_broker_epoch: previous.map(BrokerEpoch),

@@ -41,6 +41,7 @@ pub(crate) struct GroupsPart {
 /// For the APIs that describe and change topics, configurations and the cluster.
 pub(crate) struct ClusterPart {
     pub(crate) controller: ControllerHandle,
+    pub(crate) broker_sessions: Arc<BrokerSessions>,
     pub(crate) config: Arc<DynamicConfig>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,

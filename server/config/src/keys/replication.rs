@@ -17,6 +17,12 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .at_least(1)
         .internal()
         .doc("How often the controller looks for partitions without a leader."),
+    ConfigKey::new("unclean.recovery.timeout.ms", Long, Some("20000"))
+        .at_least(0)
+        .doc(
+            "How long an election waits for replicas that may have more records, when none is \
+             known to have all.",
+        ),
     ConfigKey::new("auto.leader.rebalance.enable", Boolean, Some("true"))
         .doc("Whether leadership goes back to the preferred replicas by itself."),
     ConfigKey::new("leader.imbalance.check.interval.seconds", Long, Some("300"))

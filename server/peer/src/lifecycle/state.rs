@@ -224,6 +224,13 @@ impl Lifecycle {
         }
     }
 
+    /// There are log ends to report, which an election may be waiting for.
+    pub fn on_log_ends(&mut self, now_ms: i64) {
+        if self.broker_epoch.is_some() && self.failures == 0 {
+            self.make_due(now_ms);
+        }
+    }
+
     /// The broker wants to stop. One that is not running has nothing to hand over and is let go at once.
     pub fn on_begin_controlled_shutdown(&mut self, now_ms: i64) {
         match self.state {

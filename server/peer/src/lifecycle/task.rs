@@ -1,16 +1,20 @@
 //! Carries out what the life cycle decides.
 
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_host::clock;
+use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, encode_reports};
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{BrokerHeartbeatResponse, BrokerRegistrationResponse};
+use kafka_protocol::messages::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationResponse,
+};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -45,6 +49,8 @@ pub struct BrokerLifecycle {
     /// Why the registration was refused last.
     refusal: Mutex<Arc<str>>,
     started: Instant,
+    /// Whose log ends the heartbeats report.
+    replicas: OnceLock<Arc<ReplicaManager>>,
 }
 
 /// What became of a request.
@@ -67,6 +73,7 @@ impl BrokerLifecycle {
             told: Notify::new(),
             refusal: Mutex::new("no controller answered".into()),
             started: clock::now(),
+            replicas: OnceLock::new(),
         })
     }
 
@@ -147,6 +154,24 @@ impl BrokerLifecycle {
         self.notify(Lifecycle::on_ready_to_unfence);
     }
 
+    /// Has the heartbeats report the log ends of partitions without a leader, new ones at once. Never returns.
+    pub async fn report_log_ends(self: Arc<Self>, replicas: Arc<ReplicaManager>) {
+        let replicas = self.replicas.get_or_init(|| replicas);
+        loop {
+            replicas.log_end_reports_due().await;
+            self.notify(Lifecycle::on_log_ends);
+        }
+    }
+
+    fn with_log_ends(&self, request: BrokerHeartbeatRequest) -> BrokerHeartbeatRequest {
+        let replicas = self.replicas.get();
+        let reports = replicas.map_or_else(Vec::new, |replicas| replicas.next_log_end_reports());
+        if reports.is_empty() {
+            return request;
+        }
+        request.with_unknown_tagged_field(LOG_ENDS_TAG, encode_reports(&reports).into())
+    }
+
     /// Waits until the broker is unfenced for the first time.
     ///
     /// # Errors
@@ -224,7 +249,7 @@ impl BrokerLifecycle {
                             want_fence,
                             want_shut_down,
                         };
-                        let request = request::heartbeat(id, heartbeat);
+                        let request = self.with_log_ends(request::heartbeat(id, heartbeat));
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }
                 });

@@ -104,6 +104,7 @@ impl Plan {
             ),
             // Where unclean elections become allowed, one is held soon, not within five minutes.
             ("unclean.leader.election.interval.ms", "1000".to_owned()),
+            ("unclean.recovery.timeout.ms", "3000".to_owned()),
             ("log.dirs", escape(&log_dir.display().to_string())),
         ])
     }

@@ -264,3 +264,24 @@ async fn changes_of_the_isr_and_replicated_bytes_are_counted() {
     assert_eq!(follower.replication_bytes_in.get(), size);
     assert!(metrics.replication_bytes_out.get() >= 2 * size);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_log_is_reported_while_nobody_leads() {
+    let cluster = Cluster::start();
+    cluster.create_topic(&ALL);
+    for leader in [B1, B2] {
+        cluster.produce_all(leader).await;
+        cluster.produce_all(leader).await;
+        cluster.fence(leader);
+    }
+    let replicas = cluster.replicas(B3);
+    assert_eq!(replicas.next_log_end_reports(), []);
+    cluster.fence(B3);
+    replicas.log_end_reports_due().await;
+    let end = replicas.next_log_end_reports().remove(0).end.unwrap();
+    let epochs: Vec<_> = end.epochs.iter().map(|(id, at)| (id.0, *at)).collect();
+    // B3 wrote nothing in its own epoch.
+    assert_eq!((end.offset, epochs), (4, vec![(1, 2), (0, 0)]));
+    cluster.unfence(B3);
+    assert_eq!(replicas.next_log_end_reports(), []);
+}

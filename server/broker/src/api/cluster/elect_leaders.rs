@@ -1,9 +1,15 @@
 //! ElectLeaders (KIP-183, KIP-460): elections of preferred or, where records may be lost, of any leaders.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use highwater_controller::replication_defaults;
 use highwater_host::clock;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::elect_leaders::{ElectionType, TopicElections, elect_leaders};
+use highwater_replication::cluster::ReplicationDefaults;
+use highwater_replication::cluster::elect_leaders::{
+    ElectionType, TopicElections, elect_leaders_by_log_ends,
+};
 use highwater_wire::Reply;
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
@@ -17,6 +23,8 @@ use crate::node::ClusterPart;
 
 /// From this version on a response has an error of its own.
 const ERROR_CODE_FROM: i16 = 1;
+/// How long an unclean election waits for the log ends of live replicas: a new controller needs a round of heartbeats.
+const REPORTS_TIMEOUT_MS: i32 = 5000;
 
 /// Handles an ElectLeaders request.
 pub(super) async fn handle(
@@ -48,10 +56,48 @@ async fn elect(
         topics.collect::<Vec<_>>()
     });
     let defaults = replication_defaults(&part.config.current());
-    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
-        elect_leaders(image, &defaults, election_type, partitions.as_deref())
+    let mut timeout_ms = request.timeout_ms;
+    if election_type == ElectionType::Unclean {
+        let wait_ms = (timeout_ms / 2).clamp(0, REPORTS_TIMEOUT_MS);
+        let wait = Duration::from_millis(wait_ms.unsigned_abs().into());
+        let reported = until_reported(part, &defaults, partitions.as_deref());
+        if tokio::time::timeout(wait, reported).await.is_err() {
+            tracing::warn!("an unclean election goes on without the log ends of some replicas");
+            timeout_ms -= wait_ms;
+        }
+    }
+    let sessions = Arc::clone(&part.broker_sessions);
+    let submitted = submit_within(&part.controller, timeout_ms, move |image| {
+        let partitions = partitions.as_deref();
+        sessions.log_ends().with(image, |recovery| {
+            elect_leaders_by_log_ends(image, &defaults, recovery, election_type, partitions)
+        })
     });
     submitted.await.map_err(ChangeError::into_refusal)
+}
+
+/// Waits until the live replicas of `partitions` have reported their log ends.
+async fn until_reported(
+    part: &ClusterPart,
+    defaults: &ReplicationDefaults,
+    partitions: Option<&[(String, Vec<i32>)]>,
+) {
+    let reports = part.broker_sessions.log_ends();
+    let mut arrivals = reports.arrivals();
+    let mut published = part.controller.publisher().published_offset();
+    while part.controller.is_active() {
+        let image = part.controller.image();
+        if reports.with(&image, |known| {
+            known.has_live_reports(&image, defaults, partitions)
+        }) {
+            return;
+        }
+        // Both senders live as long as `part`.
+        tokio::select! {
+            _ = arrivals.changed() => {}
+            _ = published.changed() => {}
+        }
+    }
 }
 
 fn response_topic(

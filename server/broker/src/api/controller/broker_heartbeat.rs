@@ -7,8 +7,10 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, HeartbeatReply, broker_heartbeat,
 };
+use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, decode_reports};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
 use super::broker_requests::{refuse, with_sessions};
@@ -29,7 +31,9 @@ pub(super) async fn handle(
         want_shut_down: request.want_shut_down,
         offline_log_dirs: request.offline_log_dirs,
     };
-    let response = match beat(part, &ctx, heartbeat).await {
+    let log_ends = request.unknown_tagged_fields.get(&LOG_ENDS_TAG);
+    let log_ends = log_ends.map_or(&[][..], |field| field);
+    let response = match beat(part, &ctx, heartbeat, log_ends).await {
         Ok(reply) => BrokerHeartbeatResponse::default()
             .with_is_caught_up(reply.is_caught_up)
             .with_is_fenced(reply.is_fenced())
@@ -48,8 +52,10 @@ async fn beat(
     part: &ControllerPart,
     ctx: &RequestContext,
     heartbeat: BrokerHeartbeat,
+    log_ends: &[u8],
 ) -> Result<HeartbeatReply, Refusal> {
     let controller_epoch = active_epoch(&part.controller).map_err(|error| (error, None))?;
+    let reports = decode_reports(log_ends).map_err(|_| (ResponseError::InvalidRequest, None))?;
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // At once: a controller that is busy must not take its brokers for dead.
     let sessions = with_sessions(part, |liveness, image, now_ms| {
@@ -60,6 +66,7 @@ async fn beat(
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = submit(&part.controller, move |image| {
+        sessions.log_ends().add(image, id, epoch, reports);
         sessions.with(controller_epoch, image, |liveness, _| {
             broker_heartbeat(image, &defaults, liveness, &heartbeat)
         })

@@ -1,0 +1,121 @@
+//! The replicas of partitions without a leader, whose log ends the controller compares.
+//!
+//! They are reported again with every heartbeat, so a lost request or a new controller needs no special care.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use highwater_storage::types::PartitionEpoch;
+use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId};
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::Notify;
+
+use super::hosted::Hosted;
+use crate::cluster::image::TopicImage;
+use crate::cluster::log_ends::{LogEnd, LogEndReport, MAX_EPOCHS, MAX_REPORTS};
+
+#[derive(Debug, Default)]
+pub(super) struct Leaderless {
+    state: Mutex<State>,
+    /// There are reports that should not wait for the next regular heartbeat.
+    pub(super) due: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    partitions: BTreeMap<(TopicId, i32), PartitionEpoch>,
+    /// Where to go on, when not all fitted into the last heartbeat.
+    next: Option<(TopicId, i32)>,
+}
+
+impl Leaderless {
+    /// To be called once the replicas have taken their roles: without a leader their logs grow no more.
+    pub(super) fn on_hosted(
+        &self,
+        broker: BrokerId,
+        topic: &TopicImage,
+        indexes: impl Iterator<Item = i32>,
+    ) {
+        let mut state = self.state.lock();
+        for index in indexes {
+            let key = (topic.id, index);
+            if let Some(partition) = topic.partition(index)
+                && partition.leader.is_none()
+                && partition.replicas.contains(&broker)
+            {
+                state.partitions.insert(key, partition.partition_epoch);
+                state.next = state.next.map(|next| next.min(key));
+                self.due.notify_one();
+            } else {
+                state.partitions.remove(&key);
+            }
+        }
+    }
+
+    pub(super) fn on_deleted(&self, topic: TopicId) {
+        let mut state = self.state.lock();
+        state.partitions.retain(|(id, _), _| *id != topic);
+    }
+
+    pub(super) fn next_reports(&self, hosted: &RwLock<Hosted>) -> Vec<LogEndReport> {
+        let report = |((topic_id, partition), partition_epoch)| {
+            let topic = hosted.read().by_id.get(&topic_id).cloned();
+            let replica = topic.and_then(|topic| topic.hosted(partition));
+            LogEndReport {
+                topic_id,
+                partition,
+                partition_epoch,
+                end: replica.map(|replica| log_end(replica.log())),
+            }
+        };
+        self.next_batch().into_iter().map(report).collect()
+    }
+
+    fn next_batch(&self) -> Vec<((TopicId, i32), PartitionEpoch)> {
+        let State { partitions, next } = &mut *self.state.lock();
+        let from = next.map_or(Bound::Unbounded, Bound::Included);
+        let rest = partitions.range((from, Bound::Unbounded));
+        let mut rest = rest.map(|(key, epoch)| (*key, *epoch));
+        let batch = rest.by_ref().take(MAX_REPORTS).collect();
+        *next = rest.next().map(|(key, _)| key);
+        if next.is_some() {
+            self.due.notify_one();
+        }
+        batch
+    }
+}
+
+fn log_end(log: &Log) -> LogEnd {
+    let (log_start, offset) = (log.log_start_offset(), log.log_end_offset());
+    let mut epochs = Vec::new();
+    // A log whose records were all deleted may still know its epoch.
+    let mut at = (offset - 1).max(log_start);
+    while at >= log_start
+        && epochs.len() < MAX_EPOCHS
+        && let Some(epoch) = log.epoch_for_offset(at)
+    {
+        let before = log.end_offset_for_epoch(LeaderEpoch(epoch.0 - 1));
+        let start = before.map_or(log_start, |(_, end)| end);
+        epochs.push((epoch, start));
+        at = start - 1;
+    }
+    LogEnd { offset, epochs }
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn many_partitions_are_reported_in_turns_until_their_topic_is_deleted() {
+        let (leaderless, topic) = (Leaderless::default(), TopicId(Uuid::from_u128(7)));
+        let all = (0..=MAX_REPORTS as i32).map(|index| ((topic, index), PartitionEpoch(1)));
+        leaderless.state.lock().partitions.extend(all);
+        let sizes = [(); 3].map(|()| leaderless.next_batch().len());
+        assert_eq!(sizes, [MAX_REPORTS, 1, MAX_REPORTS]);
+        leaderless.on_deleted(topic);
+        assert_eq!(leaderless.next_batch(), []);
+    }
+}

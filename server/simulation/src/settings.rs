@@ -30,6 +30,7 @@ const CHOICES: &[(&str, &[i64])] = &[
     ),
     ("num.replica.fetchers", &[1, 1, 1, 2]),
     ("leader.imbalance.check.interval.seconds", &[4, 300]),
+    ("unclean.recovery.timeout.ms", &[300_000]),
     (
         "max.incremental.fetch.session.cache.slots",
         &[1, 1000, 1000],
@@ -48,8 +49,9 @@ const CHOICES: &[(&str, &[i64])] = &[
     ("group.min.session.timeout.ms", &[1000]),
     ("offsets.topic.num.partitions", &[2]),
     ("offsets.topic.replication.factor", &[3]),
-    ("offsets.topic.segment.bytes", &[2000, 1 << 20]),
     ("offsets.commit.timeout.ms", &[2000]),
+    // For `__consumer_offsets`, so that it is compacted too.
+    ("log.roll.ms", &[4000, 600_000]),
 ];
 
 /// What all nodes of a seed have in common.

@@ -79,11 +79,21 @@ impl Context {
         partition: &Partition,
         check: impl FnOnce(&mut PartitionHistory, MayHaveLost<'_>) -> Verdict,
     ) {
+        self.note_data_loss();
         let lost = |since_ms| self.exposure.may_have_lost(partition.topic.name, since_ms);
         enforce(
             partition,
             self.history(partition, |history| check(history, &lost)),
         );
+    }
+
+    fn note_data_loss(&self) {
+        for broker in self.exposure.damaged_nodes() {
+            self.partitions
+                .lock()
+                .values_mut()
+                .for_each(|history| history.on_data_loss(broker));
+        }
     }
 
     pub(super) fn judge_group(

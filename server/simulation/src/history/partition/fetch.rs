@@ -159,6 +159,18 @@ impl PartitionHistory {
         Ok(())
     }
 
+    /// The broker may have lost tombstones that the others drop before it has caught up.
+    pub(crate) fn on_data_loss(&mut self, broker: i32) {
+        if !self.cleanup.is_compacted() {
+            return;
+        }
+        self.dropped_tombstones
+            .retain(|(holder, _), _| *holder != broker);
+        for entry in self.committed.values_mut() {
+            entry.holders.remove(&broker);
+        }
+    }
+
     fn check_not_deleted(
         &self,
         offset: i64,
@@ -171,14 +183,20 @@ impl PartitionHistory {
             return Ok(());
         };
         let tombstone = &self.committed[tombstone];
+        let is_binding =
+            |held| !lost(tombstone.sent_ms) || self.freshness.has_led_since(&answer, held);
         let is_same_fetch =
             (dropped.asked_ms, dropped.answered_ms) == (answer.asked_ms, answer.answered_ms);
         require!(
             offset > tombstone.offset
                 || record.is_tombstone
                 || !(is_same_fetch || answer.is_after(dropped))
+                || tombstone.record.key != record.key
                 || tombstone.skipped.is_none()
-                || lost(tombstone.sent_ms),
+                || !tombstone
+                    .holders
+                    .get(&answer.broker)
+                    .is_some_and(is_binding),
             "no deleted key comes back",
             "{answer} has {} at offset {offset}, although {dropped} had dropped {tombstone}",
             record.id

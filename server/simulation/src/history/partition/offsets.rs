@@ -24,6 +24,7 @@ impl PartitionHistory {
         answer: Answer,
         lost: MayHaveLost<'_>,
     ) -> Verdict {
+        self.freshness.on_read(answer);
         advance(
             &mut self.log_starts,
             "the log start does not go back",

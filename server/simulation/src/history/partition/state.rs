@@ -178,7 +178,7 @@ impl PartitionHistory {
     ) -> bool {
         let follows = |earlier| self.freshness.must_know(answer, &earlier);
         (follows(entry.confirmed) || entry.read.is_some_and(|(read, _)| follows(read)))
-            && !lost(entry.sent_ms)
+            && (!lost(entry.sent_ms) || self.freshness.has_led_since(answer, &entry.confirmed))
     }
 
     /// Whether the broker must agree with `entry` if its log reaches that far. Only after a loss can

@@ -225,6 +225,8 @@ fn a_value_does_not_outlive_its_tombstone() {
         partition.read(0, &[(0, value)]),
         Err("no deleted key comes back")
     );
+    partition.history.on_data_loss(1);
+    assert_eq!(partition.read(0, &[(0, value)]), Ok(()));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+mod admin;
 pub mod cli;
 mod cluster;
 mod defects;
@@ -14,5 +15,6 @@ mod node;
 mod plan;
 mod runner;
 mod scenario;
+mod second_history;
 mod settings;
 mod story;

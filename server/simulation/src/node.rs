@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use highwater_broker::broker::{BoundListeners, RunningBroker, StartError};
+use highwater_broker::broker::{BoundListeners, Broker, RunningBroker, StartError};
 use highwater_broker::log_dirs;
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
@@ -80,11 +80,20 @@ impl Node {
     }
 
     pub(crate) fn start(self: &Arc<Self>) {
+        let (id, observer) = (self.plan.id, self.observer.clone());
+        self.start_with(move |broker| observer.watch(id, broker));
+    }
+
+    /// `on_ready` is called inside the node's process and runtime.
+    pub(crate) fn start_with(
+        self: &Arc<Self>,
+        on_ready: impl FnOnce(Arc<Broker>) + Send + 'static,
+    ) {
         let name = format!("node {}", self.plan.id);
         tracing::info!("{name} starts");
         let (stop, stopped) = oneshot::channel();
         let node = Arc::clone(self);
-        let process = Process::spawn(&name, move || node.main(stopped));
+        let process = Process::spawn(&name, move || node.main(stopped, on_ready));
         let mut state = self.state.lock();
         assert!(state.run.is_none(), "{name} runs already");
         process.set_wall_clock_offset(state.wall_clock_offset_ms);
@@ -172,7 +181,7 @@ impl Node {
     }
 
     /// What `highwater start` does, without arguments, signals and the console.
-    fn main(&self, stopped: oneshot::Receiver<()>) {
+    fn main(&self, stopped: oneshot::Receiver<()>, on_ready: impl FnOnce(Arc<Broker>)) {
         let _entered = highwater_host::enter(Arc::new(Machine {
             disk: self.disk.clone(),
             network: Interface::new(&self.network, ip(self.plan.id)),
@@ -180,7 +189,7 @@ impl Node {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(one_of(&mut rng(), &[1, 2, 2]));
         let runtime = highwater_host::task::build_runtime(&mut builder).expect("a runtime");
-        match runtime.block_on(self.serve(stopped)) {
+        match runtime.block_on(self.serve(stopped, on_ready)) {
             Ok(()) => tracing::info!("exits"),
             Err(error) if self.with_run(|run| Some(run.may_fail)) == Some(true) => {
                 tracing::info!("exits: {error:#}");
@@ -193,7 +202,11 @@ impl Node {
         runtime.shutdown_background();
     }
 
-    async fn serve(&self, mut stopped: oneshot::Receiver<()>) -> anyhow::Result<()> {
+    async fn serve(
+        &self,
+        mut stopped: oneshot::Receiver<()>,
+        on_ready: impl FnOnce(Arc<Broker>),
+    ) -> anyhow::Result<()> {
         let entries = self
             .settings
             .iter()
@@ -211,8 +224,7 @@ impl Node {
             started => started?,
         };
         tracing::info!("ready");
-        self.observer
-            .watch(self.plan.id, Arc::clone(running.broker()));
+        on_ready(Arc::clone(running.broker()));
         let failure = tokio::select! {
             _ = stopped => None,
             reason = running.until_failed() => Some(reason),

@@ -11,6 +11,7 @@ use crate::cluster::Cluster;
 use crate::faults::Faults;
 use crate::load::Load;
 use crate::plan::{CLIENTS, Plan, ip};
+use crate::second_history;
 use crate::story::{self, Failure, Outcome};
 
 /// Between two rounds of a long seed, at most. Longer than the time after which idle connections are closed.
@@ -88,6 +89,9 @@ fn play(seed: u64, options: Options) {
         .iter()
         .map(|node| (node.plan.id, node.log_dirs().collect()));
     cluster.observer.check_stopped(&dirs.collect());
+    if rng.u8(..8) == 0 {
+        second_history::play(&cluster, rng);
+    }
     story::end();
 }
 

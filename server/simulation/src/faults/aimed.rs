@@ -4,8 +4,12 @@ use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
+use kafka_protocol::messages::{
+    AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName,
+};
 use simulation_machine::network::LinkFault;
 
 use super::disk::remove_files;
@@ -17,7 +21,15 @@ use crate::exposure::Loss;
 use crate::plan::{ip, one_of};
 
 /// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch and a deletion.
-const LOG_FILES: &[&str] = &[".log.cleaned", ".swap", ".swap", ".log.tmp", ".snapshot", "leader-epoch", "-delete"];
+const LOG_FILES: &[&str] = &[
+    ".log.cleaned",
+    ".swap",
+    ".swap",
+    ".log.tmp",
+    ".snapshot",
+    "leader-epoch",
+    "-delete",
+];
 /// Written for a vote or an entry.
 const QUORUM_LOG: &str = "quorum-log";
 const METADATA_SNAPSHOT: &str = ".checkpoint";
@@ -28,7 +40,8 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Crashes a node, often with a power cut, a few disk calls after it next changes such a file.
 fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str) {
     let most_skipped = one_of(rng, &[3, 12]);
-    node.disk.crash_after_change_of(file, rng.u32(..most_skipped));
+    node.disk
+        .crash_after_change_of(file, rng.u32(..most_skipped));
     node.ends_within(AMBUSH_TIMEOUT);
     node.kill();
     node.disk.clear_faults();
@@ -42,7 +55,10 @@ fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str
 pub(super) fn crash_at_file(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |node| node.is_broker)?;
     let file = one_of(rng, LOG_FILES);
-    announce("crash at a file", format_args!("node {}, *{file}*", node.plan.id));
+    announce(
+        "crash at a file",
+        format_args!("node {}, *{file}*", node.plan.id),
+    );
     ambush(stage, &node, rng, file);
     Some(())
 }
@@ -51,9 +67,17 @@ pub(super) fn crash_at_file(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 pub(super) fn crash_in_election(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let active = stage.cluster.observer.active_controller()?;
     let node = stage.claim(rng, |node| node.is_controller && node.id != active)?;
-    announce("crash in an election", format_args!("node {}, while node {active} is cut off", node.plan.id));
+    announce(
+        "crash in an election",
+        format_args!("node {}, while node {active} is cut off", node.plan.id),
+    );
     let links = both_ways(active, &others(stage, active));
-    stage.cluster.network.with_link_fault(&links, LinkFault::Cut, || ambush(stage, &node, rng, QUORUM_LOG));
+    stage
+        .cluster
+        .network
+        .with_link_fault(&links, LinkFault::Cut, || {
+            ambush(stage, &node, rng, QUORUM_LOG)
+        });
     Some(())
 }
 
@@ -61,8 +85,15 @@ pub(super) fn crash_in_election(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> 
 pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let active = stage.cluster.observer.active_controller()?;
     let node = stage.claim(rng, |node| node.id != active)?;
-    let changes = if node.plan.is_controller { rng.i32(110..170) } else { rng.i32(10..60) };
-    announce("long absence", format_args!("node {} misses {changes} changes", node.plan.id));
+    let changes = if node.plan.is_controller {
+        rng.i32(110..170)
+    } else {
+        rng.i32(10..60)
+    };
+    announce(
+        "long absence",
+        format_args!("node {} misses {changes} changes", node.plan.id),
+    );
     stop_or_kill(&node, rng);
     change_metadata(&stage.cluster.network, active, changes);
     node.start();
@@ -75,19 +106,31 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 /// A partition changes its leader several times within a broker's session, while the first one hears nothing of it.
 pub(super) fn leader_flaps(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let cluster = stage.cluster;
-    let (active, image) = (cluster.observer.active_controller()?, cluster.observer.image()?);
+    let (active, image) = (
+        cluster.observer.active_controller()?,
+        cluster.observer.image()?,
+    );
     let (index, state) = rng.choice(image.topic(OFFSETS_TOPIC)?.partitions.iter().enumerate())?;
     let leader = state.leader?.0;
-    announce("leader flaps", format_args!("{OFFSETS_TOPIC}-{index}, led by node {leader}"));
+    announce(
+        "leader flaps",
+        format_args!("{OFFSETS_TOPIC}-{index}, led by node {leader}"),
+    );
     let mut replicas: Vec<_> = state.replicas.iter().map(|id| BrokerId(id.0)).collect();
-    let links: Vec<_> = others(stage, leader).into_iter().filter(|&id| id == active || rng.bool()).map(|id| (ip(id), ip(leader))).collect();
+    let links: Vec<_> = others(stage, leader)
+        .into_iter()
+        .filter(|&id| id == active || rng.bool())
+        .map(|id| (ip(id), ip(leader)))
+        .collect();
     cluster.network.with_link_fault(&links, LinkFault::Cut, || {
         with_controller(&cluster.network, active, 3000, async |controller| {
             for left in (0..rng.u8(2..5)).rev() {
                 rng.shuffle(&mut replicas);
                 replicas.sort_by_key(|id| left == 0 && id.0 != leader);
                 controller.call(&reassign(index as i32, &replicas)).await?;
-                controller.call(&ElectLeadersRequest::default().with_topic_partitions(None)).await?;
+                controller
+                    .call(&ElectLeadersRequest::default().with_topic_partitions(None))
+                    .await?;
                 tokio::time::sleep(Duration::from_millis(rng.u64(..400))).await;
             }
             Ok(())
@@ -97,8 +140,12 @@ pub(super) fn leader_flaps(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 }
 
 fn reassign(index: i32, replicas: &[BrokerId]) -> AlterPartitionReassignmentsRequest {
-    let partition = ReassignablePartition::default().with_partition_index(index).with_replicas(Some(replicas.to_vec()));
-    let topic = ReassignableTopic::default().with_name(TopicName(OFFSETS_TOPIC.into())).with_partitions(vec![partition]);
+    let partition = ReassignablePartition::default()
+        .with_partition_index(index)
+        .with_replicas(Some(replicas.to_vec()));
+    let topic = ReassignableTopic::default()
+        .with_name(TopicName(OFFSETS_TOPIC.into()))
+        .with_partitions(vec![partition]);
     AlterPartitionReassignmentsRequest::default().with_topics(vec![topic])
 }
 

@@ -1,5 +1,7 @@
 //! Faults of disks, and what operators do to them.
 
+use std::path::{Path, PathBuf};
+
 use fastrand::Rng;
 use simulation_machine::disk::Operation;
 
@@ -116,6 +118,53 @@ pub(super) fn older_metadata(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
             None => node.disk.empty(METADATA_LOG),
         },
     )
+}
+
+pub(super) fn lost_files(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
+    stage.damage(node.plan, Loss::Synced);
+    stop_or_kill(&node, rng);
+    remove_files(stage, &node, rng);
+    wait(duration_ms(rng));
+    node.start();
+    Some(())
+}
+
+/// Removes the folders of some partitions from a node that is down, or their newest segments.
+pub(super) fn remove_files(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) {
+    let (takes_folders, percent) = (rng.bool(), one_of(rng, &[25, 75]));
+    announce(
+        if takes_folders {
+            "lost folders"
+        } else {
+            "lost segments"
+        },
+        format_args!("node {}", node.plan.id),
+    );
+    stage.damage(node.plan, Loss::Synced);
+    for folder in node.log_dirs().flat_map(|dir| sorted_entries(&dir)) {
+        let is_segment =
+            |path: &PathBuf| path.extension().is_some_and(|extension| extension == "log");
+        if let Some(newest) = sorted_entries(&folder).into_iter().rfind(is_segment)
+            && !folder.ends_with(METADATA_LOG)
+            && rng.u8(..100) < percent
+        {
+            let path = if takes_folders { folder } else { newest };
+            node.disk.erase(
+                path.strip_prefix(node.disk.root())
+                    .expect("a path of this disk"),
+            );
+        }
+    }
+    stage.cluster.observer.on_disk_replaced(node.plan.id);
+}
+
+/// None if `path` is no directory.
+fn sorted_entries(path: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+    let mut paths: Vec<_> = entries.map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
 }
 
 /// Restarts a node after `change` has replaced what is under `path`.

@@ -1,6 +1,7 @@
 //! What goes wrong, and when. A fault is a function that breaks something, waits, and puts it right as an operator
 //! would. Each runs on a thread of its own, so that they overlap.
 
+mod aimed;
 mod disk;
 mod network;
 mod process;
@@ -39,6 +40,12 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::emptied, 4),
     (disk::older_copy, 3),
     (disk::older_metadata, 3),
+    (disk::lost_files, 2),
+    (aimed::crash_at_file, 8),
+    (aimed::crash_in_election, 4),
+    (aimed::long_absence, 3),
+    (aimed::leader_flaps, 4),
+    (aimed::rolling_outage, 6),
 ];
 
 /// One round of faults.

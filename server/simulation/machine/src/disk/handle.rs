@@ -146,6 +146,12 @@ impl Disk {
         });
     }
 
+    /// Removes a file or a directory.
+    pub fn erase(&self, path: &Path) {
+        tracing::info!("disk: ./{} is removed", path.display());
+        self.rewrite(|state| state.model.replace(path, &Listing::default()));
+    }
+
     /// Makes `path` as it is in the backup, or removes it if it is not there.
     pub fn restore(&self, backup: &Backup, path: impl AsRef<Path>) {
         tracing::info!(

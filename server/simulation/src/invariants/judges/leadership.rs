@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use highwater_replication::runtime::partition::{Leadership, PartitionView};
+use highwater_replication::runtime::partition::{Leadership, PartitionView, RoleView};
 use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 
 use crate::invariants::verdict::{Verdict, ensure};
@@ -26,6 +26,17 @@ impl LeadershipHistory {
             "one-leader",
             "its role contradicts its metadata: {view:?}"
         );
+        // What it knows of followers, and the produces that wait for them, date from `led_since`.
+        if let RoleView::Leader { led_since, .. } = view.role {
+            let mut epochs = self.leaders.range(led_since..view.leader_epoch);
+            let other = epochs.find(|(_, leader)| leader.is_some_and(|leader| leader.0 != node));
+            ensure!(
+                other.is_none(),
+                "one-leader",
+                "it counts on having led from epoch {led_since} to {}, despite {other:?}",
+                view.leader_epoch
+            );
+        }
         self.on_leadership(view)
     }
 

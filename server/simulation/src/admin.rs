@@ -1,0 +1,69 @@
+//! Admin requests that are part of a fault. They go straight to a controller, and nobody judges their answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_client::{Client, ClientConfig, ClientError};
+use kafka_protocol::messages::IncrementalAlterConfigsRequest;
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
+use simulation_machine::disk::Disk;
+use simulation_machine::network::{Interface, Network};
+use simulation_machine::{Machine, rng};
+
+use crate::plan::{CLIENTS, CONTROLLER_PORT, ip};
+
+const BROKER_RESOURCE: i8 = 4;
+
+/// Lets `requests` talk to a controller from a machine of their own, for at most `timeout_ms`.
+pub(crate) fn with_controller<T>(
+    network: &Network,
+    id: i32,
+    timeout_ms: u64,
+    requests: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+) -> Option<T> {
+    let _entered = highwater_host::enter(Arc::new(Machine {
+        disk: Disk::new("admin".into(), rng()),
+        network: Interface::new(network, ip(CLIENTS + 1)),
+    }));
+    let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
+    let result: anyhow::Result<T> = runtime.block_on(async {
+        let client = Client::new(
+            ip(id).to_string(),
+            CONTROLLER_PORT,
+            Arc::new(ClientConfig::named("admin")),
+        );
+        Ok(tokio::time::timeout(Duration::from_millis(timeout_ms), requests(&client)).await??)
+    });
+    result
+        .inspect_err(|error| tracing::info!("admin requests to controller {id} end: {error}"))
+        .ok()
+}
+
+/// Makes harmless changes, each an entry of the quorum's log, until the controller refuses one.
+pub(crate) fn change_metadata(network: &Network, id: i32, changes: i32) {
+    with_controller(network, id, 10_000, async |controller| {
+        for change in 0..changes {
+            let response = controller
+                .call(&set_max_connections(1_000_000 + change))
+                .await?;
+            let error_code = response.responses[0].error_code;
+            if error_code != 0 {
+                tracing::info!(error_code, "controller {id} refuses change {change}");
+                break;
+            }
+        }
+        Ok(())
+    });
+}
+
+fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {
+    let config = AlterableConfig::default()
+        .with_name("max.connections".into())
+        .with_value(Some(value.to_string().into()));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(BROKER_RESOURCE)
+        .with_configs(vec![config]);
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
+}

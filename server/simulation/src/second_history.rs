@@ -1,0 +1,166 @@
+//! The last act of some seeds: a majority of the controllers forgets committed metadata and goes on without it.
+//!
+//! That is beyond what the quorum covers, so the usual invariants are off, and any node may refuse to go on. But two
+//! histories never mix, and a node that has the first one keeps its logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::Duration;
+
+use fastrand::Rng;
+use highwater_broker::broker::Broker;
+use highwater_replication::cluster::ClusterImage;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::{CreateTopicsRequest, TopicName};
+use parking_lot::Mutex;
+
+use crate::admin::{change_metadata, with_controller};
+use crate::cluster::Cluster;
+use crate::node::Node;
+use crate::plan::one_of;
+use crate::story::{self, Kind};
+
+const INVARIANT: &str = "one history";
+/// Enough to elect a controller and to register with it.
+const SETTLING: Duration = Duration::from_secs(5);
+
+/// Begins with a cluster that was whole and has been stopped.
+pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
+    let mut nodes = cluster.nodes.clone();
+    rng.shuffle(&mut nodes);
+    nodes.sort_by_key(|node| !node.plan.is_controller);
+    let (forgetful, intact) = nodes.split_at(cluster.plan.controllers().count() / 2 + 1);
+    let is_emptied = rng.bool();
+    if is_emptied {
+        forgetful.iter().for_each(|node| node.disk.empty(""));
+    } else {
+        let backups: Vec<_> = forgetful.iter().map(|node| node.disk.backup()).collect();
+        nodes.iter().for_each(Node::start);
+        cluster.wait_until_whole();
+        create_topic(cluster, "lost", 3);
+        cluster.wait_until_whole();
+        cluster.stop();
+        for (node, backup) in forgetful.iter().zip(&backups) {
+            node.disk.restore(backup, "");
+        }
+    }
+    let name = if is_emptied {
+        "emptied quorum"
+    } else {
+        "older quorum"
+    };
+    story::count(Kind::Fault, name);
+    tracing::info!(
+        "FAULT {name}: nodes {:?}",
+        Vec::from_iter(forgetful.iter().map(|node| node.plan.id))
+    );
+
+    let first = cluster.observer.image().expect("the cluster has run");
+    let logs: Vec<_> = intact
+        .iter()
+        .flat_map(|node| logs_of(node, &first))
+        .collect();
+    let images = Images::default();
+    let start = |node: &Arc<Node>| {
+        let (id, images) = (node.plan.id, images.clone());
+        node.start_with(move |broker| images.watch(id, &broker));
+        node.allow_failure();
+    };
+    forgetful.iter().for_each(start);
+    if rng.u8(..4) != 0 {
+        sleep(SETTLING);
+        create_topic(cluster, "early", 1);
+        // The second history may be the longer one.
+        let changes = one_of(rng, &[0, 30, 150]);
+        for node in forgetful {
+            change_metadata(&cluster.network, node.plan.id, changes);
+        }
+    }
+    intact.iter().for_each(start);
+    sleep(SETTLING);
+    create_topic(cluster, "late", 1);
+    sleep(SETTLING / 2);
+
+    images.check_agreement();
+    if let Some(gone) = logs.iter().find(|log| !log.is_dir()) {
+        story::fail(
+            INVARIANT,
+            format_args!("{} was set aside or deleted", gone.display()),
+        );
+    }
+    nodes.iter().for_each(|node| node.kill());
+}
+
+/// Asks every controller, since any or none may be active.
+fn create_topic(cluster: &Cluster, name: &'static str, replicas: i16) {
+    let topic = CreatableTopic::default()
+        .with_name(TopicName(name.into()))
+        .with_num_partitions(1)
+        .with_replication_factor(replicas);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+    for id in cluster.plan.controllers() {
+        with_controller(&cluster.network, id, 1000, async |controller| {
+            let error_code = controller.call(&request).await?.topics[0].error_code;
+            tracing::info!(
+                error_code,
+                "controller {id} is asked to create topic {name}"
+            );
+            Ok(())
+        });
+    }
+}
+
+/// The folders of the replicas that `image` assigns to the node.
+fn logs_of(node: &Node, image: &ClusterImage) -> Vec<PathBuf> {
+    let mut logs = Vec::new();
+    for topic in image.topics() {
+        for (index, state) in topic.partitions.iter().enumerate() {
+            if state.replicas.iter().any(|id| id.0 == node.plan.id) {
+                logs.extend(
+                    node.log_dirs()
+                        .map(|dir| dir.join(format!("{}-{index}", topic.name))),
+                );
+            }
+        }
+    }
+    logs.retain(|log| log.is_dir());
+    logs
+}
+
+/// The latest metadata of each node that has started.
+#[derive(Clone, Default)]
+struct Images(Arc<Mutex<BTreeMap<i32, Arc<ClusterImage>>>>);
+
+impl Images {
+    fn watch(self, id: i32, broker: &Broker) {
+        let image = broker.image();
+        self.0.lock().insert(id, Arc::clone(&image));
+        broker.controller.publisher().join(
+            &image,
+            vec![Box::new(move |image, _| {
+                self.0.lock().insert(id, Arc::clone(image));
+            })],
+        );
+    }
+
+    /// The nodes that have learned of the last topic serve together.
+    fn check_agreement(&self) {
+        let mut images = self.0.lock().clone();
+        images.retain(|_, image| image.topic("late").is_some());
+        let names = |image: &ClusterImage| {
+            BTreeSet::from_iter(image.topics().map(|topic| topic.name.clone()))
+        };
+        let topics: BTreeMap<_, _> = images
+            .iter()
+            .map(|(id, image)| (id, names(image)))
+            .collect();
+        if BTreeSet::from_iter(topics.values()).len() > 1 {
+            story::fail(
+                INVARIANT,
+                format_args!("the nodes have different topics: {topics:?}"),
+            );
+        }
+    }
+}

@@ -36,7 +36,7 @@ enum Operation {
     DeleteTopic,
     AddPartition,
     Reassign,
-    ReassignAndCancel,
+    CancelReassignment,
     ElectPreferred,
     ChangeSetting,
     ChangeMinIsr,
@@ -46,7 +46,7 @@ const OPERATIONS: &[(Operation, u32)] = &[
     (Operation::DeleteTopic, 3),
     (Operation::AddPartition, 1),
     (Operation::Reassign, 5),
-    (Operation::ReassignAndCancel, 2),
+    (Operation::CancelReassignment, 2),
     (Operation::ElectPreferred, 6),
     (Operation::ChangeSetting, 3),
     (Operation::ChangeMinIsr, 2),
@@ -96,8 +96,9 @@ impl Admin {
         loop {
             self.client.idle(max_idle_ms).await;
             let operation = operations.pick(&mut self.client.rng);
-            if self.perform(operation).await.is_err() || self.is_reckless {
-                self.client.mark_stale();
+            self.client.mark_stale();
+            if self.perform(operation).await.is_err() {
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
     }
@@ -138,14 +139,27 @@ impl Admin {
             Operation::AddPartition if partitions.len() >= MAX_PARTITIONS => Ok(()),
             Operation::AddPartition => self.extend(partition, count(&partition.topic) + 1).await,
             Operation::Reassign => self.reassign(partition).await,
-            Operation::ReassignAndCancel => {
-                self.reassign(partition).await?;
-                let max_ms = one_of(&mut self.client.rng, &[5, 50, 2000]);
-                self.client.idle(max_ms).await;
-                self.set_replicas("cancel reassignment", partition, None)
+            Operation::CancelReassignment => {
+                let moving = partitions
+                    .iter()
+                    .find(|other| other.replicas.len() > other.topic.replicas);
+                if moving.is_none() {
+                    self.reassign(partition).await?;
+                }
+                self.set_replicas("cancel reassignment", moving.unwrap_or(partition), None)
                     .await
             }
-            Operation::ElectPreferred => self.elect(Election::Preferred, partition).await,
+            Operation::ElectPreferred => {
+                let displaced = partitions
+                    .iter()
+                    .filter(|other| other.replicas.first() != Some(&other.leader));
+                let displaced = self.client.rng.choice(Vec::from_iter(displaced));
+                if displaced.is_none() {
+                    self.reassign(partition).await?;
+                }
+                self.elect(Election::Preferred, displaced.unwrap_or(partition))
+                    .await
+            }
             Operation::ChangeSetting => {
                 let (key, values) = one_of(&mut self.client.rng, TUNABLE_SETTINGS);
                 let value = one_of(&mut self.client.rng, values);
@@ -202,7 +216,6 @@ impl Admin {
     async fn delete(&mut self, partition: &Partition) -> Outcome<()> {
         let (topic, id) = (&partition.topic, partition.topic_id);
         self.context.cluster.lock().on_deletion_sent(id);
-        self.client.mark_stale();
         let state = DeleteTopicState::default()
             .with_name(None)
             .with_topic_id(id);
@@ -226,7 +239,6 @@ impl Admin {
 
     async fn extend(&mut self, partition: &Partition, count: usize) -> Outcome<()> {
         let topic = &partition.topic;
-        self.client.mark_stale();
         let extended = CreatePartitionsTopic::default()
             .with_name(topic.wire_name())
             .with_count(count as i32)

@@ -273,6 +273,7 @@ impl Client {
                     index: partition.partition_index,
                     leader: partition.leader_id.0,
                     leader_epoch: partition.leader_epoch,
+                    replicas: partition.replica_nodes.iter().map(|id| id.0).collect(),
                 };
                 // As Kafka's clients, never go back to an older leader epoch.
                 let newer = previous

@@ -171,6 +171,7 @@ pub(super) struct Partition {
     /// -1 without one.
     pub(super) leader: i32,
     pub(super) leader_epoch: i32,
+    pub(super) replicas: Vec<i32>,
 }
 
 impl Partition {

@@ -21,6 +21,8 @@ use crate::plan::Plan;
 #[derive(Default)]
 struct Node {
     is_broker: bool,
+    /// Whether it has ever run without one of its log directories.
+    has_missed_log_dir: bool,
     /// Of the current run.
     sample: Option<NodeSample>,
     /// Offset of the newest image that was judged in the current run.
@@ -87,6 +89,9 @@ impl Cluster {
         let disk = self.disks.entry(id).or_default();
         for partition in self.partitions.values_mut() {
             partition.on_down(id, disk);
+        }
+        if disk.log_dirs.len() > 1 && !files::are_present(&disk.log_dirs) {
+            self.node(id).has_missed_log_dir = true;
         }
     }
 
@@ -192,11 +197,11 @@ impl Cluster {
     }
 
     fn check_strays(&self, id: i32, log_dirs: &[PathBuf]) -> Verdict {
-        // With several log directories, one that was away can bring back a second copy, which is set aside.
-        let [log_dir] = log_dirs else {
+        // A log directory that was away can bring back a second copy, which is set aside.
+        if self.nodes[&id].has_missed_log_dir {
             return Ok(());
-        };
-        for key in files::strays(log_dir) {
+        }
+        for key in log_dirs.iter().flat_map(|dir| files::strays(dir)) {
             if let Some(partition) = self.partitions.get(&key) {
                 ensure!(
                     !partition.has_stayed_on(id),

@@ -16,4 +16,7 @@ mod sample;
 mod sampler;
 mod verdict;
 
+#[cfg(test)]
+mod tests;
+
 pub(crate) use observer::Observer;

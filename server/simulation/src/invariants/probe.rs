@@ -152,7 +152,10 @@ impl Probe {
         };
         let expiration_ms = i64::from(broker.config.current().producer_id_expiration_ms);
         match sampler.ask(broker.now_ms() + CLOCK_JUMP_MS - expiration_ms)? {
-            Some((sample, answers)) => derived::check(sample, &answers),
+            Some((sample, answers)) => {
+                tracing::debug!(partition = %partition.topic_partition(), ?answers, "checking derived state");
+                derived::check(sample, &answers)
+            }
             None => Ok(()),
         }
     }

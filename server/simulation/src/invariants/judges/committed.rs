@@ -139,6 +139,10 @@ impl Committed {
         may_have_lost: MayHaveLost<'_>,
     ) -> Verdict<i64> {
         let log = &replica.contents;
+        // An empty log may begin inside a batch that it has yet to fetch.
+        if log.start_offset == log.end_offset {
+            return Ok(log.end_offset);
+        }
         let skipped = self
             .entries
             .partition_point(|entry| entry.batch.last_offset() < from);

@@ -8,6 +8,3 @@ pub(super) mod metadata;
 pub(super) mod quorum;
 pub(super) mod replica;
 pub(super) mod stopped;
-
-#[cfg(test)]
-mod tests;

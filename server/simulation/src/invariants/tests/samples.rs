@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
 use highwater_replication::runtime::partition::{Leadership, PartitionView, RoleView};
 use highwater_storage::log::LogStatus;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
+use uuid::Uuid;
 
 use crate::invariants::sample::{Batch, Contents, ReplicaSample};
 use crate::invariants::verdict::Verdict;
@@ -82,4 +85,25 @@ pub(super) fn leader(epoch: i32, epochs: &[i32], high_watermark: i64) -> Replica
 pub(super) fn with_batches(mut sample: ReplicaSample, batches: &[Arc<Batch>]) -> ReplicaSample {
     sample.contents.batches = Arc::new(batches.to_vec());
     sample
+}
+
+/// One partition on brokers 1 and 2, led by 1.
+pub(super) fn image(offset: i64, partition_epoch: i32, isr: &[i32]) -> Arc<ClusterImage> {
+    let topic_id = Uuid::from_u128(9);
+    let topic = TopicRecord {
+        name: "topic".to_owned(),
+        topic_id,
+    };
+    let partition = PartitionRecord {
+        partition_id: 0,
+        topic_id,
+        replicas: vec![1, 2],
+        isr: isr.to_vec(),
+        leader: 1,
+        partition_epoch,
+        ..PartitionRecord::default()
+    };
+    let applied =
+        ClusterImage::empty("cluster").apply(&[topic.into(), partition.into()], offset, 1);
+    Arc::new(applied.unwrap().0)
 }

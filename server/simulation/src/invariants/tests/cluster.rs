@@ -1,38 +1,14 @@
 use std::sync::Arc;
 
 use highwater_controller::QuorumVote;
-use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
 use highwater_storage::{BrokerEpoch, BrokerId};
-use uuid::Uuid;
 
-use super::samples::{broken, leader};
+use super::samples::{broken, image, leader};
 use crate::invariants::judges::health;
 use crate::invariants::judges::leadership::LeadershipHistory;
 use crate::invariants::judges::metadata::MetadataHistory;
 use crate::invariants::judges::quorum::QuorumHistory;
 use crate::invariants::sample::NodeSample;
-
-/// One partition on brokers 1 and 2, led by 1.
-fn image(offset: i64, partition_epoch: i32, isr: &[i32]) -> Arc<ClusterImage> {
-    let topic_id = Uuid::from_u128(9);
-    let topic = TopicRecord {
-        name: "topic".to_owned(),
-        topic_id,
-    };
-    let partition = PartitionRecord {
-        partition_id: 0,
-        topic_id,
-        replicas: vec![1, 2],
-        isr: isr.to_vec(),
-        leader: 1,
-        partition_epoch,
-        ..PartitionRecord::default()
-    };
-    let applied =
-        ClusterImage::empty("cluster").apply(&[topic.into(), partition.into()], offset, 1);
-    Arc::new(applied.unwrap().0)
-}
 
 #[test]
 fn the_metadata_has_one_history() {

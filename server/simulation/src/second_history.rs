@@ -19,7 +19,6 @@ use parking_lot::Mutex;
 use crate::admin::{change_metadata, with_controller};
 use crate::cluster::Cluster;
 use crate::node::Node;
-use crate::plan::one_of;
 use crate::story::{self, Kind};
 
 const INVARIANT: &str = "one history";
@@ -32,19 +31,20 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     rng.shuffle(&mut nodes);
     nodes.sort_by_key(|node| !node.plan.is_controller);
     let (forgetful, intact) = nodes.split_at(cluster.plan.controllers().count() / 2 + 1);
+    // Disks are emptied in a new cluster, so that both histories have about the same epochs and length.
     let is_emptied = rng.bool();
     if is_emptied {
-        forgetful.iter().for_each(|node| node.disk.empty(""));
-    } else {
-        let backups: Vec<_> = forgetful.iter().map(|node| node.disk.backup()).collect();
-        nodes.iter().for_each(Node::start);
-        cluster.wait_until_whole();
-        create_topic(cluster, "lost", 3);
-        cluster.wait_until_whole();
-        cluster.stop();
-        for (node, backup) in forgetful.iter().zip(&backups) {
-            node.disk.restore(backup, "");
-        }
+        nodes.iter().for_each(|node| node.disk.empty(""));
+    }
+    let backups: Vec<_> = forgetful.iter().map(|node| node.disk.backup()).collect();
+    let first = Images::default();
+    nodes.iter().for_each(|node| first.start(node));
+    sleep(SETTLING);
+    create_topic(cluster, "lost", 3);
+    sleep(SETTLING / 4);
+    cluster.stop();
+    for (node, backup) in forgetful.iter().zip(&backups) {
+        node.disk.restore(backup, "");
     }
     let name = if is_emptied {
         "emptied quorum"
@@ -57,15 +57,15 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         Vec::from_iter(forgetful.iter().map(|node| node.plan.id))
     );
 
-    let first = cluster.observer.image().expect("the cluster has run");
+    let first = first.0.lock().clone();
     let logs: Vec<_> = intact
         .iter()
-        .flat_map(|node| logs_of(node, &first))
+        .filter_map(|node| Some(logs_of(node, first.get(&node.plan.id)?)))
+        .flatten()
         .collect();
     let images = Images::default();
     let start = |node: &Arc<Node>| {
-        let (id, images) = (node.plan.id, images.clone());
-        node.start_with(move |broker| images.watch(id, &broker));
+        images.start(node);
         node.allow_failure();
     };
     forgetful.iter().for_each(start);
@@ -73,7 +73,7 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         sleep(SETTLING);
         create_topic(cluster, "early", 1);
         // The second history may be the longer one.
-        let changes = one_of(rng, &[0, 30, 150]);
+        let changes = rng.i32(0..100);
         for node in forgetful {
             change_metadata(&cluster.network, node.plan.id, changes);
         }
@@ -134,6 +134,11 @@ fn logs_of(node: &Node, image: &ClusterImage) -> Vec<PathBuf> {
 struct Images(Arc<Mutex<BTreeMap<i32, Arc<ClusterImage>>>>);
 
 impl Images {
+    fn start(&self, node: &Arc<Node>) {
+        let (id, images) = (node.plan.id, self.clone());
+        node.start_with(move |broker| images.watch(id, &broker));
+    }
+
     fn watch(self, id: i32, broker: &Broker) {
         let image = broker.image();
         self.0.lock().insert(id, Arc::clone(&image));

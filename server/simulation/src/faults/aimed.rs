@@ -23,6 +23,7 @@ use crate::plan::{ip, one_of};
 /// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch and a deletion.
 const LOG_FILES: &[&str] = &[
     ".log.cleaned",
+    ".log.cleaned",
     ".swap",
     ".swap",
     ".log.tmp",
@@ -39,13 +40,13 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// Crashes a node, often with a power cut, a few disk calls after it next changes such a file.
 fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str) {
-    let most_skipped = one_of(rng, &[3, 12]);
+    let most_skipped = one_of(rng, &[2, 6, 6, 20]);
     node.disk
         .crash_after_change_of(file, rng.u32(..most_skipped));
     node.ends_within(AMBUSH_TIMEOUT);
     node.kill();
     node.disk.clear_faults();
-    if rng.u8(..3) != 0 && stage.may_damage(node.plan) {
+    if rng.u8(..4) != 0 && stage.may_damage(node.plan) {
         stage.damage(node.plan, Loss::Unsynced);
         power_cycle(stage, node, rng);
     }

@@ -42,7 +42,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::older_metadata, 3),
     (disk::lost_files, 2),
     (aimed::crash_at_file, 8),
-    (aimed::crash_in_election, 4),
+    (aimed::crash_in_election, 6),
     (aimed::long_absence, 3),
     (aimed::leader_flaps, 4),
     (aimed::rolling_outage, 6),

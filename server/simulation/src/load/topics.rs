@@ -39,6 +39,7 @@ pub(super) struct Topic {
     /// Until then all records get timestamps that have expired already.
     pub(super) backdated_until_ms: u64,
     is_flushed: bool,
+    allows_unclean_election: bool,
     tuning: Vec<(&'static str, &'static str)>,
 }
 
@@ -103,6 +104,8 @@ impl Topic {
             cleanup,
             backdated_until_ms: simulation_machine::now_ms() + rng.u64(3000..25_000),
             is_flushed: rng.u32(..3) == 0,
+            // Nothing else truncates what has been compacted.
+            allows_unclean_election: rng.u32(..if cleanup.is_compacted() { 4 } else { 12 }) == 0,
             tuning,
         }
     }
@@ -120,7 +123,7 @@ impl Topic {
         Guarantee {
             min_insync_replicas: self.min_insync_replicas,
             is_flushed: self.is_flushed,
-            allows_unclean_election: false,
+            allows_unclean_election: self.allows_unclean_election,
         }
     }
 
@@ -133,6 +136,10 @@ impl Topic {
         };
         let mut settings = vec![
             ("cleanup.policy", policy.to_owned()),
+            (
+                "unclean.leader.election.enable",
+                self.allows_unclean_election.to_string(),
+            ),
             ("min.insync.replicas", self.min_insync_replicas.to_string()),
             (
                 "retention.ms",

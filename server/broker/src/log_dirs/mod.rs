@@ -167,6 +167,7 @@ pub fn open(
                     node_id,
                     directory_id: TopicId::random(),
                 };
+                sync_name(&path).map_err(|source| self::unusable(&path, source))?;
                 properties.write(&path)?;
                 formatted.push(path);
                 properties
@@ -184,10 +185,33 @@ pub fn open(
 
 /// Makes the directory if need be and reads whose it is; `None` when it has no identity yet.
 fn look_at(dir: &Path) -> Result<Option<MetaProperties>, LogDirError> {
-    highwater_host::fs::create_dir_all(dir).map_err(|source| unusable(dir, source))?;
+    let is_missing = |above: &&Path| above.file_name().is_some() && !above.exists();
+    let missing: Vec<_> = dir.ancestors().skip(1).take_while(is_missing).collect();
+    highwater_host::fs::create_dir_all(dir)
+        .and_then(|()| missing.into_iter().try_for_each(sync_name))
+        .map_err(|source| unusable(dir, source))?;
     refuse_foreign_files(dir)?;
     LogManager::check_usable(dir)?;
     Ok(MetaProperties::read(dir)?)
+}
+
+/// Forces the entry of a new directory in its parent to disk: a power cut would take all that is flushed below it.
+fn sync_name(dir: &Path) -> io::Result<()> {
+    use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
+    let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let parent = highwater_host::fs::open(parent.unwrap_or(Path::new(".")));
+    match parent.and_then(|parent| highwater_host::fs::sync_all(&parent)) {
+        // A mount point or another user's directory, which this node has not created.
+        Err(error)
+            if matches!(
+                error.kind(),
+                PermissionDenied | InvalidInput | ReadOnlyFilesystem
+            ) =>
+        {
+            Ok(())
+        }
+        synced => synced,
+    }
 }
 
 /// The cluster that a data directory belongs to; `None` when it is not there or has no identity yet.

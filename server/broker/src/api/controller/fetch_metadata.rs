@@ -225,7 +225,10 @@ fn evaluate(
     }
     let log = part.controller.metadata_log();
     loop {
+        let start_offset = log.log().log_start_offset();
         match compare(log, partition.fetch_offset, partition.last_fetched_epoch) {
+            // A new snapshot came between. A mix of both states would look like lost metadata to the fetcher.
+            _ if log.log().log_start_offset() != start_offset => continue,
             Err(error) => return Evaluated::Refused(error),
             Ok(Compared::Snapshot(id)) => return Evaluated::Snapshot(id),
             Ok(Compared::Diverging(epoch, end_offset)) => {

@@ -84,6 +84,32 @@ impl MetadataReplica {
         Ok(replica)
     }
 
+    /// As [`open`](Self::open), for a node that can fetch the metadata again. If the folder of the log was emptied or
+    /// restored, the checkpoint of its start, which lies outside, is ahead of the snapshots and leaves the log empty.
+    /// Such a log continues from what is there.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn open_or_rewind(log: Arc<Log>, cluster_id: &str) -> Result<Self, MetadataError> {
+        let start_offset = log.log_start_offset();
+        if start_offset > 0 && start_offset == log.log_end_offset() {
+            let newest = snapshot::list(&log.dir())?.pop();
+            let end_offset = newest.as_ref().map_or(0, |newest| newest.end_offset);
+            if end_offset < start_offset {
+                tracing::warn!(
+                    start_offset,
+                    end_offset,
+                    "the metadata is older than its checkpoint, fetching the rest again"
+                );
+                log.truncate_fully_and_start_at(end_offset)?;
+                if let Some(newest) = newest {
+                    log.assign_epoch_start(LeaderEpoch(newest.epoch), end_offset)?;
+                }
+            }
+        }
+        Self::open(log, cluster_id)
+    }
+
     /// Notes that this copy is empty although the node has partitions with records: the cluster is not a new one.
     pub fn mark_lost(&mut self) {
         self.was_lost = true;

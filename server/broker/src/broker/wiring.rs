@@ -65,7 +65,11 @@ pub(super) fn recover_metadata(
         log_config,
         now_ms(),
     )?;
-    let opened = MetadataReplica::open(log, cluster_id).and_then(|mut replica| {
+    let opened = match config.quorum.is_quorum_of_one() {
+        true => MetadataReplica::open(log, cluster_id),
+        false => MetadataReplica::open_or_rewind(log, cluster_id),
+    };
+    let opened = opened.and_then(|mut replica| {
         if config.quorum.roles.controller {
             refuse_inert(replica.image(), replica.dir())?;
             if replica.image().offset() < 0 && logs.find_records()?.is_some() {

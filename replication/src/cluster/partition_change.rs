@@ -412,8 +412,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         let current = &self.partition.last_known_elr;
         let isr_becomes_empty = record.isr.as_ref().is_some_and(Vec::is_empty);
+        // An ISR can outlast its leader. Without a name here, nobody would ever be elected again.
+        let last_complete = self
+            .partition
+            .leader
+            .or(self.partition.isr.first().copied());
         if isr_becomes_empty
-            && let Some(leader) = self.partition.leader
+            && let Some(leader) = last_complete
             && self.target_replicas.contains(&leader)
             && current.as_slice() != [leader]
         {

@@ -32,16 +32,38 @@ pub(crate) struct OffsetCheckpoint {
 impl OffsetCheckpoint {
     /// Reads the file `name` in `dir`. No file means no offsets. A damaged one counts as absent, and is reported:
     /// every offset in it can be done without.
-    pub(crate) fn open(dir: &Path, name: &'static str) -> Self {
-        let offsets = read(&dir.join(name)).unwrap_or_else(|error| {
-            tracing::warn!(%error, "going on without an offset checkpoint");
-            BTreeMap::new()
-        });
-        Self {
+    ///
+    /// # Errors
+    /// When the disk does not return it: the next start may, and would trust offsets that were not lowered.
+    pub(crate) fn open(dir: &Path, name: &'static str) -> Result<Self, StorageError> {
+        let offsets = match read(&dir.join(name)) {
+            Err(error @ StorageError::Corrupt { .. }) => {
+                tracing::warn!(%error, "going on without an offset checkpoint");
+                BTreeMap::new()
+            }
+            read => read?,
+        };
+        Ok(Self {
             dir: dir.to_owned(),
             name,
             offsets: Mutex::new(offsets),
-        }
+        })
+    }
+
+    /// Whether the disk returns all checkpoints of a log directory, damaged or not.
+    pub(crate) fn check_readable(dir: &Path) -> Result<(), StorageError> {
+        let names = [
+            RECOVERY_POINT_CHECKPOINT,
+            REPLICATION_OFFSET_CHECKPOINT,
+            LOG_START_OFFSET_CHECKPOINT,
+            CLEANER_OFFSET_CHECKPOINT,
+        ];
+        names
+            .into_iter()
+            .try_for_each(|name| match read_text(&dir.join(name)) {
+                Ok(_) | Err(StorageError::Corrupt { .. }) => Ok(()),
+                Err(error) => Err(error),
+            })
     }
 
     /// The partition's offset in the file.
@@ -165,13 +187,13 @@ mod tests {
             TopicPartition::new("a", 0),
             TopicPartition::new("a.b-c", 12),
         );
-        let checkpoint = OffsetCheckpoint::open(dir.path(), "x");
+        let checkpoint = OffsetCheckpoint::open(dir.path(), "x").expect("read");
         checkpoint.set(&b, i64::MAX).expect("written");
         checkpoint.set(&a, 5).expect("written");
         let text = || std::fs::read_to_string(dir.path().join("x")).expect("read");
         assert_eq!(text(), "0\n2\na 0 5\na.b-c 12 9223372036854775807\n");
         assert!(!dir.path().join("x.tmp").exists());
-        let again = OffsetCheckpoint::open(dir.path(), "x");
+        let again = OffsetCheckpoint::open(dir.path(), "x").expect("read");
         assert_eq!((again.get(&a), again.get(&b)), (Some(5), Some(i64::MAX)));
         again.lower(&a, 7).expect("no change");
         again.lower(&b, 7).expect("written");
@@ -183,7 +205,12 @@ mod tests {
     fn absent_and_damaged_files_count_as_empty() {
         let dir = tempfile::tempdir().expect("a directory");
         let tp = TopicPartition::new("a", 0);
-        assert_eq!(OffsetCheckpoint::open(dir.path(), "absent").get(&tp), None);
+        assert_eq!(
+            OffsetCheckpoint::open(dir.path(), "absent")
+                .expect("read")
+                .get(&tp),
+            None
+        );
         for text in [
             "1\n0\n",
             "0\n2\na 0 5\n",
@@ -193,7 +220,20 @@ mod tests {
         ] {
             std::fs::write(dir.path().join("x"), text).expect("written");
             assert!(read(&dir.path().join("x")).is_err(), "{text:?}");
-            assert_eq!(OffsetCheckpoint::open(dir.path(), "x").get(&tp), None);
+            assert_eq!(
+                OffsetCheckpoint::open(dir.path(), "x")
+                    .expect("read")
+                    .get(&tp),
+                None
+            );
         }
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_read_is_not_taken_for_empty() {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::create_dir(dir.path().join(LOG_START_OFFSET_CHECKPOINT)).expect("created");
+        assert!(OffsetCheckpoint::open(dir.path(), LOG_START_OFFSET_CHECKPOINT).is_err());
+        assert!(OffsetCheckpoint::check_readable(dir.path()).is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{LogManager, UnusableLogDir};
-use crate::checkpoint::CleanShutdownMark;
+use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
 use crate::log_dir;
 use crate::types::TopicPartition;
@@ -15,6 +15,7 @@ impl LogManager {
     /// When it cannot be written to, or what the last stop left cannot be read.
     pub fn check_usable(log_dir: &Path) -> Result<(), StorageError> {
         log_dir::open_lock_file(log_dir)?;
+        OffsetCheckpoint::check_readable(log_dir)?;
         CleanShutdownMark::read(log_dir).map(drop)
     }
 

@@ -192,11 +192,11 @@ impl Node {
         match runtime.block_on(self.serve(stopped, on_ready)) {
             Ok(()) => tracing::info!("exits"),
             Err(error) if self.with_run(|run| Some(run.may_fail)) == Some(true) => {
-                tracing::info!("exits: {error:#}");
+                tracing::info!("exits: {error}");
             }
             Err(error) => story::fail(
                 "a node stays up",
-                format_args!("node {} exits: {error:#}", self.plan.id),
+                format_args!("node {} exits: {error}", self.plan.id),
             ),
         }
         runtime.shutdown_background();

@@ -56,7 +56,9 @@ pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         node.start();
     }
     node.allow_failure();
-    node.disk.fail_next(operation, rng.u32(..25));
+    if !(operation == Operation::Read && rng.bool() && node.disk.fail_mapped_reads()) {
+        node.disk.fail_next(operation, rng.u32(..25));
+    }
     wait(rng.u64(1000..6000));
     stop_or_kill(&node, rng);
     node.disk.clear_faults();

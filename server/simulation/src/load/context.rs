@@ -47,6 +47,10 @@ impl Context {
         self.next_unique.fetch_add(1, Ordering::Relaxed)
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        *self.is_paused.borrow()
+    }
+
     pub(super) fn set_paused(&self, is_paused: bool) {
         self.is_paused.send_replace(is_paused);
     }

@@ -1,5 +1,5 @@
-//! An operator who asks for an unclean election where the faults may have left no complete replica.
-//! Every other partition has to find a leader by itself.
+//! An operator who asks for an unclean election where the faults may have left no complete replica, or where a
+//! partition waits for a log that is gone. Every other partition has to find a leader by itself.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,9 +21,13 @@ pub(super) async fn run(context: Arc<Context>) {
     let mut offline = BTreeSet::new();
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        let before = std::mem::replace(&mut offline, exposed_and_offline(&mut client).await);
+        let before = std::mem::replace(&mut offline, waiting_for_election(&mut client).await);
         for (topic, index) in &before & &offline {
-            if elect(&mut client, Election::Unclean, topic, index)
+            // With every broker up, the most complete replica is elected, and nothing more may be lost.
+            if !context.is_paused() {
+                allow_loss(&context, topic);
+            }
+            if request_election(&mut client, Election::Unclean, topic, index)
                 .await
                 .is_ok()
             {
@@ -33,32 +37,43 @@ pub(super) async fn run(context: Arc<Context>) {
     }
 }
 
-async fn exposed_and_offline(client: &mut Client) -> BTreeSet<(&'static str, i32)> {
-    let names = client
-        .context
-        .topics
-        .iter()
-        .map(|topic| topic.name)
-        .chain([OFFSETS_TOPIC]);
-    let exposed: Vec<_> = names
-        .filter(|name| client.context.exposure.may_have_lost(name, 0))
-        .collect();
-    let mut offline = BTreeSet::new();
-    if !exposed.is_empty()
-        && let Some(metadata) = client.refresh().await
-    {
-        for name in exposed {
-            let topics = metadata
-                .topics
-                .iter()
-                .filter(|topic| topic.name.as_ref().is_some_and(|own| own.as_str() == name));
-            let partitions = topics
-                .flat_map(|topic| &topic.partitions)
-                .filter(|partition| partition.leader_id.0 < 0);
-            offline.extend(partitions.map(|partition| (name, partition.partition_index)));
-        }
+async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i32)> {
+    let context = Arc::clone(&client.context);
+    let mut waiting = BTreeSet::new();
+    if context.exposure.damaged_nodes().is_empty() {
+        return waiting;
     }
-    offline
+    let Some(metadata) = client.refresh().await else {
+        return waiting;
+    };
+    // The load pauses when the faults have ended.
+    let is_calm = context.is_paused();
+    if is_calm && metadata.brokers.len() < context.brokers.len() {
+        return waiting;
+    }
+    for name in context.topics.iter().map(|topic| topic.name).chain([OFFSETS_TOPIC]) {
+        let is_exposed = context.exposure.may_have_lost(name, 0);
+        let topics = metadata
+            .topics
+            .iter()
+            .filter(|topic| topic.name.as_ref().is_some_and(|own| own.as_str() == name));
+        let partitions = topics
+            .flat_map(|topic| &topic.partitions)
+            .filter(|partition| partition.leader_id.0 < 0)
+            .filter(|partition| is_exposed || (is_calm && !partition.offline_replicas.is_empty()));
+        waiting.extend(partitions.map(|partition| (name, partition.partition_index)));
+    }
+    waiting
+}
+
+fn allow_loss(context: &Context, topic: &str) {
+    // The weakest declaration counts, so this one changes nothing else.
+    let guarantee = Guarantee {
+        min_insync_replicas: usize::MAX,
+        is_flushed: true,
+        allows_unclean_election: true,
+    };
+    context.exposure.declare_topic(topic, guarantee);
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -73,18 +88,16 @@ pub(super) async fn elect(
     topic: &'static str,
     index: i32,
 ) -> Outcome<()> {
+    if matches!(election, Election::Unclean) {
+        allow_loss(&client.context, topic);
+    }
+    request_election(client, election, topic, index).await
+}
+
+async fn request_election(client: &mut Client, election: Election, topic: &'static str, index: i32) -> Outcome<()> {
     let operation = match election {
         Election::Preferred => "preferred election",
-        Election::Unclean => {
-            // The weakest declaration counts, so this one changes nothing else.
-            let guarantee = Guarantee {
-                min_insync_replicas: usize::MAX,
-                is_flushed: true,
-                allows_unclean_election: true,
-            };
-            client.context.exposure.declare_topic(topic, guarantee);
-            "unclean election"
-        }
+        Election::Unclean => "unclean election",
     };
     let partitions = TopicPartitions::default()
         .with_topic(TopicName(topic.into()))

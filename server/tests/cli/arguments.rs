@@ -7,7 +7,11 @@ use super::process::{highwater, run, stderr};
 
 /// The one line on stderr of a start that failed.
 fn refusal(arguments: &[&str]) -> String {
-    let output = run(arguments);
+    // Listeners are bound before the directories are checked, and the default port may be in use.
+    let output = highwater(arguments)
+        .env("KAFKA_LISTENERS", "PLAINTEXT://127.0.0.1:0")
+        .output()
+        .expect("the binary runs");
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     assert!(output.stdout.is_empty());
     let text = stderr(&output);

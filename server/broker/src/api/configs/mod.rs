@@ -1,6 +1,7 @@
 //! Configurations of topics and brokers.
 
 mod alter_configs;
+mod alter_handler;
 mod config_changes;
 mod describe_configs;
 mod incremental_alter_configs;

@@ -130,12 +130,12 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0_and_the_connectio
         let response = ApiVersionsResponse::decode(&mut body, 0).unwrap();
         assert!(body.is_empty());
         assert_eq!(response.error_code, 35, "version {version}");
-        let told = &response.api_keys;
+        let listed = &response.api_keys;
         assert_eq!(
-            (told.len(), told[0].api_key, told[0].min_version),
+            (listed.len(), listed[0].api_key, listed[0].min_version),
             (1, 18, 0)
         );
-        assert_eq!(told[0].max_version, 4);
+        assert_eq!(listed[0].max_version, 4);
     }
     let response = client.call(&client_software("test"), 3);
     assert_eq!(response.error_code, 0);
@@ -150,7 +150,7 @@ fn api_versions_has_a_response_header_without_tags_and_tells_what_is_served() {
     for version in 0..=4 {
         let response = client.call(&client_software("test"), version);
         assert_eq!(response.error_code, 0, "version {version}");
-        let told: Vec<_> = response
+        let listed: Vec<_> = response
             .api_keys
             .iter()
             .map(|key| (key.api_key, key.max_version))
@@ -158,7 +158,7 @@ fn api_versions_has_a_response_header_without_tags_and_tells_what_is_served() {
         let served: Vec<_> = apis(ListenerKind::Broker)
             .map(|entry| (entry.key, entry.max_version))
             .collect();
-        assert_eq!(told, served);
+        assert_eq!(listed, served);
         let produce = response
             .api_keys
             .iter()

@@ -137,9 +137,9 @@ impl Client {
     /// Joins and syncs as the only member; gives its id.
     fn join_alone(&mut self, group: &str) -> StrBytes {
         let request = join(group, "");
-        let told = self.latest(&request);
-        assert_eq!(told.error_code, ResponseError::MemberIdRequired.code());
-        let joined = self.latest(&request.with_member_id(told.member_id));
+        let first = self.latest(&request);
+        assert_eq!(first.error_code, ResponseError::MemberIdRequired.code());
+        let joined = self.latest(&request.with_member_id(first.member_id));
         assert_eq!((joined.error_code, joined.generation_id), (0, 1));
         assert_eq!(joined.leader, joined.member_id);
         assert_eq!(joined.members.len(), 1);

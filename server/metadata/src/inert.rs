@@ -12,14 +12,14 @@ use super::MetadataError;
 /// Says once of each kind that it is kept and not acted on.
 #[derive(Debug, Default)]
 pub struct InertNotices {
-    told: BTreeSet<InertKind>,
+    logged: BTreeSet<InertKind>,
 }
 
 impl InertNotices {
     /// Looks at a new image; returns the kinds that were logged now.
     pub fn on_image(&mut self, image: &ClusterImage) -> Vec<InertKind> {
         let kinds = image.inert_kinds().into_iter();
-        let new: Vec<InertKind> = kinds.filter(|kind| self.told.insert(*kind)).collect();
+        let new: Vec<InertKind> = kinds.filter(|kind| self.logged.insert(*kind)).collect();
         for kind in &new {
             let what = name(*kind);
             match kind {

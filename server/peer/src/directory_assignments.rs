@@ -62,7 +62,7 @@ async fn report(
         let response = match channel.call(&request).await {
             Ok(response) => response,
             Err(error) => {
-                tracing::warn!(%error, "the controller does not hear where replicas lie, telling it again");
+                tracing::warn!(%error, "cannot send the directories of replicas to the controller, retrying");
                 return false;
             }
         };
@@ -80,13 +80,13 @@ async fn report(
             tracing::warn!(
                 error_code,
                 ?error,
-                "the controller does not take where replicas lie, telling it again"
+                "the controller refused the directories of replicas, retrying"
             );
             return false;
         }
         tracing::info!(
             replicas = assignments.len(),
-            "told the controller where replicas lie"
+            "sent the directories of replicas to the controller"
         );
     }
     true

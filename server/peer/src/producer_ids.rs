@@ -16,7 +16,7 @@ pub enum ProducerIdError {
     #[error(transparent)]
     Channel(#[from] ChannelError),
     /// The controller returns no block.
-    #[error("the controller gives no block of producer ids: {0}")]
+    #[error("the controller returned no block of producer ids: {0}")]
     Refused(String),
 }
 

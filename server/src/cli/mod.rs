@@ -199,7 +199,7 @@ impl Called {
             }
             _ => {
                 let prefix = if is_tool { "" } else { "highwater: " };
-                let text = wrong_arguments::told(error, &self.program());
+                let text = wrong_arguments::usage_error(error, &self.program());
                 let _ = write!(std::io::stderr().lock(), "{prefix}{text}");
             }
         }
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_told_once() {
+    fn a_cause_is_printed_once() {
         let cause = std::io::Error::other("disk gone");
         let error = anyhow::Error::new(highwater_storage::StorageError::io("open", "/x", cause));
         assert_eq!(in_full(&error), "open /x: disk gone");

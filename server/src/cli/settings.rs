@@ -69,18 +69,18 @@ impl SettingsArguments {
             text.split_once('=')
                 .is_some_and(|(key, _)| key.trim() == wrong)
         });
-        let gives_it = |variable: &&(String, String)| {
+        let sets_key = |variable: &&(String, String)| {
             environment_properties([(*variable).clone()])
                 .iter()
                 .any(|(key, _)| key == wrong)
         };
-        let variable = variables.iter().find(gives_it)?;
+        let variable = variables.iter().find(sets_key)?;
         (!is_overridden).then(|| variable.0.clone())
     }
 }
 
 /// Whether a variable of this name gives a configuration key.
-pub(super) fn gives_a_key(name: &OsStr) -> bool {
+pub(super) fn is_config_variable(name: &OsStr) -> bool {
     name.as_encoded_bytes()
         .starts_with(VARIABLE_PREFIX.as_bytes())
 }
@@ -91,10 +91,10 @@ fn text_variables(
 ) -> Result<Vec<(String, String)>, ConfigError> {
     let mut texts = Vec::new();
     for (name, value) in variables {
-        let gives_a_key = gives_a_key(&name);
+        let is_config_variable = is_config_variable(&name);
         match (name.into_string(), value.into_string()) {
             (Ok(name), Ok(value)) => texts.push((name, value)),
-            (Ok(name), Err(_)) if gives_a_key => {
+            (Ok(name), Err(_)) if is_config_variable => {
                 return Err(ConfigError::VariableIsNotText(name));
             }
             _ => {}

@@ -33,7 +33,7 @@ fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
     let (config, notices) = arguments.settings.load(std::env::vars_os())?;
     let config = Arc::new(config);
     for notice in &notices {
-        tell(notice);
+        log_notice(notice);
     }
     runtime::raise_open_file_limit();
     let cluster_id = arguments
@@ -47,7 +47,7 @@ fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
     Ok(code)
 }
 
-fn tell(notice: &ConfigNotice) {
+fn log_notice(notice: &ConfigNotice) {
     match notice {
         ConfigNotice::NoCounterpart { .. } => tracing::info!("{notice}"),
         _ => tracing::warn!("{notice}"),

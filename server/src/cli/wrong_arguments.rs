@@ -5,7 +5,7 @@ use std::error::Error as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// The sentence, and a line that points at the help of `program`.
-pub(super) fn told(error: &clap::Error, program: &str) -> String {
+pub(super) fn usage_error(error: &clap::Error, program: &str) -> String {
     let sentence = kafkas_words(error).unwrap_or_else(|| first_paragraph(error));
     format!("{sentence}\nTry '{program} --help'.\n")
 }
@@ -90,12 +90,12 @@ fn in_brackets(argument: &str) -> String {
 mod tests {
     use super::*;
 
-    fn told_of(arguments: &[&str]) -> String {
+    fn error_of(arguments: &[&str]) -> String {
         let words = ["highwater"].iter().chain(arguments);
         let error = crate::cli::definition()
             .try_get_matches_from(words)
             .expect_err("wrong");
-        let text = told(&error, "kafka-topics.sh");
+        let text = usage_error(&error, "kafka-topics.sh");
         let sentence = text.strip_suffix("\nTry 'kafka-topics.sh --help'.\n");
         sentence.expect("a hint").to_owned()
     }
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn what_kafkas_tools_have_words_for_is_said_in_them() {
         const SERVER: [&str; 2] = ["--bootstrap-server", "a:1"];
-        let topics = |more: &[&str]| told_of(&[&["topics"], &SERVER[..], more].concat());
+        let topics = |more: &[&str]| error_of(&[&["topics"], &SERVER[..], more].concat());
         assert_eq!(topics(&["--nope"]), "nope is not a recognized option");
         assert_eq!(
             topics(&["--topics"]),
@@ -114,30 +114,30 @@ mod tests {
             topics(&["--partitions", "x"]),
             "Cannot parse argument 'x' of option partitions: invalid digit found in string"
         );
-        let producer = |more: &[&str]| told_of(&[&["console-producer"], more].concat());
+        let producer = |more: &[&str]| error_of(&[&["console-producer"], more].concat());
         assert_eq!(producer(&SERVER), "Missing required argument \"[topic]\"");
         assert_eq!(
             producer(&["--property", "a=b", "--reader-property", "c=d"]),
             "Option \"[property]\" can't be used with option \"[reader-property]\""
         );
         assert_eq!(
-            told_of(&["reassign-partitions", "--list"]),
+            error_of(&["reassign-partitions", "--list"]),
             "Missing required argument \"[bootstrap-server]\" or \"[bootstrap-controller]\""
         );
     }
 
     #[test]
     fn all_else_is_the_parsers_sentence_in_one_line() {
-        assert_eq!(told_of(&["strat"]), "unrecognized subcommand 'strat'");
+        assert_eq!(error_of(&["strat"]), "unrecognized subcommand 'strat'");
         assert_eq!(
-            told_of(&["start", "a", "b"]),
+            error_of(&["start", "a", "b"]),
             "unexpected argument 'b' found"
         );
         assert_eq!(
-            told_of(&["completions"]),
+            error_of(&["completions"]),
             "Missing required argument \"[SHELL]\""
         );
-        let shells = told_of(&["completions", "csh"]);
+        let shells = error_of(&["completions", "csh"]);
         assert!(
             shells.starts_with("Cannot parse argument 'csh' of option SHELL: one of bash, "),
             "{shells}"

@@ -54,8 +54,8 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn to(address: SocketAddr) -> Self {
         let stream = TcpStream::connect(address).unwrap();
-        let patience = Some(Duration::from_secs(30));
-        stream.set_read_timeout(patience).unwrap();
+        let timeout = Some(Duration::from_secs(30));
+        stream.set_read_timeout(timeout).unwrap();
         Client { stream, next_id: 1 }
     }
 

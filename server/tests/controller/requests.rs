@@ -6,7 +6,7 @@ use super::*;
 fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
     let dir = tempfile::tempdir().unwrap();
     let node = Node::on(dir.path());
-    let told = |address| {
+    let apis_of = |address| {
         let software = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("test"))
             .with_client_software_version(StrBytes::from_static_str("1"));
@@ -15,7 +15,7 @@ fn each_kind_of_listener_serves_its_own_apis_and_says_so() {
         let keys = response.api_keys.iter().map(|api| api.api_key);
         keys.collect::<Vec<_>>()
     };
-    let (clients, controller) = (told(node.clients), told(node.controller));
+    let (clients, controller) = (apis_of(node.clients), apis_of(node.controller));
     let only_controller = [56, 58, 59, 62, 63, 67, 70, 73];
     for key in only_controller {
         assert!(controller.contains(&key), "{key}");
@@ -67,8 +67,8 @@ fn a_fetch_of_the_metadata_waits_for_what_comes_and_says_where_logs_differ() {
     // Who does not know the high watermark is told at once (version 18).
     let mut request = observer.request(20_000);
     request.topics[0].partitions[0].high_watermark = observer.next_offset - 1;
-    let told = observer.take(client.call(&request, 18));
-    assert_eq!(told.high_watermark, observer.next_offset);
+    let fetched = observer.take(client.call(&request, 18));
+    assert_eq!(fetched.high_watermark, observer.next_offset);
 
     let refusal = |client: &mut Client, change: &dyn Fn(&mut FetchRequest)| {
         let mut request = observer.request(0);

@@ -200,7 +200,7 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         ),
         (
             "highwater_replica_truncations",
-            "Times that a follower cut its log where the leader's diverges.",
+            "Times that a follower truncated its log where the leader's diverges.",
             &metrics.truncations,
         ),
     ] {

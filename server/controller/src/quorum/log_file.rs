@@ -318,7 +318,7 @@ impl LogFile {
         tracing::warn!(path = %self.path.display(), position = self.end, bytes = rest.len(), "cutting off a record that was not written whole");
         self.file
             .set_len(self.end)
-            .map_err(|error| StorageError::io("cut", &self.path, error))?;
+            .map_err(|error| StorageError::io("truncate", &self.path, error))?;
         self.reserved = self.end;
         Ok(())
     }

@@ -187,9 +187,9 @@ fn vote_and_last_entry_are_reported_while_the_disk_is_written_and_are_those_of_t
     let path = dir.path().join("quorum-log");
     let mut store = LogStore::open(&path, Durability::Always).expect("opened");
     // From another thread, as the answer to a pre-vote is: one that waited for the disk would not come.
-    let told = |store: &LogStore| {
+    let summary_of = |store: &LogStore| {
         let asking = store.clone();
-        let (update_summary, told) = std::sync::mpsc::channel();
+        let (update_summary, received) = std::sync::mpsc::channel();
         store.while_it_is_written(|| {
             std::thread::spawn(move || {
                 update_summary.send((
@@ -198,26 +198,27 @@ fn vote_and_last_entry_are_reported_while_the_disk_is_written_and_are_those_of_t
                     asking.may_lack_entries(),
                 ))
             });
-            told.recv_timeout(Duration::from_secs(30))
+            received
+                .recv_timeout(Duration::from_secs(30))
                 .expect("it does not wait for the disk")
         })
     };
     block_on(async {
-        assert_eq!(told(&store), (None, None, false));
+        assert_eq!(summary_of(&store), (None, None, false));
         let vote = Vote::new(1, 2);
         store.begin(blank(0, 0), vote, true).expect("begun");
-        assert_eq!(told(&store), (Some(vote), Some(log_id(0, 0)), true));
+        assert_eq!(summary_of(&store), (Some(vote), Some(log_id(0, 0)), true));
         store.set_up_to_date().expect("noted");
-        assert_eq!(told(&store), (Some(vote), Some(log_id(0, 0)), false));
+        assert_eq!(summary_of(&store), (Some(vote), Some(log_id(0, 0)), false));
         let vote = Vote::new(2, 1);
         store.save_vote(&vote).await.expect("saved");
         let entries = [blank(2, 1), blank(2, 2), blank(2, 3)];
         store.blocking_append(entries).await.expect("appended");
-        assert_eq!(told(&store), (Some(vote), Some(log_id(2, 3)), false));
+        assert_eq!(summary_of(&store), (Some(vote), Some(log_id(2, 3)), false));
         store.truncate(log_id(2, 3)).await.expect("truncated");
-        assert_eq!(told(&store), (Some(vote), Some(log_id(2, 2)), false));
+        assert_eq!(summary_of(&store), (Some(vote), Some(log_id(2, 2)), false));
         store.purge(log_id(2, 2)).await.expect("purged");
-        assert_eq!(told(&store), (Some(vote), Some(log_id(2, 2)), false));
+        assert_eq!(summary_of(&store), (Some(vote), Some(log_id(2, 2)), false));
     });
 }
 

@@ -147,8 +147,8 @@ impl LeaderEndpoint for PeerEndpoint {
             let client = self.client()?;
             let asked =
                 request::list_offset(self.shared.replica, &partition, current_leader_epoch, which);
-            let told = client.call(&asked).await;
-            response::list_offset(told.map_err(|error| disconnected(&error))?, &partition)
+            let answer = client.call(&asked).await;
+            response::list_offset(answer.map_err(|error| disconnected(&error))?, &partition)
         })
     }
 
@@ -172,11 +172,11 @@ impl LeaderEndpoint for PeerEndpoint {
                 current_leader_epoch,
                 epoch,
             );
-            let told = client
+            let answer = client
                 .call_within(request::OFFSET_FOR_LEADER_EPOCH_VERSIONS, |_| asked)
                 .await;
-            let (_, told) = told.map_err(|error| disconnected(&error))?;
-            response::end_offset_for_epoch(told, &partition)
+            let (_, answer) = answer.map_err(|error| disconnected(&error))?;
+            response::end_offset_for_epoch(answer, &partition)
         })
     }
 }

@@ -92,16 +92,16 @@ pub(super) fn list_offset(
     response: ListOffsetsResponse,
     partition: &TopicIdPartition,
 ) -> Result<Result<i64, LeaderError>, LeaderEndpointError> {
-    let told = response
+    let entry = response
         .topics
         .into_iter()
         .filter(|topic| **topic.name == *partition.topic_partition.topic)
         .flat_map(|topic| topic.partitions)
-        .find(|told| told.partition_index == partition.topic_partition.partition)
+        .find(|entry| entry.partition_index == partition.topic_partition.partition)
         .ok_or_else(|| left_out(partition))?;
-    Ok(match refusal(told.error_code) {
+    Ok(match refusal(entry.error_code) {
         Some(error) => Err(error),
-        None => Ok(told.offset),
+        None => Ok(entry.offset),
     })
 }
 
@@ -109,19 +109,19 @@ pub(super) fn end_offset_for_epoch(
     response: OffsetForLeaderEpochResponse,
     partition: &TopicIdPartition,
 ) -> Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError> {
-    let told = response
+    let entry = response
         .topics
         .into_iter()
         .filter(|topic| **topic.topic == *partition.topic_partition.topic)
         .flat_map(|topic| topic.partitions)
-        .find(|told| told.partition == partition.topic_partition.partition)
+        .find(|entry| entry.partition == partition.topic_partition.partition)
         .ok_or_else(|| left_out(partition))?;
-    let is_known = told.end_offset != NONE && i64::from(told.leader_epoch) != NONE;
-    Ok(match refusal(told.error_code) {
+    let is_known = entry.end_offset != NONE && i64::from(entry.leader_epoch) != NONE;
+    Ok(match refusal(entry.error_code) {
         Some(error) => Err(error),
         None => Ok(is_known.then_some(EpochEnd {
-            epoch: LeaderEpoch(told.leader_epoch),
-            end_offset: told.end_offset,
+            epoch: LeaderEpoch(entry.leader_epoch),
+            end_offset: entry.end_offset,
         })),
     })
 }

@@ -154,7 +154,7 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
         }
     })
     .await;
-    let told = fixture(leader.port)
+    let reply = fixture(leader.port)
         .endpoint
         .fetch(fetch_request())
         .await
@@ -184,11 +184,11 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
     assert_eq!((first.log_start_offset, first.high_watermark), (2, 5));
     assert_eq!(asked.forgotten_topics_data[0].partitions, [0, 1]);
 
-    assert_eq!(told.session_id, 77);
-    let answers: Vec<_> = told
+    assert_eq!(reply.session_id, 77);
+    let answers: Vec<_> = reply
         .partitions
         .into_iter()
-        .map(|told| (told.topic_id.0.as_u128(), told.partition, told.answer))
+        .map(|reply| (reply.topic_id.0.as_u128(), reply.partition, reply.answer))
         .collect();
     assert_eq!(answers.len(), 3);
     let fetched = FetchedRecords {
@@ -234,7 +234,7 @@ async fn the_ends_of_a_log_are_asked_for_as_a_replica() {
         let asked = received.body::<ListOffsetsRequest>();
         assert_eq!((asked.replica_id.0, asked.isolation_level), (101, 0));
         let partition = &asked.topics[0].partitions[0];
-        let told = ListOffsetsPartitionResponse::default()
+        let reply = ListOffsetsPartitionResponse::default()
             .with_partition_index(partition.partition_index)
             .with_error_code(if partition.current_leader_epoch == 3 {
                 0
@@ -244,7 +244,7 @@ async fn the_ends_of_a_log_are_asked_for_as_a_replica() {
             .with_offset(partition.timestamp * 100);
         let topic = ListOffsetsTopicResponse::default()
             .with_name(asked.topics[0].name.clone())
-            .with_partitions(vec![told]);
+            .with_partitions(vec![reply]);
         received.answer(&ListOffsetsResponse::default().with_topics(vec![topic]))
     })
     .await;
@@ -271,7 +271,7 @@ async fn the_end_of_an_epoch_may_be_unknown() {
         assert_eq!(asked.replica_id.0, 101);
         let partition = &asked.topics[0].partitions[0];
         let is_known = partition.leader_epoch > 0;
-        let told = LeaderEpochEnd::default()
+        let reply = LeaderEpochEnd::default()
             .with_partition(partition.partition)
             .with_leader_epoch(if is_known {
                 partition.leader_epoch - 1
@@ -281,7 +281,7 @@ async fn the_end_of_an_epoch_may_be_unknown() {
             .with_end_offset(if is_known { 40 } else { -1 });
         let topic = OffsetForLeaderTopicResult::default()
             .with_topic(TopicName(StrBytes::from_static_str("topic-1")))
-            .with_partitions(vec![told]);
+            .with_partitions(vec![reply]);
         received.answer(&OffsetForLeaderEpochResponse::default().with_topics(vec![topic]))
     })
     .await;

@@ -39,7 +39,7 @@ pub enum LifecycleEnded {
 pub struct BrokerLifecycle {
     lifecycle: Mutex<Lifecycle>,
     /// Something was reported that may make a request due.
-    told: Notify,
+    wake: Notify,
     state: watch::Sender<BrokerState>,
     session_end: watch::Sender<Option<Instant>>,
     /// Why the registration was refused last.
@@ -64,7 +64,7 @@ impl BrokerLifecycle {
             state: watch::Sender::new(lifecycle.state()),
             session_end: watch::Sender::new(None),
             lifecycle: Mutex::new(lifecycle),
-            told: Notify::new(),
+            wake: Notify::new(),
             refusal: Mutex::new("no controller answered".into()),
             started: clock::now(),
         })
@@ -107,15 +107,15 @@ impl BrokerLifecycle {
 
     /// Tells the life cycle something from outside of [`run`](Self::run).
     fn notify<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
-        let told = self.update(notify);
-        self.told.notify_one();
-        told
+        let result = self.update(notify);
+        self.wake.notify_one();
+        result
     }
 
     /// Tells the life cycle something, and those who wait what that makes of the state.
     fn update<R>(&self, notify: impl FnOnce(&mut Lifecycle, i64) -> R) -> R {
         let mut lifecycle = self.lifecycle.lock();
-        let told = notify(&mut lifecycle, self.now_ms());
+        let result = notify(&mut lifecycle, self.now_ms());
         let now = lifecycle.state();
         let end = lifecycle.session_end_ms().map(|ms| self.instant(ms));
         self.session_end.send_if_modified(|known| {
@@ -134,7 +134,7 @@ impl BrokerLifecycle {
             }
             before != now
         });
-        told
+        result
     }
 
     /// The broker was registered by other means than [`run`](Self::run), which goes on from there.
@@ -248,7 +248,7 @@ impl BrokerLifecycle {
                     self.on_outcome(outcome, &controller);
                 }
                 () = due => {}
-                () = self.told.notified() => {}
+                () = self.wake.notified() => {}
                 // The sender lives as long as the controller's handle.
                 _ = offset.changed() => {}
             }

@@ -391,7 +391,7 @@ impl Observer {
     ) -> Result<(), ObserverError> {
         if id.end_offset <= self.uncommitted.committed_end() {
             return Err(ObserverError::CommittedLost(format!(
-                "the leader gives a snapshot up to offset {}, but everything before {} is committed",
+                "the leader sent a snapshot up to offset {}, but everything before {} is committed",
                 id.end_offset,
                 self.uncommitted.committed_end()
             )));

@@ -328,7 +328,7 @@ mod tests {
     #[test]
     fn what_the_leader_does_not_have_is_dropped_epoch_by_epoch() {
         let before = held(10, &[(10, 2, 3), (12, 1, 5), (13, 3, 5), (16, 1, 7)]);
-        let cut = |epoch, end_offset| {
+        let truncate = |epoch, end_offset| {
             let mut held = before.clone();
             held.truncate_at_divergence(epoch, end_offset).unwrap();
             assert_eq!(
@@ -337,11 +337,11 @@ mod tests {
             );
             (held.end_offset(), held.last_epoch())
         };
-        assert_eq!(cut(7, 20), (17, 7), "the leader has more");
-        assert_eq!(cut(6, 20), (16, 5), "we have nothing of epoch 6");
-        assert_eq!(cut(5, 13), (13, 5));
-        assert_eq!(cut(5, 14), (13, 5), "batches go as a whole");
-        assert_eq!(cut(4, 12), (12, 3));
+        assert_eq!(truncate(7, 20), (17, 7), "the leader has more");
+        assert_eq!(truncate(6, 20), (16, 5), "we have nothing of epoch 6");
+        assert_eq!(truncate(5, 13), (13, 5));
+        assert_eq!(truncate(5, 14), (13, 5), "batches go as a whole");
+        assert_eq!(truncate(4, 12), (12, 3));
         let mut held = before;
         held.truncate_at_divergence(1, 10).unwrap();
         assert!(held.is_empty());

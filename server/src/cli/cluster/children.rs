@@ -12,7 +12,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 
 use super::plan::NodePlan;
-use crate::cli::settings::gives_a_key;
+use crate::cli::settings::is_config_variable;
 
 /// What the line that a node prints when it is ready contains.
 const READY_MARK: &str = " is ready on ";
@@ -111,7 +111,7 @@ fn command(
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0);
-    for name in variables.filter(|name| gives_a_key(name)) {
+    for name in variables.filter(|name| is_config_variable(name)) {
         command.env_remove(name);
     }
     command

@@ -184,7 +184,7 @@ impl World {
     }
 
     fn say(&self, text: String) {
-        self.tell(Event::new(Kind::Control, text, ""));
+        self.add_event(Event::new(Kind::Control, text, ""));
     }
 
     fn topic(&self) -> Result<String, String> {
@@ -251,7 +251,7 @@ impl World {
             isr,
         };
         if let Outcome::Refused(error) = &produced.outcome {
-            self.tell(self.refusal(&produced, error));
+            self.add_event(self.refusal(&produced, error));
         }
         self.on_produced(produced);
     }

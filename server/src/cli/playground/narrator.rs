@@ -18,7 +18,7 @@ pub(super) enum Kind {
     HighWatermark,
     /// Something old was refused.
     Fenced,
-    /// A log was cut.
+    /// A log was truncated.
     Truncated,
     /// A produce was refused.
     Refused,
@@ -226,17 +226,17 @@ pub(super) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
             let (from, to) = (field("log_end_offset"), field("offset"));
             let text = if from == to {
                 format!(
-                    "{node} has nothing to cut: up to its log end {to} the leader of epoch {epoch} has the same."
+                    "{node} has nothing to truncate: up to its log end {to} the leader of epoch {epoch} has the same."
                 )
             } else {
                 format!(
-                    "{node} cuts its log from {from} to {to}: there the leader's log of epoch {epoch} goes another way."
+                    "{node} truncates its log from {from} to {to}: there the leader's log of epoch {epoch} goes another way."
                 )
             };
             Event::new(
                 Kind::Truncated,
                 text,
-                "Followers cut where the leader epochs diverge, never at their high watermark.",
+                "Followers truncate where the leader epochs diverge, never at their high watermark.",
             )
         }
         // The playground's own, which it tells itself, or which are of no interest.

@@ -51,7 +51,7 @@ async fn look(world: &Arc<World>) {
         events
     };
     for event in events {
-        world.tell(event);
+        world.add_event(event);
     }
 }
 

@@ -162,7 +162,7 @@ impl World {
     }
 
     /// Adds a line.
-    pub(super) fn tell(&self, event: Event) {
+    pub(super) fn add_event(&self, event: Event) {
         let mut state = self.state.lock();
         let now = Instant::now();
         if let Some((_, when, last)) = state.events.back_mut()
@@ -172,11 +172,11 @@ impl World {
             *last = merged;
             return;
         }
-        let told = state.events.iter().rev().take(20);
+        let recent = state.events.iter().rev().take(20);
         let is_again = |(_, when, known): &(u64, Instant, Event)| {
             *known == event && now.duration_since(*when) < TOLD_AGAIN
         };
-        if matches!(event.kind, Kind::Fenced | Kind::Refused) && told.into_iter().any(is_again) {
+        if matches!(event.kind, Kind::Fenced | Kind::Refused) && recent.into_iter().any(is_again) {
             return;
         }
         let number = state.events_in_all;
@@ -201,7 +201,7 @@ impl World {
             return;
         }
         if let Some(event) = narrator::of_log(&name, line, &topic) {
-            self.tell(event);
+            self.add_event(event);
         }
     }
 

@@ -1,4 +1,4 @@
-//! m2 is not lost: a follower that comes back cuts its log where the leader epochs diverge, not at its high watermark.
+//! m2 is not lost: a follower that comes back truncates its log where the leader epochs diverge, not at its high watermark.
 
 use super::super::action::Action;
 use super::{Check, Lesson, Seen, Step, when};
@@ -8,7 +8,7 @@ const RECORD: &str = "m2";
 pub(super) static LESSON: Lesson = Lesson {
     name: "epoch-truncation",
     title: "Leader epochs save m2",
-    about: "Before Kafka 0.11 a follower that came back cut its log at its high watermark, and a record that both replicas \
+    about: "Before Kafka 0.11 a follower that came back truncated its log at its high watermark, and a record that both replicas \
             had could vanish. Two replicas, B1 and B2, and the record m2: watch it through two crashes.",
     lag_ms: 120_000,
     replicas: &[1, 2],
@@ -92,10 +92,10 @@ pub(super) static LESSON: Lesson = Lesson {
             },
         },
         Step {
-            title: "It comes back, and does not cut m2",
-            text: "By the old rule broker 1 would cut its log at its high watermark, 2, and throw m2 away, to fetch it \
+            title: "It comes back, and keeps m2",
+            text: "By the old rule broker 1 would truncate its log at its high watermark, 2, and throw m2 away, to fetch it \
                    again. By the rule of epochs it asks: my last record is of epoch 0 and my log ends at 3. Broker 2's \
-                   log of epoch 0 ends at 3 too: nothing diverges, nothing is cut.",
+                   log of epoch 0 ends at 3 too: nothing diverges, nothing is truncated.",
             acts: || vec![Action::Start { broker: 1 }],
             check: |seen| {
                 let kept = seen.now.broker(1).is_some_and(|broker| broker.has(RECORD));

@@ -70,7 +70,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "The old leader comes back",
             text: "Broker 1 starts on the data that it has and finds that it follows now. Its first fetch names its log \
                    end and the epoch of its last record. If the new leader's log of that epoch ends earlier, the answer \
-                   says where, and broker 1 cuts there (this is what the OffsetForLeaderEpoch request was made for; \
+                   says where, and broker 1 truncates there (this is what the OffsetForLeaderEpoch request was made for; \
                    today it is part of Fetch). Then it fetches what it lacks and joins the ISR.",
             acts: || vec![Action::Start { broker: 1 }],
             check: |seen| {

@@ -134,7 +134,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "Healed: the dirty writes go",
             text: "The links are whole, and nothing is written. Broker 1 hears of the new leader epoch and becomes a \
                    follower. Its fetch names offset and epoch of what it has last, the leader answers where that epoch \
-                   ended, and broker 1 cuts the dirty records off and fetches the clean ones. They were acknowledged with \
+                   ended, and broker 1 truncates the dirty records and fetches the clean ones. They were acknowledged with \
                    acks=1, which promised no more than this.",
             acts: || vec![Action::Heal],
             check: |seen| {

@@ -72,15 +72,17 @@ pub fn command(tool: &str) -> Result<Command> {
 /// # Errors
 /// When no JVM can be had or the tool does not end in time.
 pub fn run(tool: &str, args: &[&str], input: &[u8]) -> Result<ToolRun> {
-    static POOL: Pool = Pool {
-        state: Mutex::new((Vec::new(), 0)),
-        freed: Condvar::new(),
-    };
-    let class = main_class(tool)?;
-    let mut jvm = POOL.take()?;
-    let result = jvm.run(class, args, input);
-    POOL.give_back(result.is_ok().then_some(jvm));
-    result.with_context(|| format!("{tool} {args:?}"))
+    static POOL: Pool = Pool::new();
+    POOL.run(main_class(tool)?, args, input)
+}
+
+/// Runs one command of the Java test client in a JVM that is kept for the next.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_client(args: &[&str]) -> Result<ToolRun> {
+    static POOL: Pool = Pool::new();
+    POOL.run("Client", args, b"")
 }
 
 /// Replaces what differs from run to run by `*`: what follows each `marker` up to the next character that ends a word.
@@ -119,6 +121,20 @@ struct Pool {
 }
 
 impl Pool {
+    const fn new() -> Self {
+        Self {
+            state: Mutex::new((Vec::new(), 0)),
+            freed: Condvar::new(),
+        }
+    }
+
+    fn run(&self, class: &str, args: &[&str], input: &[u8]) -> Result<ToolRun> {
+        let mut jvm = self.take()?;
+        let result = jvm.run(class, args, input);
+        self.give_back(result.is_ok().then_some(jvm));
+        result.with_context(|| format!("{class} {args:?}"))
+    }
+
     fn take(&self) -> Result<Jvm> {
         let mut state = self
             .state

@@ -68,9 +68,18 @@ pub(crate) fn succeed(command: &Command) -> String {
 /// Runs one command of a client program and returns the lines of JSON that it prints.
 #[track_caller]
 pub(crate) fn run(client: Client, broker: &Broker, command: &str, args: &[&str]) -> Vec<Value> {
-    let mut program = client.command().unwrap_or_else(|error| panic!("{error:#}"));
-    program.arg(command).arg(broker.bootstrap()).args(args);
-    succeed(&program)
+    let bootstrap = broker.bootstrap();
+    let args = [&[command, &bootstrap], args].concat();
+    // Starting a JVM costs far more than these commands do.
+    let printed = if client == Client::Java && matches!(command, "produce" | "consume") {
+        let run = java_tools::run_client(&args).unwrap_or_else(|error| panic!("{error:#}"));
+        assert_eq!(run.status, 0, "{args:?}:\n{}\n{}", run.out, run.err);
+        run.out
+    } else {
+        let mut program = client.command().unwrap_or_else(|error| panic!("{error:#}"));
+        succeed(program.args(args))
+    };
+    printed
         .lines()
         .filter(|line| line.starts_with('{'))
         .map(|l| serde_json::from_str(l).unwrap())

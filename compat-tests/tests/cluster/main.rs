@@ -3,6 +3,7 @@
 //! `BROKER=highwater|kafka|both` selects. Clusters of Highwater run side by side, those of Apache Kafka one at a time.
 
 mod acks_table;
+mod controller_quorum;
 mod controller_requests;
 mod disks;
 mod elections;
@@ -14,7 +15,6 @@ mod isr_proposals;
 mod librdkafka;
 mod mixed;
 mod producers;
-mod quorum;
 mod refusals;
 mod registration;
 mod replicas;

@@ -105,10 +105,6 @@ fn what_finds_no_leader_is_given_up_alike() {
             assert_eq!(failures(&java), expected, "{java:?}");
             assert_eq!(failures(&own), expected, "{own:?}");
         };
-        std::thread::scope(|scope| {
-            scope.spawn(|| give_up("lost"));
-            give_up("dead");
-        });
         let args = [
             "--topic",
             "lost",
@@ -120,11 +116,17 @@ fn what_finds_no_leader_is_given_up_alike() {
         let args = [&args[..], &["--record-size", "800", "--command-property"]].concat();
         let hasty = ["delivery.timeout.ms=4000", "request.timeout.ms=1000"];
         let tight = ["buffer.memory=1000", "batch.size=100", "max.block.ms=1000"];
-        for properties in [&hasty[..], &[&hasty[..], &tight].concat()] {
+        let perf_test = |properties: &[&str]| {
             let args = [&args[..], properties].concat();
             let both = both_recorded_via(&golden, &bootstrap, "producer-perf-test", &args);
             assert_eq!(both.same_failures(failures).len(), 3);
-        }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| give_up("lost"));
+            scope.spawn(|| give_up("dead"));
+            perf_test(&hasty);
+            perf_test(&[&hasty[..], &tight].concat());
+        });
     });
 }
 

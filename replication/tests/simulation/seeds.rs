@@ -6,8 +6,8 @@ use super::report::report;
 use super::run::{Failure, Simulation, Statistics};
 use crate::model::rules::Rule;
 
-/// How many seeds run unless the environment says otherwise.
-const SEEDS: u64 = 2_000;
+/// How many seeds run unless the environment says otherwise, as it does in `.ci/run`.
+const SEEDS: u64 = 400;
 
 /// After so many failures a thread runs no more seeds.
 const MAX_FAILURES: usize = 10;

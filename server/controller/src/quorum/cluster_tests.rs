@@ -300,10 +300,17 @@ fn no_answered_request_is_lost_under_kills_and_cuts() {
         .ok()
         .and_then(|text| text.parse().ok())
         .unwrap_or(2);
-    for seed in 0..seeds {
-        let answered = support::chaos(seed, Duration::from_secs(12));
-        assert!(answered > 0, "seed {seed}: nothing was answered");
-    }
+    let run_every_second_seed = |first| {
+        for seed in (first..seeds).step_by(2) {
+            let answered = support::chaos(seed, Duration::from_secs(12));
+            assert!(answered > 0, "seed {seed}: nothing was answered");
+        }
+    };
+    // A run mostly waits for timeouts.
+    std::thread::scope(|scope| {
+        scope.spawn(|| run_every_second_seed(0));
+        run_every_second_seed(1);
+    });
 }
 
 #[test]

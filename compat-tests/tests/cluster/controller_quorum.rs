@@ -1,4 +1,6 @@
 //! The quorum of controllers, with and without a majority.
+//!
+//! One test waits for a minute. Tests start in the order of their names, so this module's name should sort early.
 
 use std::time::Duration;
 

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::hash::{BuildHasher as _, RandomState};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{LazyLock, Mutex, PoisonError};
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use socket2::{Domain, Socket, Type};
 
 /// Limit for a start or a clean stop: generous, since a JVM may share two cores with a build.
 pub(crate) const START_LIMIT: Duration = Duration::from_secs(240);
@@ -196,8 +198,15 @@ pub fn free_port() -> Result<u16> {
         LazyLock::new(|| Mutex::new(Ports::beginning_anywhere()));
     let mut ports = PORTS.lock().unwrap_or_else(PoisonError::into_inner);
     let mut free = ports.by_ref().take(1000);
-    free.find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok())
+    free.find(|port| try_bind(*port).is_ok())
         .context("no free port on 127.0.0.1")
+}
+
+/// Does not listen: a child that another thread is just starting would inherit the listener and block the port.
+fn try_bind(port: u16) -> std::io::Result<()> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&SocketAddr::from(([127, 0, 0, 1], port)).into())
 }
 
 /// The ports from 12,000 on, each once and none beside the one before.

@@ -3,7 +3,8 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
 use highwater::api::table::Dispatched;
@@ -97,6 +98,14 @@ fn without_descriptors_clients_are_turned_away_and_served_again_when_there_are_s
     assert!(is_served(&mut first), "a connection that was there goes on");
 
     drop(streams);
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while metrics.connections.load(Ordering::Relaxed) > 1 {
+        assert!(
+            Instant::now() < deadline,
+            "the server keeps closed connections"
+        );
+        std::thread::sleep(Duration::from_millis(10));
+    }
     let mut late = late.into_iter().map(|socket| connect(socket, address));
     assert!(late.any(|mut stream| is_served(&mut stream)));
     setrlimit(Resource::Nofile, before).unwrap();

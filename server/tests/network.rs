@@ -393,7 +393,7 @@ fn requests_in_flight_are_bounded() {
 #[test]
 fn an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_handler_runs() {
     let config = NetworkConfig {
-        connections_max_idle: Some(Duration::from_millis(200)),
+        connections_max_idle: Some(Duration::from_secs(1)),
         ..NetworkConfig::default()
     };
     let served = Served::with(config);

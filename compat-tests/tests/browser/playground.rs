@@ -7,7 +7,7 @@ use std::time::Duration;
 use compat_tests::process::eventually;
 use rustix::process::Signal;
 
-use crate::support::{Playground, command, processes_with};
+use crate::support::{Playground, command, lock_ports, processes_with};
 
 /// Time to stop three brokers and a controller.
 const STOP: Duration = Duration::from_secs(40);
@@ -82,6 +82,7 @@ fn refused(arguments: &[&str]) -> String {
 
 #[test]
 fn ports_in_use_and_folders_that_are_not_empty_are_refused_in_a_sentence() {
+    let _ports = lock_ports();
     let (first, _page) = loop {
         let first = compat_tests::process::free_port().unwrap();
         if let Ok(taken) = TcpListener::bind(("127.0.0.1", first + 7)) {

@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -17,6 +17,12 @@ use tempfile::TempDir;
 const START: Duration = Duration::from_secs(60);
 /// Where to put screenshots, relative to the project's root; without it there are none.
 const SCREENSHOTS: &str = "HIGHWATER_SCREENSHOTS";
+
+/// One test takes ports at a time: a playground picks them before its brokers bind them.
+pub(crate) fn lock_ports() -> MutexGuard<'static, ()> {
+    static PORTS: Mutex<()> = Mutex::new(());
+    PORTS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// A running playground.
 pub(crate) struct Playground {
@@ -32,9 +38,7 @@ pub(crate) struct Playground {
 impl Playground {
     /// Starts one on free ports.
     pub(crate) fn start() -> Self {
-        // One start at a time: a playground picks its ports before its brokers bind them.
-        static STARTING: Mutex<()> = Mutex::new(());
-        let _starting = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
+        let _ports = lock_ports();
         let temporary = tempfile::tempdir().expect("a folder");
         let log = temporary.path().join("output");
         let folder = temporary.path().join("tmp");

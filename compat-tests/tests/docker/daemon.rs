@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -121,10 +121,13 @@ impl Docker {
         let script = format!(
             "#!/bin/sh\nif [ \"${{1-}}\" = compose ]; then shift; {compose}; fi\nexec {real} \"$@\"\n"
         );
-        let wrapper = self.folder.join("bin/docker");
-        fs::create_dir(self.folder.join("bin"))?;
-        fs::write(&wrapper, script)?;
-        fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
+        let source = self.folder.join("docker.sh");
+        fs::write(&source, script)?;
+        // A file written here may still be open in another thread's child, and then cannot be run (ETXTBSY).
+        run(Command::new("install")
+            .arg("-D")
+            .arg(source)
+            .arg(self.folder.join("bin/docker")))?;
         Ok(())
     }
 

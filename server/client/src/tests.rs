@@ -218,7 +218,7 @@ async fn a_late_response_closes_the_connection_and_the_next_request_makes_anothe
     })
     .await;
     let client = client_with(node.port, |config| {
-        config.request_timeout = Duration::from_millis(30);
+        config.request_timeout = Duration::from_secs(1);
     });
     let silent = client.call(&BrokerHeartbeatRequest::default()).await;
     assert!(
@@ -302,9 +302,10 @@ async fn a_response_that_does_not_parse_is_an_error_that_asking_again_does_not_h
 
 #[tokio::test]
 async fn attempts_to_connect_back_off() {
-    let unused = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    // Bound without listening: connections are refused, and no other test gets the port.
+    let unused = tokio::net::TcpSocket::new_v4().unwrap();
+    unused.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let port = unused.local_addr().unwrap().port();
-    drop(unused);
     let client = client_with(port, |config| {
         config.reconnect_backoff =
             Backoff::new(Duration::from_millis(30), Duration::from_millis(30));

@@ -79,7 +79,7 @@ async fn connect(host: &str, port: u16) -> io::Result<net::Stream> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use tokio::net::TcpSocket;
 
     use super::*;
 
@@ -94,11 +94,12 @@ mod tests {
     #[tokio::test]
     async fn a_port_without_listener_refuses_and_one_with_a_silent_one_does_not() {
         let _host = highwater_host::enter(std::sync::Arc::new(NoNames));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let port = listener.local_addr().expect("its address").port();
-        assert_eq!(probe("127.0.0.1", port).await, Probe::Accepted);
-        drop(listener);
+        let socket = TcpSocket::new_v4().expect("a socket");
+        socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+        let port = socket.local_addr().expect("its address").port();
         assert_eq!(probe("127.0.0.1", port).await, Probe::Refused);
+        let _listener = socket.listen(1).expect("it listens");
+        assert_eq!(probe("127.0.0.1", port).await, Probe::Accepted);
         assert_eq!(probe("no-such-host.invalid", port).await, Probe::Unknown);
     }
 }

@@ -1,8 +1,11 @@
 //! Running the binary.
 
 use std::io::{BufRead as _, BufReader, Read as _};
+use std::net::SocketAddr;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::thread::JoinHandle;
+
+use socket2::{Domain, Socket, Type};
 
 /// A command for the binary without any of the variables that it reads.
 pub(crate) fn highwater(arguments: &[&str]) -> Command {
@@ -25,6 +28,17 @@ pub(crate) fn run(arguments: &[&str]) -> Output {
 /// What it wrote on stderr.
 pub(crate) fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// A port that only a listener that names it can take while the socket lives.
+pub(crate) fn reserve_port() -> (Socket, SocketAddr) {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    socket.set_reuse_address(true).expect("set");
+    socket
+        .bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())
+        .expect("bound");
+    let address = socket.local_addr().expect("bound").as_socket();
+    (socket, address.expect("an IP address"))
 }
 
 /// A broker that is ready; it is killed if the test ends before it does.

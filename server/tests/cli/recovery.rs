@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
-use super::process::{highwater, stderr};
+use super::process::{highwater, reserve_port, stderr};
 
 const HINT: &str = "highwater recover-metadata";
 
@@ -17,6 +16,7 @@ struct Cluster {
     /// The addresses of each node for clients and for controllers.
     addresses: BTreeMap<i32, [String; 2]>,
     running: BTreeMap<i32, Child>,
+    _reserved_ports: Vec<socket2::Socket>,
 }
 
 impl Drop for Cluster {
@@ -27,14 +27,13 @@ impl Drop for Cluster {
 
 impl Cluster {
     fn new(brokers: &[i32], controllers: &[i32]) -> Self {
-        let sockets = [1, 2, 3].map(|id| {
-            (
-                id,
-                [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port")),
-            )
-        });
-        let address = |socket: TcpListener| socket.local_addr().expect("bound").to_string();
-        let addresses = BTreeMap::from(sockets.map(|(id, pair)| (id, pair.map(address))));
+        let mut reserved = Vec::new();
+        let mut address = || {
+            let (socket, address) = reserve_port();
+            reserved.push(socket);
+            address.to_string()
+        };
+        let addresses = BTreeMap::from([1, 2, 3].map(|id| (id, [address(), address()])));
         let voters: Vec<_> = controllers
             .iter()
             .map(|id| format!("{id}@{}", addresses[id][1]))
@@ -63,6 +62,7 @@ impl Cluster {
             root,
             addresses,
             running: BTreeMap::new(),
+            _reserved_ports: reserved,
         }
     }
 

@@ -306,7 +306,7 @@ fn what_was_killed_starts_again() {
 fn stalled_client(address: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).expect("connected");
     stream
-        .set_write_timeout(Some(std::time::Duration::from_millis(300)))
+        .set_write_timeout(Some(std::time::Duration::from_secs(1)))
         .expect("set");
     let request: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff];
     let requests = request.repeat(4096);
@@ -337,8 +337,8 @@ fn a_second_signal_ends_it_at_once() {
     let mut running = Running::start(start_in(dir.path(), &[]));
     let _stalled = stalled_client(&running.address("PLAINTEXT://"));
     running.signal("TERM");
-    // Sooner it would be taken for a part of the first.
-    std::thread::sleep(std::time::Duration::from_millis(1200));
+    // Midway between the second in which it counts as a repeat and the three that the stalled client gets.
+    std::thread::sleep(std::time::Duration::from_secs(2));
     running.signal("INT");
     let (status, log) = running.wait();
     assert!(matches!(status.code(), Some(130 | 143)), "{status}: {log}");
@@ -393,7 +393,9 @@ fn a_cluster_leaves_the_files_of_nodes_that_run_as_they_are() {
 fn a_cluster_with_a_port_in_use_makes_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let data = dir.path().join("cluster");
-    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    // Below the ephemeral ports: the command listens on the five before it, which other tests must not have reserved.
+    let taken = (20_000..30_000).find_map(|port| TcpListener::bind(("127.0.0.1", port)).ok());
+    let taken = taken.expect("a port");
     let port = taken.local_addr().expect("an address").port();
     // That of the third broker's controller.
     let first = (port - 5).to_string();

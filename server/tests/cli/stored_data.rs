@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
-use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 
-use super::process::{Running, highwater, run, stderr};
+use super::process::{Running, highwater, reserve_port, run, stderr};
 
 const PARTITIONS: [(&str, u8); 6] = [
     ("compacted", 0),
@@ -82,17 +81,6 @@ fn start(mut command: Command, log_dir: &Path, overrides: &[&str]) -> Running {
         command.args(["--override", setting]);
     }
     Running::start(command)
-}
-
-/// A port that only a listener that names it can take while the socket lives.
-fn reserve_port() -> (Socket, SocketAddr) {
-    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
-    socket.set_reuse_address(true).expect("set");
-    socket
-        .bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())
-        .expect("bound");
-    let address = socket.local_addr().expect("bound").as_socket();
-    (socket, address.expect("an IP address"))
 }
 
 fn tool(broker: SocketAddr, arguments: &str) -> String {

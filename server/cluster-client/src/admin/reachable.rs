@@ -94,9 +94,10 @@ mod tests {
             request.answer(&MetadataResponse::default().with_controller_id(7.into()))
         })
         .await;
-        let gone = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        // Bound without listening: connections are refused, and no other test gets the port.
+        let gone = tokio::net::TcpSocket::new_v4().expect("a socket");
+        gone.bind(([127, 0, 0, 1], 0).into()).expect("a port");
         let gone_port = gone.local_addr().expect("an address").port();
-        drop(gone);
         let clients = [stopped.port, gone_port, quick.port].map(client_of);
         // The second time there is a connection.
         for _ in 0..2 {

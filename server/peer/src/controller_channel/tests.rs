@@ -157,7 +157,7 @@ async fn a_timeout_reports_what_happened_last() {
     let asked = Arc::default();
     let node = heartbeat_node(NOT_CONTROLLER, &asked).await;
     fixture.active.send_replace(controller(3, 1, node.port));
-    let max_wait = Duration::from_millis(200);
+    let max_wait = Duration::from_secs(1);
     let request = BrokerHeartbeatRequest::default();
     let refused = fixture.channel.call_within(&request, max_wait).await;
     let refused = refused.unwrap_err().to_string();

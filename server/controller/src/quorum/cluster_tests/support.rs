@@ -22,6 +22,7 @@ use highwater_storage::{LogManager, LogManagerSettings};
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseWriter};
 use parking_lot::Mutex;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use uuid::Uuid;
 
@@ -78,6 +79,8 @@ impl RequestHandler for Gate {
 struct Node {
     dir: TempDir,
     port: u16,
+    /// Bound without listening, so that no other test gets the port while the node is down.
+    _reserved_port: TcpSocket,
     /// What of the metadata log a crash has lost: everything from this offset on.
     lost_from: Option<i64>,
     running: Option<(Controller, SocketServer)>,
@@ -177,14 +180,16 @@ impl Cluster {
         let mut nodes = BTreeMap::new();
         for node in NODES {
             let dir = tempfile::tempdir().expect("a directory");
-            // Kept free by nobody, and taken by nobody else in practice.
-            let socket = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+            let socket = TcpSocket::new_v4().expect("a socket");
+            socket.set_reuseaddr(true).expect("set");
+            socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
             let port = socket.local_addr().expect("an address").port();
             nodes.insert(
                 node,
                 Node {
                     dir,
                     port,
+                    _reserved_port: socket,
                     lost_from: None,
                     running: None,
                 },

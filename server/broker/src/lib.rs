@@ -1,15 +1,15 @@
 //! A node: the handlers of the Kafka APIs, the start and stop of its parts, its metrics and its console.
 //!
 //! Imports run one way: [`broker`] (start and stop) → [`api`], [`console`], [`metrics`] → `node` (the state of a running
-//! node) → [`fetch_session`], [`refusals`]. [`log_dirs`] opens the data directories before the start.
+//! node). [`log_dirs`] opens the data directories before the start.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 pub mod api;
 pub mod broker;
 pub mod console;
-pub mod fetch_session;
 pub mod log_dirs;
 pub mod metrics;
 mod node;
-pub mod refusals;
+
+pub use highwater_records::{fetch_session, refusals};

@@ -12,7 +12,7 @@ use highwater_wire::CloseReason;
 use tokio::time::sleep;
 
 use super::connection::Connection;
-use super::handler::RequestHandler;
+use super::handler::DynHandler;
 use super::listener::Listener;
 use super::registry::Shared;
 use crate::RequestContext;
@@ -21,10 +21,10 @@ use crate::RequestContext;
 const BACKOFF: Duration = Duration::from_millis(100);
 
 /// Accepts for as long as the server runs.
-pub(super) async fn accept<H: RequestHandler>(
+pub(super) async fn accept(
     mut socket: Box<dyn ListeningSocket>,
     listener: Arc<Listener>,
-    handler: Arc<H>,
+    handler: Arc<dyn DynHandler>,
     shared: Arc<Shared>,
 ) {
     let mut reserve = Reserve::new();
@@ -51,11 +51,11 @@ pub(super) async fn accept<H: RequestHandler>(
     }
 }
 
-fn open<H: RequestHandler>(
+fn open(
     stream: Stream,
     peer: SocketAddr,
     listener: &Arc<Listener>,
-    handler: &Arc<H>,
+    handler: &Arc<dyn DynHandler>,
     shared: &Arc<Shared>,
 ) {
     let Ok(open) = shared.open(peer.ip()) else {

@@ -20,7 +20,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::frame::FrameReader;
-use super::handler::RequestHandler;
+use super::handler::DynHandler;
 use super::registry::OpenConnection;
 use super::response_queue::{RequestStamp, ResponseFailed, ResponseQueue, SlotId};
 use crate::RequestContext;
@@ -54,14 +54,14 @@ struct RunningHandler {
 }
 
 /// The state of a connection's task.
-pub(super) struct Connection<H> {
+pub(super) struct Connection {
     stream: Stream,
     frames: FrameReader,
     queue: ResponseQueue,
     running: Option<RunningHandler>,
     /// Reused for every request; handlers that need it longer clone it.
     ctx: RequestContext,
-    handler: Arc<H>,
+    handler: Arc<dyn DynHandler>,
     open: OpenConnection,
     idle_timer: Pin<Box<Sleep>>,
     idle_limit: Option<Duration>,
@@ -71,11 +71,11 @@ pub(super) struct Connection<H> {
     closing: bool,
 }
 
-impl<H: RequestHandler> Connection<H> {
+impl Connection {
     pub(super) fn new(
         stream: Stream,
         ctx: RequestContext,
-        handler: Arc<H>,
+        handler: Arc<dyn DynHandler>,
         open: OpenConnection,
     ) -> Self {
         let config = open.config();

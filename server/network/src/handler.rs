@@ -17,3 +17,19 @@ pub trait RequestHandler: Send + Sync + 'static {
         let _ = ctx;
     }
 }
+
+/// A [`RequestHandler`] of any type. Connections are not generic, so they are compiled in this crate, for speed.
+pub(crate) trait DynHandler: Send + Sync {
+    fn handle(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched;
+    fn on_connection_end(&self, ctx: &RequestContext);
+}
+
+impl<H: RequestHandler> DynHandler for Arc<H> {
+    fn handle(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
+        H::handle(self, ctx, frame)
+    }
+
+    fn on_connection_end(&self, ctx: &RequestContext) {
+        H::on_connection_end(self, ctx);
+    }
+}

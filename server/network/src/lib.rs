@@ -12,6 +12,7 @@ mod metrics;
 mod registry;
 mod response_queue;
 mod server;
+mod stop_flag;
 
 #[cfg(test)]
 mod in_memory_tests;
@@ -22,3 +23,4 @@ pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
 pub use registry::NetworkSettings;
 pub use server::{NetworkConfig, SocketServer};
+pub use stop_flag::StopFlag;

@@ -71,7 +71,7 @@ impl SocketServer {
             let accepting = acceptor::accept(
                 socket,
                 Arc::clone(listener),
-                Arc::clone(handler),
+                Arc::new(Arc::clone(handler)),
                 Arc::clone(&self.shared),
             );
             self.acceptors.push(task::spawn(accepting));

@@ -5,25 +5,16 @@ use std::collections::HashSet;
 
 use highwater_controller::ControllerHandle;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::{BrokerRegistration, ClusterImage, PartitionImage};
+use highwater_records::advertised::{Node, node};
+use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use kafka_protocol::messages;
-use kafka_protocol::protocol::StrBytes;
 
 /// Operations that a client may do on a topic, as a bit field, when nothing restricts it: read, write, create, delete,
 /// alter, describe, describe and alter configurations.
 pub(super) const ALL_TOPIC_OPERATIONS: i32 = 3576;
 /// Operations that a client may do on the cluster, as a bit field, when nothing restricts it.
 pub(super) const ALL_CLUSTER_OPERATIONS: i32 = 8096;
-
-/// Where a client reaches a broker.
-pub(super) struct Node {
-    pub(super) id: messages::BrokerId,
-    pub(super) host: StrBytes,
-    pub(super) port: i32,
-    pub(super) rack: Option<StrBytes>,
-    pub(super) is_fenced: bool,
-}
 
 /// The brokers that a client of `ctx`'s listener can reach, fenced ones only if asked for.
 pub(super) fn nodes(
@@ -39,34 +30,6 @@ pub(super) fn nodes(
     brokers
         .filter_map(|registration| node(controller, ctx, registration))
         .collect()
-}
-
-/// Where a client of `ctx`'s listener reaches a broker; `None` when it cannot.
-pub(super) fn node(
-    controller: &ControllerHandle,
-    ctx: &RequestContext,
-    registration: &BrokerRegistration,
-) -> Option<Node> {
-    let (host, port) = if registration.id == controller.broker_id() {
-        // What this listener advertises; known before the registration is, also with port 0.
-        (
-            ctx.listener.advertised_host.clone(),
-            ctx.listener.advertised_port,
-        )
-    } else {
-        let end_point = registration.end_point(&ctx.listener.name)?;
-        (
-            StrBytes::from_string(end_point.host.clone()),
-            i32::from(end_point.port),
-        )
-    };
-    Some(Node {
-        id: registration.id.0.into(),
-        host,
-        port,
-        rack: registration.rack.clone().map(StrBytes::from_string),
-        is_fenced: registration.fenced,
-    })
 }
 
 /// The brokers that a client can reach and that are not fenced, as a set for look-ups.

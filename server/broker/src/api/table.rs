@@ -68,8 +68,8 @@ pub struct ApiEntry {
 /// ```ignore
 /// api_table! {
 ///     on Broker {
-///         sync Produce(ProduceRequest) => produce::handle, advertised_from 0;
-///         sync Fetch(FetchRequest) => fetch::handle, up_to 17;
+///         raw Produce(ProduceRequest) => produce::decode_and_handle, advertised_from 0;
+///         sync ListOffsets(ListOffsetsRequest) => list_offsets::handle, up_to 9;
 ///     }
 ///     on Both {
 ///         forwarded CreateTopics(CreateTopicsRequest) => create_topics::handle;
@@ -79,7 +79,8 @@ pub struct ApiEntry {
 ///
 /// A `sync` handler is `fn(&Part, &RequestContext, XRequest) -> Reply`, an `async` one is
 /// `async fn(&Part, RequestContext, XRequest) -> Reply`. A `forwarded` one is `async`, only the active controller
-/// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded).
+/// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded). A `raw` one is `sync` and decodes
+/// the body itself, so that its decoder is compiled in its own crate, for speed.
 macro_rules! api_table {
     ($(on $served_on:ident { $($kind:ident $name:ident($request:ty) => $handler:path
         $(, advertised_from $from:literal)? $(, up_to $up_to:literal)?;)* })*) => {
@@ -112,6 +113,11 @@ macro_rules! api_table {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
             let part = $crate::api::from_broker::FromBroker::from_broker(broker);
             Ok($crate::api::table::Dispatched::from($handler(part, ctx, request)))
+        }
+    };
+    (@dispatch raw $request:ty, $handler:path) => {
+        |broker, ctx, body| {
+            $handler($crate::api::from_broker::FromBroker::from_broker(broker), ctx, body)
         }
     };
     (@dispatch async $request:ty, $handler:path) => {

@@ -16,6 +16,8 @@ use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_records::fetch_session::FetchSessionCache;
+use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -30,10 +32,8 @@ use super::wiring::{
     apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
     group_coordinator, own_voter, recover_metadata, registration,
 };
-use crate::fetch_session::FetchSessionCache;
 use crate::log_dirs::LogDirs;
 use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag};
-use crate::refusals::Refusals;
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);

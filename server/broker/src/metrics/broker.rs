@@ -3,11 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
+use highwater_records::refusals::RefusalReason;
 use highwater_replication::runtime::partition::{Partition, RoleView};
 
 use super::families::{Families, Labels};
 use crate::node::Broker;
-use crate::refusals::RefusalReason;
 
 /// Kafka's numbers of a broker's states.
 const RUNNING: i64 = 3;

@@ -8,16 +8,16 @@ use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
 use highwater_network::NetworkMetrics;
+use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannel, ControllerChannels};
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_records::fetch_session::FetchSessionCache;
+use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 
 use super::parts::Parts;
-use super::stop_flag::StopFlag;
-use crate::fetch_session::FetchSessionCache;
-use crate::refusals::Refusals;
 
 /// The components of a node, built by `RunningBroker::start`. A request handler sees only some of them.
 pub struct Broker {

@@ -2,8 +2,8 @@
 
 mod broker;
 mod parts;
-mod stop_flag;
 
 pub use broker::Broker;
-pub(crate) use parts::{ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart};
-pub(crate) use stop_flag::StopFlag;
+pub(crate) use highwater_network::StopFlag;
+pub(crate) use highwater_records::RecordsPart;
+pub(crate) use parts::{ClusterPart, ControllerPart, GroupsPart, Parts};

@@ -5,12 +5,10 @@ use std::sync::Arc;
 use highwater_config::DynamicConfig;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
+use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
-use highwater_replication::runtime::replica_manager::ReplicaManager;
-
-use super::stop_flag::StopFlag;
-use crate::fetch_session::FetchSessionCache;
-use crate::refusals::Refusals;
+use highwater_records::RecordsPart;
+use highwater_records::refusals::Refusals;
 
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
 pub(crate) struct Parts {
@@ -18,16 +16,6 @@ pub(crate) struct Parts {
     pub(crate) groups: Arc<GroupsPart>,
     pub(crate) cluster: Arc<ClusterPart>,
     pub(crate) controller: Arc<ControllerPart>,
-}
-
-/// For the APIs that write and read records.
-pub(crate) struct RecordsPart {
-    pub(crate) replicas: Arc<ReplicaManager>,
-    pub(crate) fetch_sessions: FetchSessionCache,
-    pub(crate) fetch_max_bytes: i32,
-    pub(crate) controller: ControllerHandle,
-    pub(crate) refusals: Refusals,
-    pub(crate) stop: StopFlag,
 }
 
 /// For the APIs that manage consumer groups and their offsets.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::FutureExt;
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
+use highwater_records::advertised::Node;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -12,7 +13,7 @@ use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinator
 use kafka_protocol::protocol::StrBytes;
 
 use super::group_answer::code;
-use crate::api::cluster_nodes::{Node, nodes};
+use crate::api::cluster_nodes::nodes;
 use crate::node::GroupsPart;
 
 /// From this version on a request asks for any number of keys (KIP-699).

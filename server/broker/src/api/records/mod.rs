@@ -1,24 +1,18 @@
 //! Records: writing and reading them, the offsets of a log, and producers.
 
-mod current_leader;
-mod delete_records;
-mod describe_producers;
-mod fetch;
 mod init_producer_id;
-mod list_offsets;
-mod offset_for_leader_epoch;
-mod partitions;
-mod pending;
-mod produce;
 
+use highwater_records::api::{
+    delete_records, describe_producers, fetch, list_offsets, offset_for_leader_epoch, produce,
+};
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
-        sync Produce(ProduceRequest) => produce::handle, advertised_from 0;
-        sync Fetch(FetchRequest) => fetch::handle;
+        raw Produce(ProduceRequest) => produce::decode_and_handle, advertised_from 0;
+        raw Fetch(FetchRequest) => fetch::decode_and_handle;
         sync ListOffsets(ListOffsetsRequest) => list_offsets::handle;
         sync OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) => offset_for_leader_epoch::handle;
         async DeleteRecords(DeleteRecordsRequest) => delete_records::handle;

@@ -11,12 +11,13 @@ mod splice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
-use highwater_wire::{Reply, ResponseBody};
+use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use tokio::sync::Notify;
@@ -27,7 +28,7 @@ use crate::fetch_session::context::SessionError;
 use crate::fetch_session::{
     FetchContext, FetchEpoch, FetchTarget, PartitionKey, SessionRequest, TopicRef,
 };
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 13;
@@ -38,12 +39,20 @@ const REPLICA_STATE_FROM: i16 = 15;
 /// The wire's `read_committed`.
 const READ_COMMITTED: i8 = 1;
 
-/// Handles a Fetch request.
-pub(super) fn handle(
+/// Decodes and handles the body of a Fetch request.
+///
+/// # Errors
+/// When it does not parse.
+pub fn decode_and_handle(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
-    request: FetchRequest,
-) -> Reply {
+    body: Bytes,
+) -> Result<Dispatched, DecodeError> {
+    Ok(handle(part, ctx, decode(ctx.api_version, body)?).into())
+}
+
+/// Handles a Fetch request.
+fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
     let fetch = Fetch {
         part: Arc::clone(part),
         ctx: ctx.clone(),

@@ -9,7 +9,7 @@ use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// Finds a partition by its topic's name.
 ///

@@ -11,10 +11,10 @@ use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersRespon
 use kafka_protocol::protocol::StrBytes;
 
 use super::partitions;
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// Handles a DescribeProducers request.
-pub(super) fn handle(
+pub fn handle(
     part: &RecordsPart,
     ctx: &RequestContext,
     request: DescribeProducersRequest,

@@ -8,20 +8,22 @@ use std::task::Poll;
 
 /// Set once, when the node begins to stop. Clones share the flag.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StopFlag(Arc<AtomicBool>);
+pub struct StopFlag(Arc<AtomicBool>);
 
 impl StopFlag {
-    pub(crate) fn set(&self) {
+    /// Marks the node as stopping.
+    pub fn set(&self) {
         self.0.store(true, Ordering::Release);
     }
 
-    pub(crate) fn is_set(&self) -> bool {
+    /// Whether the node has begun to stop.
+    pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
 
     /// Waits for `future`, or returns `None` once the flag is set. Setting it wakes nobody, so this is only for parked
     /// replies and asynchronous handlers, which their connection polls when the node stops.
-    pub(crate) async fn until_set<F: Future>(&self, future: F) -> Option<F::Output> {
+    pub async fn until_set<F: Future>(&self, future: F) -> Option<F::Output> {
         let mut future = pin!(future);
         poll_fn(|cx| match future.as_mut().poll(cx) {
             Poll::Ready(output) => Poll::Ready(Some(output)),

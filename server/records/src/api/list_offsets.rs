@@ -17,7 +17,7 @@ use kafka_protocol::messages::list_offsets_response::{
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use super::partitions;
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -36,11 +36,7 @@ const LEADER_EPOCH_FROM: i16 = 4;
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 
 /// Handles a ListOffsets request.
-pub(super) fn handle(
-    part: &Arc<RecordsPart>,
-    ctx: &RequestContext,
-    request: ListOffsetsRequest,
-) -> Reply {
+pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffsetsRequest) -> Reply {
     let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
     // The ends of a log are known; anything else may have to be read from disk.
     let known = |timestamp| {

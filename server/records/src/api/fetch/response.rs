@@ -15,10 +15,10 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::evaluate::{Entry, Evaluation};
 use super::splice::encode_spliced;
-use crate::api::records::current_leader::{CurrentLeaders, means_another_leader};
+use crate::api::current_leader::{CurrentLeaders, means_another_leader};
 use crate::fetch_session::TopicRef;
 use crate::fetch_session::context::SessionAnswer;
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// The first version with log start offsets.
 const LOG_START_OFFSET_FROM: i16 = 5;

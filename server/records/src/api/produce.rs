@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, topic_name};
@@ -16,7 +17,7 @@ use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{BatchHeader, Compression};
 use highwater_storage::{AppendError, AppendOrigin, RecordError, TopicId};
 use highwater_wire::error_code::ErrorCode;
-use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
+use highwater_wire::{CloseReason, DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{
@@ -30,7 +31,7 @@ use tokio::time::Instant;
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::partitions;
 use super::pending::{EntryIndex, settle_each};
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// The first version whose error for a partition outside of a transaction is TRANSACTION_ABORTABLE.
 const TRANSACTION_ABORTABLE_FROM: i16 = 11;
@@ -49,12 +50,20 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// How far this broker's metadata may be behind that of the broker from which the client learned of a new topic.
 const METADATA_LAG: Duration = Duration::from_millis(100);
 
-/// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
-pub(super) fn handle(
+/// Decodes and handles the body of a Produce request.
+///
+/// # Errors
+/// When it does not parse.
+pub fn decode_and_handle(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
-    request: ProduceRequest,
-) -> Dispatched {
+    body: Bytes,
+) -> Result<Dispatched, DecodeError> {
+    Ok(handle(part, ctx, decode(ctx.api_version, body)?))
+}
+
+/// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
+fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
     let image = part.controller.publisher().peek();
     if image.brokers().len() == 1 || has_known_topic(&image, &request) {
         return produce(part, ctx, request).into();

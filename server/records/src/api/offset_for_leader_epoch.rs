@@ -14,13 +14,13 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 use super::partitions;
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// What stands for "no such epoch".
 const UNDEFINED: i32 = -1;
 
 /// Handles an OffsetForLeaderEpoch request.
-pub(super) fn handle(
+pub fn handle(
     part: &RecordsPart,
     ctx: &RequestContext,
     request: OffsetForLeaderEpochRequest,

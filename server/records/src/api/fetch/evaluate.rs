@@ -12,9 +12,9 @@ use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::records::partitions;
+use crate::api::partitions;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// Who reads.
 #[derive(Debug, Clone)]

@@ -9,8 +9,8 @@ use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
-use crate::api::cluster_nodes::{Node, node};
-use crate::node::RecordsPart;
+use crate::advertised::{Node, node};
+use crate::part::RecordsPart;
 
 /// The leader of a partition and its epoch; -1 when there is none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,10 +19,10 @@ use tokio::time::Instant;
 
 use super::partitions;
 use super::pending::{EntryIndex, settle_each};
-use crate::node::RecordsPart;
+use crate::part::RecordsPart;
 
 /// Handles a DeleteRecords request.
-pub(super) async fn handle(
+pub async fn handle(
     part: &Arc<RecordsPart>,
     ctx: RequestContext,
     request: DeleteRecordsRequest,

@@ -1,0 +1,12 @@
+//! One module per API. Their table is in the broker's `api/records`.
+
+pub mod delete_records;
+pub mod describe_producers;
+pub mod fetch;
+pub mod list_offsets;
+pub mod offset_for_leader_epoch;
+pub mod produce;
+
+mod current_leader;
+mod partitions;
+mod pending;

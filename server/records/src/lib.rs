@@ -1,0 +1,13 @@
+//! The handlers of the APIs that write and read records, and their state.
+//!
+//! They are a crate apart from the other handlers so that the release build optimises only these for speed.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+pub mod advertised;
+pub mod api;
+pub mod fetch_session;
+mod part;
+pub mod refusals;
+
+pub use part::RecordsPart;

@@ -1,0 +1,26 @@
+//! The part of the broker that these handlers get.
+
+use std::sync::Arc;
+
+use highwater_controller::ControllerHandle;
+use highwater_network::StopFlag;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+
+use crate::fetch_session::FetchSessionCache;
+use crate::refusals::Refusals;
+
+/// For the APIs that write and read records.
+pub struct RecordsPart {
+    /// The partitions on this broker.
+    pub replicas: Arc<ReplicaManager>,
+    /// The sessions of consumers and followers.
+    pub fetch_sessions: FetchSessionCache,
+    /// `fetch.max.bytes`.
+    pub fetch_max_bytes: i32,
+    /// The cluster's metadata.
+    pub controller: ControllerHandle,
+    /// Counts and logs what is refused.
+    pub refusals: Refusals,
+    /// Ends the wait of parked replies.
+    pub stop: StopFlag,
+}

@@ -309,7 +309,7 @@ impl LogFile {
         }
         tracing::warn!(path = %self.path.display(), position = self.end, bytes = rest.len(), "cutting off a record that was not written whole");
         fs::set_len(&self.file, self.end)
-            .map_err(|error| StorageError::io("cut", &self.path, error))?;
+            .map_err(|error| StorageError::io("truncate", &self.path, error))?;
         self.reserved = self.end;
         Ok(())
     }

@@ -72,6 +72,7 @@ impl MetadataReplica {
             if replica.log().log_end_offset() < newest.end_offset {
                 replica.begin_log_after(&newest)?;
             }
+            replica.restore_epoch_of(&newest)?;
         }
         replica.replay_log()?;
         tracing::info!(
@@ -94,7 +95,7 @@ impl MetadataReplica {
         let start_offset = log.log_start_offset();
         if start_offset > 0 && start_offset == log.log_end_offset() {
             let newest = snapshot::list(&log.dir())?.pop();
-            let end_offset = newest.as_ref().map_or(0, |newest| newest.end_offset);
+            let end_offset = newest.map_or(0, |newest| newest.end_offset);
             if end_offset < start_offset {
                 tracing::warn!(
                     start_offset,
@@ -102,9 +103,6 @@ impl MetadataReplica {
                     "the metadata is older than its checkpoint, fetching the rest again"
                 );
                 log.truncate_fully_and_start_at(end_offset)?;
-                if let Some(newest) = newest {
-                    log.assign_epoch_start(LeaderEpoch(newest.epoch), end_offset)?;
-                }
             }
         }
         Self::open(log, cluster_id)
@@ -252,6 +250,15 @@ impl MetadataReplica {
             .truncate_fully_and_start_at(snapshot.end_offset)?;
         self.log()
             .assign_epoch_start(LeaderEpoch(snapshot.epoch), snapshot.end_offset)?;
+        Ok(())
+    }
+
+    /// A log without batches knows its epoch only from a checkpoint, which a power cut may have taken.
+    fn restore_epoch_of(&self, snapshot: &SnapshotId) -> Result<(), MetadataError> {
+        let (log, epoch) = (self.log(), LeaderEpoch(snapshot.epoch));
+        if log.log_end_offset() == snapshot.end_offset && log.latest_epoch() != Some(epoch) {
+            log.assign_epoch_start(epoch, snapshot.end_offset)?;
+        }
         Ok(())
     }
 

@@ -290,6 +290,10 @@ fn compare(log: &MetadataLog, fetch_offset: i64, epoch: i32) -> Result<Compared,
             if before {
                 return Ok(Compared::Snapshot(newest));
             }
+            // The log need not have a batch of the snapshot's epoch.
+            if (fetch_offset, epoch) == (newest.end_offset, newest.epoch) {
+                return Ok(Compared::Same);
+            }
         }
         None => {}
     }

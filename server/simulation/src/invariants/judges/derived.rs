@@ -90,11 +90,15 @@ fn producers(sample: &ReplicaSample, answers: &Answers) -> Verdict {
             .find(|known| known.producer_id == id);
         let known = known.map(|known| (known.producer_epoch, known.last_sequence));
         let expected = (last.producer_epoch, last.last_sequence());
+        // Compaction keeps a producer's last batch only, and that one may have been truncated since.
+        let later = sample.contents.reaching(last.next_offset()).iter();
+        let kept: i64 = later
+            .map(|batch| batch.next_offset() - batch.base_offset)
+            .sum();
+        let has_gap = last.next_offset() + kept < sample.contents.end_offset;
+        let fits = |known| known == expected || (has_gap && known > expected);
         ensure!(
-            known.map_or(
-                last.max_timestamp < answers.producers_since_ms,
-                |known| known == expected
-            ),
+            known.map_or(last.max_timestamp < answers.producers_since_ms, fits),
             "producer-state",
             "producer {id} has epoch and sequence {known:?}, but {expected:?} in its last {last:?}"
         );

@@ -51,8 +51,13 @@ fn every_client_reads_what_every_client_writes(codecs: &[&str]) {
 }
 
 #[test]
-fn every_client_reads_none_gzip_and_snappy_of_every_client() {
-    every_client_reads_what_every_client_writes(&["none", "gzip", "snappy"]);
+fn every_client_reads_none_and_gzip_of_every_client() {
+    every_client_reads_what_every_client_writes(&["none", "gzip"]);
+}
+
+#[test]
+fn every_client_reads_snappy_of_every_client() {
+    every_client_reads_what_every_client_writes(&["snappy"]);
 }
 
 #[test]

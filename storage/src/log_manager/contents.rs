@@ -11,16 +11,18 @@ use super::{CLUSTER_METADATA_TOPIC, LogManager};
 /// A snapshot of the metadata.
 const SNAPSHOT_SUFFIX: &str = ".checkpoint";
 const LOG_SUFFIX: &str = ".log";
+/// What a controller syncs. After a power cut it may have all the metadata, and the segments none.
+const QUORUM_LOG: &str = "quorum-log";
 
 impl LogManager {
-    /// Whether there is a metadata log with anything in it, or a snapshot of one.
+    /// Whether there is a metadata log with anything in it, a snapshot of one, or a controller's log of them.
     ///
     /// # Errors
     /// When a directory cannot be listed.
     pub fn has_metadata(&self) -> Result<bool, StorageError> {
         let is_metadata = |name: &DirName| matches!(name, DirName::Partition(found) if &*found.topic == CLUSTER_METADATA_TOPIC);
         Ok(self
-            .find_filled(&[LOG_SUFFIX, SNAPSHOT_SUFFIX], is_metadata)?
+            .find_filled(&[LOG_SUFFIX, SNAPSHOT_SUFFIX, QUORUM_LOG], is_metadata)?
             .is_some())
     }
 

@@ -314,13 +314,14 @@ impl LogFile {
         Ok(())
     }
 
+    /// The folder may be as new as the file, so its own name is synced too.
     fn sync_dir(&self) -> Result<(), MetadataError> {
-        let Some(dir) = self.path.parent() else {
-            return Ok(());
-        };
-        fs::open(dir)
-            .and_then(|dir| fs::sync_all(&dir))
-            .map_err(|error| StorageError::io("flush", dir, error).into())
+        for dir in self.path.ancestors().skip(1).take(2) {
+            fs::open(dir)
+                .and_then(|dir| fs::sync_all(&dir))
+                .map_err(|error| StorageError::io("flush", dir, error))?;
+        }
+        Ok(())
     }
 
     fn corrupt(&self, reason: String) -> MetadataError {

@@ -5,7 +5,7 @@
 use super::error::{ClusterError, check_record_count};
 use super::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType};
 use super::observers::become_observers;
-use super::records::{ClearElrRecord, ConfigRecord, MetadataRecord};
+use super::records::{ClearElrRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, OBSERVER_REPLICAS, parse_observers};
 
 /// Longest value of a configuration.
@@ -193,15 +193,40 @@ fn validated_records(
         let observers = parse_observers(observers.unwrap_or_default());
         records.extend(become_observers(image, topic, observers)?);
     }
+    check_record_count(records.len() + usize::from(min_isr_changed))?;
     if min_isr_changed && image.is_elr_enabled() {
         let topic_name = match resource.resource_type {
             ResourceType::Topic => resource.name.to_string(),
             _ => String::new(),
         };
+        let last_leaders = keep_last_leaders(image, &topic_name);
         records.push(ClearElrRecord { topic_name }.into());
+        records.extend(last_leaders);
     }
-    check_record_count(records.len())?;
     Ok(records)
+}
+
+/// Clearing the eligible leader replicas also clears the last leader, without which a partition that has no leader
+/// would never get one. These records name it again. An empty `topic_name` means all topics.
+fn keep_last_leaders(image: &ClusterImage, topic_name: &str) -> Vec<MetadataRecord> {
+    let mut records = Vec::new();
+    for topic in image
+        .topics()
+        .filter(|topic| topic_name.is_empty() || *topic.name == *topic_name)
+    {
+        for (partition_id, partition) in (0..).zip(&topic.partitions) {
+            if let (None, [last]) = (partition.leader, partition.last_known_elr.as_slice()) {
+                let record = PartitionChangeRecord {
+                    topic_id: topic.id.0,
+                    partition_id,
+                    last_known_elr: Some(vec![last.0]),
+                    ..PartitionChangeRecord::default()
+                };
+                records.push(record.into());
+            }
+        }
+    }
+    records
 }
 
 /// Leader and controller must agree on min.insync.replicas while eligible leader replicas are in use (KIP-966).

@@ -3,10 +3,13 @@
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use highwater_host::fs;
+
 use super::Log;
+use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::log_config::LogConfig;
-use crate::mapped_file::SyncError;
+use crate::mapped_file::{SyncError, unless_absent};
 use crate::segment::Segment;
 
 impl Log {
@@ -57,6 +60,10 @@ impl Log {
         for segment in &flushed {
             self.sync(segment)?;
         }
+        let oldest = segments.as_slice().first();
+        if oldest.is_some_and(|oldest| oldest.base_offset() >= recovery_point) {
+            self.sync_topic_id()?;
+        }
         // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
         let newest = segments.as_slice().get(segments.floor(to));
         if newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
@@ -74,6 +81,13 @@ impl Log {
             self.recovery_point.fetch_max(to, Ordering::AcqRel);
         }
         Ok(())
+    }
+
+    /// Records without their topic's id could be taken for those of a later topic with the same name.
+    fn sync_topic_id(&self) -> Result<(), StorageError> {
+        let path = self.dir.join(PARTITION_METADATA);
+        let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
+        self.on_synced(&path, unless_absent(sync()))
     }
 
     /// Forces a segment to disk.

@@ -148,9 +148,12 @@ impl Log {
                 found,
             }),
             None => {
-                // Not forced to disk: the metadata log has the id too, and forcing it for each of thousands of
-                // new partitions would take minutes.
-                write_partition_metadata(&self.dir, topic_id, Durability::Cached)?;
+                // A new log syncs it with its first flush: thousands of new partitions would take minutes here.
+                let durability = match self.log_end_offset() {
+                    0 => Durability::Cached,
+                    _ => Durability::Synced,
+                };
+                write_partition_metadata(&self.dir, topic_id, durability)?;
                 *known = Some(topic_id);
                 Ok(())
             }

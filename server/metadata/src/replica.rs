@@ -72,7 +72,6 @@ impl MetadataReplica {
             if replica.log().log_end_offset() < newest.end_offset {
                 replica.begin_log_after(&newest)?;
             }
-            replica.restore_epoch_of(&newest)?;
         }
         replica.replay_log()?;
         tracing::info!(
@@ -250,15 +249,6 @@ impl MetadataReplica {
             .truncate_fully_and_start_at(snapshot.end_offset)?;
         self.log()
             .assign_epoch_start(LeaderEpoch(snapshot.epoch), snapshot.end_offset)?;
-        Ok(())
-    }
-
-    /// A log without batches knows its epoch only from a checkpoint, which a power cut may have taken.
-    fn restore_epoch_of(&self, snapshot: &SnapshotId) -> Result<(), MetadataError> {
-        let (log, epoch) = (self.log(), LeaderEpoch(snapshot.epoch));
-        if log.log_end_offset() == snapshot.end_offset && log.latest_epoch() != Some(epoch) {
-            log.assign_epoch_start(epoch, snapshot.end_offset)?;
-        }
         Ok(())
     }
 

@@ -470,7 +470,7 @@ impl Observer {
 
 /// What comes after the log of `replica`, in which everything is committed.
 fn nothing_beyond(replica: &MetadataReplica) -> Uncommitted {
-    let log = replica.log();
-    let epoch = log.latest_epoch().map_or(-1, |epoch| epoch.0);
-    Uncommitted::after(log.log_end_offset(), epoch)
+    // By the image: a log that begins at a snapshot and has no batch yet may know no epoch.
+    let image = replica.image();
+    Uncommitted::after(image.offset() + 1, image.epoch())
 }

@@ -49,6 +49,7 @@ impl Cluster {
                 common.clone(),
                 network.clone(),
                 observer.clone(),
+                exposure.clone(),
             ));
             node.set_wall_clock_offset(rng.i64(-500..500));
             node.start();

@@ -39,6 +39,8 @@ impl Episode {
 #[derive(Debug, Default)]
 struct State {
     topics: BTreeMap<String, Guarantee>,
+    /// When each node last started.
+    starts: BTreeMap<i32, u64>,
     open: Episode,
     /// With the times at which they ended.
     healed: Vec<(u64, Episode)>,
@@ -55,6 +57,15 @@ impl Exposure {
         known.min_insync_replicas = known.min_insync_replicas.min(new.min_insync_replicas);
         known.is_flushed &= new.is_flushed;
         known.allows_unclean_election |= new.allows_unclean_election;
+    }
+
+    pub(crate) fn on_start(&self, node: i32, now_ms: u64) {
+        self.0.lock().starts.insert(node, now_ms);
+    }
+
+    /// What the node held only in memory before this time is gone.
+    pub(crate) fn started_ms(&self, node: i32) -> u64 {
+        self.0.lock().starts.get(&node).copied().unwrap_or(0)
     }
 
     pub(crate) fn on_loss(&self, node: i32, loss: Loss) {

@@ -12,10 +12,11 @@ use highwater_peer::lifecycle::LifecycleEnded;
 use parking_lot::{Condvar, Mutex};
 use simulation_machine::disk::Disk;
 use simulation_machine::network::{Interface, Network};
-use simulation_machine::{Machine, Process, rng};
+use simulation_machine::{Machine, Process, now_ms, rng};
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 
+use crate::exposure::Exposure;
 use crate::invariants::Observer;
 use crate::plan::{NodePlan, ip, one_of};
 use crate::settings::{self, Settings};
@@ -46,6 +47,7 @@ pub(crate) struct Node {
     settings: Settings,
     network: Network,
     observer: Observer,
+    exposure: Exposure,
     state: Mutex<State>,
     ended: Condvar,
 }
@@ -57,6 +59,7 @@ impl Node {
         common: Settings,
         network: Network,
         observer: Observer,
+        exposure: Exposure,
     ) -> Self {
         let mut node = Self {
             plan,
@@ -64,6 +67,7 @@ impl Node {
             settings: common,
             network,
             observer,
+            exposure,
             state: Mutex::default(),
             ended: Condvar::new(),
         };
@@ -91,6 +95,7 @@ impl Node {
     ) {
         let name = format!("node {}", self.plan.id);
         tracing::info!("{name} starts");
+        self.exposure.on_start(self.plan.id, now_ms());
         let (stop, stopped) = oneshot::channel();
         let node = Arc::clone(self);
         let process = Process::spawn(&name, move || node.main(stopped, on_ready));

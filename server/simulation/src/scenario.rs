@@ -68,7 +68,7 @@ fn play(seed: u64, options: Options) {
     let set_paused = |is_paused| pause.send(is_paused).expect("the clients run");
     let end_ms = (options.hours.unwrap_or(0.0) * 3_600_000.0) as u64;
     loop {
-        Faults::draw(&cluster, rng).inject_for(rng.u64(12_000..24_000), rng);
+        Faults::draw(&cluster, rng).inject_for(rng.u64(8_000..20_000), rng);
         set_paused(true);
         cluster.wait_until_whole();
         let Some(left_ms) = end_ms.checked_sub(now_ms()) else {

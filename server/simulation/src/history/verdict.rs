@@ -34,6 +34,8 @@ pub(crate) struct Answer {
     pub(crate) broker: i32,
     /// The epoch that the broker led in, if the request was fenced by it.
     pub(crate) leader_epoch: Option<i32>,
+    /// When the broker last started.
+    pub(crate) started_ms: u64,
     pub(crate) asked_ms: u64,
     pub(crate) answered_ms: u64,
     /// The latest time of day that any broker can have seen by then.
@@ -57,6 +59,7 @@ impl Answer {
         Answer {
             broker,
             leader_epoch: None,
+            started_ms: 0,
             asked_ms: ms,
             answered_ms: ms + 1,
             max_wall_ms: ms as i64,

@@ -152,6 +152,7 @@ impl Client {
         let answer = Answer {
             broker,
             leader_epoch: None,
+            started_ms: self.context.exposure.started_ms(broker),
             asked_ms,
             answered_ms: now_ms(),
             max_wall_ms: highwater_host::clock::now_ms() + MAX_CLOCK_SKEW_MS,

@@ -51,7 +51,12 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
     if is_calm && metadata.brokers.len() < context.brokers.len() {
         return waiting;
     }
-    for name in context.topics.iter().map(|topic| topic.name).chain([OFFSETS_TOPIC]) {
+    for name in context
+        .topics
+        .iter()
+        .map(|topic| topic.name)
+        .chain([OFFSETS_TOPIC])
+    {
         let is_exposed = context.exposure.may_have_lost(name, 0);
         let topics = metadata
             .topics
@@ -94,7 +99,12 @@ pub(super) async fn elect(
     request_election(client, election, topic, index).await
 }
 
-async fn request_election(client: &mut Client, election: Election, topic: &'static str, index: i32) -> Outcome<()> {
+async fn request_election(
+    client: &mut Client,
+    election: Election,
+    topic: &'static str,
+    index: i32,
+) -> Outcome<()> {
     let operation = match election {
         Election::Preferred => "preferred election",
         Election::Unclean => "unclean election",

@@ -41,21 +41,24 @@ pub(crate) fn with_controller<T>(
         .ok()
 }
 
-/// Makes harmless changes, each an entry of the quorum's log, until the controller refuses one.
-pub(crate) fn change_metadata(network: &Network, id: i32, changes: i32) {
-    with_controller(network, id, 10_000, async |controller| {
-        for change in 0..changes {
+/// Makes harmless changes, each an entry of the quorum's log, until the controller refuses one. Returns how many.
+pub(crate) fn change_metadata(network: &Network, id: i32, changes: i32) -> i32 {
+    let mut made = 0;
+    with_controller(network, id, 4000, async |controller| {
+        while made < changes {
             let response = controller
-                .call(&set_max_connections(1_000_000 + change))
+                .call(&set_max_connections(1_000_000 + made))
                 .await?;
             let error_code = response.responses[0].error_code;
             if error_code != 0 {
-                tracing::info!(error_code, "controller {id} refuses change {change}");
+                tracing::info!(error_code, "controller {id} refuses a change");
                 break;
             }
+            made += 1;
         }
         Ok(())
     });
+    made
 }
 
 fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {

@@ -36,6 +36,7 @@ const CHOICES: &[(&str, &[i64])] = &[
         &[1, 1000, 1000],
     ),
     ("min.insync.replicas", &[DEFAULT_MIN_INSYNC_REPLICAS as i64]),
+    ("log.initial.task.delay.ms", &[0, 1000]),
     ("log.retention.check.interval.ms", &[1000, 3000]),
     ("log.segment.delete.delay.ms", &[0, 2000]),
     ("log.flush.offset.checkpoint.interval.ms", &[2000, 60_000]),

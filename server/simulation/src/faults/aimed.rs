@@ -11,6 +11,7 @@ use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName,
 };
 use simulation_machine::network::LinkFault;
+use simulation_machine::now_ms;
 
 use super::disk::remove_files;
 use super::network::{both_ways, others};
@@ -23,9 +24,10 @@ use crate::plan::{ip, one_of};
 /// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch and a deletion.
 const LOG_FILES: &[&str] = &[
     ".log.cleaned",
-    ".log.cleaned",
     ".swap",
-    ".swap",
+    ".log.swap",
+    ".log.deleted",
+    ".log.deleted",
     ".log.tmp",
     ".snapshot",
     "leader-epoch",
@@ -34,6 +36,7 @@ const LOG_FILES: &[&str] = &[
 /// Written for a vote or an entry.
 const QUORUM_LOG: &str = "quorum-log";
 const METADATA_SNAPSHOT: &str = ".checkpoint";
+const MAX_ABSENCE_MS: u64 = 15_000;
 const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -46,7 +49,7 @@ fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str
     node.ends_within(AMBUSH_TIMEOUT);
     node.kill();
     node.disk.clear_faults();
-    if rng.u8(..4) != 0 && stage.may_damage(node.plan) {
+    if rng.u8(..3) != 0 && stage.may_damage(node.plan) {
         stage.damage(node.plan, Loss::Unsynced);
         power_cycle(stage, node, rng);
     }
@@ -77,17 +80,21 @@ pub(super) fn crash_in_election(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> 
         .cluster
         .network
         .with_link_fault(&links, LinkFault::Cut, || {
-            ambush(stage, &node, rng, QUORUM_LOG)
+            thread::scope(|scope| {
+                // An entry that it cannot commit, and has to drop later.
+                scope.spawn(|| change_metadata(&stage.cluster.network, active, 1));
+                ambush(stage, &node, rng, QUORUM_LOG);
+            });
         });
     Some(())
 }
 
-/// A node misses more changes of the metadata than the quorum's log keeps, and may crash while it catches up.
+/// A node misses more changes of the metadata than the quorum's log keeps, and crashes while it catches up.
 pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let active = stage.cluster.observer.active_controller()?;
     let node = stage.claim(rng, |node| node.id != active)?;
     let changes = if node.plan.is_controller {
-        rng.i32(110..170)
+        rng.i32(160..180)
     } else {
         rng.i32(10..60)
     };
@@ -96,11 +103,15 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         format_args!("node {} misses {changes} changes", node.plan.id),
     );
     stop_or_kill(&node, rng);
-    change_metadata(&stage.cluster.network, active, changes);
-    node.start();
-    if rng.u8(..4) != 0 {
-        ambush(stage, &node, rng, METADATA_SNAPSHOT);
+    let (mut left, deadline_ms) = (changes, now_ms() + MAX_ABSENCE_MS);
+    while left > 0 && now_ms() < deadline_ms {
+        wait(500);
+        if let Some(active) = stage.cluster.observer.active_controller() {
+            left -= change_metadata(&stage.cluster.network, active, left);
+        }
     }
+    node.start();
+    ambush(stage, &node, rng, METADATA_SNAPSHOT);
     Some(())
 }
 

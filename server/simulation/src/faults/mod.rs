@@ -43,7 +43,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::lost_files, 2),
     (aimed::crash_at_file, 8),
     (aimed::crash_in_election, 6),
-    (aimed::long_absence, 3),
+    (aimed::long_absence, 4),
     (aimed::leader_flaps, 4),
     (aimed::rolling_outage, 6),
 ];

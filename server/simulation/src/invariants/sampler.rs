@@ -89,6 +89,12 @@ impl Sampler {
         let Some(status) = log.try_status() else {
             return Ok(None);
         };
+        ensure!(
+            log.config().cleanup_policy.delete || status.log_start_offset == 0,
+            "compaction",
+            "a log that is only compacted starts at {}",
+            status.log_start_offset
+        );
         let rewrites = |status: &LogStatus| (status.truncations, status.swaps);
         let known = self
             .last

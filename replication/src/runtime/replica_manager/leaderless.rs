@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use highwater_storage::types::PartitionEpoch;
-use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId};
+use highwater_storage::{BrokerId, LeaderEpoch, Log, LogManager, TopicId, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 
@@ -57,18 +57,28 @@ impl Leaderless {
         state.partitions.retain(|(id, _), _| *id != topic);
     }
 
-    pub(super) fn next_reports(&self, hosted: &RwLock<Hosted>) -> Vec<LogEndReport> {
+    /// A log that exists but cannot be opened is left out, so that the controller waits for it as for a dead broker.
+    pub(super) fn next_reports(
+        &self,
+        hosted: &RwLock<Hosted>,
+        logs: &LogManager,
+    ) -> Vec<LogEndReport> {
         let report = |((topic_id, partition), partition_epoch)| {
-            let topic = hosted.read().by_id.get(&topic_id).cloned();
-            let replica = topic.and_then(|topic| topic.hosted(partition));
-            LogEndReport {
+            let topic = hosted.read().by_id.get(&topic_id).cloned()?;
+            let end = topic
+                .hosted(partition)
+                .map(|replica| log_end(replica.log()));
+            let name = TopicPartition::new(topic.name.clone(), partition);
+            let is_known =
+                end.is_some() || (logs.unusable_dirs().is_empty() && !logs.lies_here(&name));
+            is_known.then_some(LogEndReport {
                 topic_id,
                 partition,
                 partition_epoch,
-                end: replica.map(|replica| log_end(replica.log())),
-            }
+                end,
+            })
         };
-        self.next_batch().into_iter().map(report).collect()
+        self.next_batch().into_iter().filter_map(report).collect()
     }
 
     fn next_batch(&self) -> Vec<((TopicId, i32), PartitionEpoch)> {

@@ -172,7 +172,7 @@ impl ReplicaManager {
 
     /// What the next heartbeat reports about the replicas of partitions without a leader.
     pub fn next_log_end_reports(&self) -> Vec<LogEndReport> {
-        self.leaderless.next_reports(&self.hosted)
+        self.leaderless.next_reports(&self.hosted, &self.logs)
     }
 
     /// Waits until there are such reports that were not sent yet. For one waiter.

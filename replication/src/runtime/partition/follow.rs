@@ -90,6 +90,9 @@ impl Partition {
             if sent.fetch_offset != self.log.log_end_offset() {
                 return Err(FollowError::Stale);
             }
+            if self.has_unverifiable_tail(sent, leader_log_start_offset) {
+                self.log.truncate_fully_and_start_at(sent.fetch_offset)?;
+            }
             let appended = self.append_records(sent.leader_epoch, records, now_ms)?;
             let before = self.log.high_watermark();
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
@@ -112,6 +115,14 @@ impl Partition {
             throttle.record(appended.size_bytes as u64, self.context.now_ms());
         }
         Ok(appended)
+    }
+
+    /// Whether the log ends in uncommitted records of an earlier epoch, at offsets that the leader has deleted. It has
+    /// forgotten their epochs too, so it cannot notice that it had other records there.
+    fn has_unverifiable_tail(&self, sent: FetchPosition, leader_log_start_offset: i64) -> bool {
+        leader_log_start_offset >= sent.fetch_offset
+            && self.log.high_watermark() < sent.fetch_offset
+            && self.log.latest_epoch() != Some(sent.leader_epoch)
     }
 
     /// Whether what this replica fetches is bounded as long as it is not in sync.

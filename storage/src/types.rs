@@ -11,6 +11,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use highwater_host::random;
 use uuid::Uuid;
 
+/// The metadata log's topic; it is opened before the others, which need what is in it.
+pub(crate) const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+
 /// One partition of one topic, by name. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {

@@ -71,6 +71,10 @@ impl OffsetCheckpoint {
         self.offsets.lock().get(topic_partition).copied()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.offsets.lock().is_empty()
+    }
+
     /// All offsets in the file.
     pub(crate) fn all(&self) -> BTreeMap<TopicPartition, i64> {
         self.offsets.lock().clone()

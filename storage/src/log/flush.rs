@@ -60,10 +60,6 @@ impl Log {
         for segment in &flushed {
             self.sync(segment)?;
         }
-        let oldest = segments.as_slice().first();
-        if oldest.is_some_and(|oldest| oldest.base_offset() >= recovery_point) {
-            self.sync_topic_id()?;
-        }
         // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
         let newest = segments.as_slice().get(segments.floor(to));
         if newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
@@ -85,9 +81,14 @@ impl Log {
 
     /// Records without their topic's id could be taken for those of a later topic with the same name.
     fn sync_topic_id(&self) -> Result<(), StorageError> {
+        if self.is_topic_id_synced.load(Ordering::Acquire) || self.topic_id().is_none() {
+            return Ok(());
+        }
         let path = self.dir.join(PARTITION_METADATA);
         let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
-        self.on_synced(&path, unless_absent(sync()))
+        self.on_synced(&path, unless_absent(sync()))?;
+        self.is_topic_id_synced.store(true, Ordering::Release);
+        Ok(())
     }
 
     /// Forces a segment to disk.
@@ -95,8 +96,9 @@ impl Log {
         self.on_synced(&segment.path(), self.log_dir.disk().sync(segment))
     }
 
-    /// Forces the names in the partition's directory to disk, and its own name if that is new.
+    /// Forces the names in the partition's directory to disk, and its own name and topic id if they are new.
     pub(super) fn sync_dir(&self) -> Result<(), StorageError> {
+        self.sync_topic_id()?;
         self.on_synced(&self.dir, self.log_dir.disk().sync_dir(&self.dir))?;
         self.on_synced(self.log_dir.path(), self.log_dir.sync_if_changed())
     }

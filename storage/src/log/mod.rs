@@ -65,6 +65,7 @@ pub struct Log {
     log_dir: Arc<LogDir>,
     dir: Arc<Path>,
     topic_id: Mutex<Option<TopicId>>,
+    is_topic_id_synced: AtomicBool,
     config: ArcSwap<LogConfig>,
     segments: ArcSwap<SegmentList>,
     log_start_offset: AtomicI64,

@@ -26,7 +26,7 @@ use crate::log_dir::LogDir;
 use crate::producer_state::ProducerStateManager;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
-use crate::types::TopicPartition;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 /// What is needed to open a log.
 #[derive(Debug)]
@@ -209,7 +209,13 @@ impl OpenLog {
     /// Whether the offsets in the `gap` after `segment` were written but never flushed. The log must end before them,
     /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
     fn is_lost_in_crash(&self, segment: &Segment, gap: Range<i64>) -> bool {
-        let recovery_point = self.log_dir.recovery_points.get(&self.topic_partition);
+        let checkpoint = &self.log_dir.recovery_points;
+        // A log that a checkpoint lacks is younger than it. The metadata has no old gaps, and may have no checkpoint.
+        let is_new =
+            !checkpoint.is_empty() || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
+        let recovery_point = checkpoint
+            .get(&self.topic_partition)
+            .or(is_new.then_some(0));
         let compacted_below = self.log_dir.cleaner_offsets.get(&self.topic_partition);
         !gap.is_empty()
             && recovery_point.is_some_and(|offset| offset <= gap.start)
@@ -284,6 +290,7 @@ impl OpenLog {
             log_dir: self.log_dir,
             dir,
             topic_id: Mutex::new(topic_id),
+            is_topic_id_synced: AtomicBool::new(false),
             config: ArcSwap::from_pointee(self.config),
             segments: ArcSwap::from_pointee(segments),
             log_start_offset: AtomicI64::new(log_start_offset),

@@ -28,10 +28,7 @@ use crate::log::{Log, Throttle};
 use crate::log_config::LogConfig;
 pub use crate::log_dir::is_in_use;
 use crate::log_dir::{FailureListener, LogDir};
-use crate::types::{TopicId, TopicPartition};
-
-/// The metadata log's topic; it is opened before the others, which need what is in it.
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicId, TopicPartition};
 
 /// All of a broker's logs.
 #[derive(Debug)]

@@ -44,6 +44,11 @@ pub(crate) fn run_seed(program: &mut Command, seed: u64, options: Options) -> Re
         .args(arguments(seed, options))
         .args(["--json", "--dir"])
         .arg(folder.path())
+        // All threads take turns, so one arena with long free lists is fastest.
+        .env(
+            "GLIBC_TUNABLES",
+            "glibc.malloc.arena_max=1:glibc.malloc.tcache_count=200:glibc.malloc.top_pad=4194304",
+        )
         .stderr(Stdio::inherit())
         .output()
         .context("cannot start the process of a seed")?;

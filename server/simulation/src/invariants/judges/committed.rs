@@ -23,6 +23,8 @@ pub(crate) struct Committed {
     pub(crate) end_offset: i64,
     /// Whether the topic has ever been compacted.
     pub(crate) is_compacted: bool,
+    /// Below it a leader has deleted everything, so nobody needs to have it.
+    start_offset: i64,
     entries: Vec<Entry>,
     /// As [`Entry::since_ms`], of the end offset, whose batch may have been deleted.
     end_since_ms: u64,
@@ -36,6 +38,7 @@ impl Committed {
             leader_epoch: LeaderEpoch(-1),
             end_offset: 0,
             is_compacted: false,
+            start_offset: 0,
             entries: Vec::new(),
             end_since_ms: now_ms,
             created_ms: now_ms,
@@ -58,6 +61,7 @@ impl Committed {
         log.end_offset >= self.end_offset
             && self
                 .last_batch()
+                .filter(|last| last.last_offset() >= self.start_offset)
                 .is_none_or(|last| log.covers(last, self.is_compacted))
     }
 
@@ -91,6 +95,7 @@ impl Committed {
                 .extend(new.cloned().map(|batch| Entry { batch, since_ms }));
             (self.end_offset, self.end_since_ms) = (end_offset, since_ms);
         }
+        self.start_offset = status.log_start_offset;
         self.sampled_ms = now_ms;
         Ok(was_cut)
     }

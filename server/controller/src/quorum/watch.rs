@@ -27,8 +27,9 @@ impl Watcher {
     pub(super) async fn run(self) {
         let mut metrics = self.raft.metrics();
         let mut known = Role::default();
+        let mut snapshot_asked_at = None;
         loop {
-            let (role, failure, is_leader) = {
+            let (role, failure, is_leader, progress) = {
                 let metrics = metrics.borrow_and_update();
                 let is_leader = metrics.state == ServerState::Leader;
                 self.lease.on_term(metrics.current_term);
@@ -37,7 +38,8 @@ impl Watcher {
                     .as_ref()
                     .err()
                     .map(ToString::to_string);
-                (self.role(&metrics), failure, is_leader)
+                let progress = (metrics.last_applied, metrics.snapshot);
+                (self.role(&metrics), failure, is_leader, progress)
             };
             if let Some(failure) = failure {
                 // Dropped when the controller itself has ended it.
@@ -51,6 +53,8 @@ impl Watcher {
             if self
                 .state_machine
                 .is_snapshot_due(self.max_bytes_between_snapshots)
+                // Asking wakes this loop again, so it would spin while a snapshot waits for space.
+                && snapshot_asked_at.replace(progress) != Some(progress)
                 && let Err(error) = self.raft.trigger().snapshot().await
             {
                 tracing::debug!(%error, "no snapshot, the consensus has ended");

@@ -146,7 +146,8 @@ impl Log {
         self.log_start_offset.fetch_max(new_start, Ordering::AcqRel);
         self.segments
             .store(Arc::new(SegmentList::new(kept.to_vec())));
-        self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
+        // A follower may have taken a new leader's lower high watermark meanwhile.
+        self.high_watermark.fetch_max(new_start, Ordering::AcqRel);
         writer.producers.on_log_start_offset_incremented(new_start);
         self.publish_unstable_offset(&writer.producers, high_watermark);
         {
@@ -170,6 +171,8 @@ impl Log {
         self.remove_snapshots(|offset| offset < new_start);
         // The checkpoint does not keep a log start that is the first segment's base offset.
         self.sync_dir()?;
+        // Only now: until here a power cut could bring back segments that were never flushed.
+        self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
         Ok(count)
     }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use super::file::{Durability, counted_lines, read_text, write_atomically};
+use super::file::{Durability, counted_lines, read_text, sync_dir, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -118,6 +118,15 @@ impl OffsetCheckpoint {
         self.change(|known| {
             known.remove(topic_partition);
         })
+    }
+
+    /// Removes the file, which needs no space.
+    pub(crate) fn clear(&self) -> Result<(), StorageError> {
+        let (mut known, path) = (self.offsets.lock(), self.dir.join(self.name));
+        let failed = |error| StorageError::io("remove", &path, error);
+        highwater_host::fs::remove_file(&path).map_err(failed)?;
+        known.clear();
+        sync_dir(&self.dir).map_err(failed)
     }
 
     /// Changes what the file holds, durably, if that is a change. After an error it holds what it did.

@@ -107,8 +107,11 @@ impl LogManager {
                 && let Err(error) =
                     self.write_checkpoint(log_dir, checkpoint, |log| Some(log.high_watermark()))
             {
-                tracing::error!(%error, "cannot write the high watermark checkpoint, trying again later");
+                tracing::error!(%error, "cannot write the high watermark checkpoint, removing it");
                 log_dir.note_error(&error);
+                if let Err(error) = checkpoint.clear() {
+                    tracing::error!(%error, "the high watermark checkpoint stays too high until it is next written");
+                }
             }
         }
     }

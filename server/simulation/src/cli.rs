@@ -17,7 +17,7 @@ use crate::scenario::{self, Options};
 use crate::{defects, story};
 
 /// Processor time for a seed and for each of its hours. Ends a loop that never blocks, which the scheduler cannot.
-const CPU_LIMIT_SECONDS: f64 = 300.0;
+const CPU_LIMIT_SECONDS: f64 = 120.0;
 const SEEDS_PER_PROGRESS_LINE: u64 = 500;
 
 /// Runs whole Highwater clusters under simulated faults. Exits with 1 if a seed fails.

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use simulation_machine::{Process, halt, now_ms};
+use simulation_machine::{Process, halt, now_ms, without_preemption};
 use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::Targets;
@@ -108,13 +108,15 @@ impl<S: Subscriber, F: Fn(&str) + 'static> Layer<S> for Narrator<F> {
         if level != Level::INFO {
             line.extend([" ", level.as_str()]);
         }
-        event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
+        let mut add = |field: &Field, value: &dyn fmt::Debug| {
             let written = match field.name() {
                 "message" => write!(line, " {value:?}"),
                 name => write!(line, " {name}={value:?}"),
             };
             written.expect("a string takes any text");
-        });
+        };
+        // Some values read the wall clock when they are shown, and a log line must not change the run.
+        without_preemption(|| event.record(&mut add));
         self.0(&line);
     }
 }

@@ -18,4 +18,4 @@ mod scheduler;
 
 pub use host::Machine;
 pub use process::Process;
-pub use scheduler::{Halt, crash, halt, now_ms, preempt, rng, run, try_run};
+pub use scheduler::{Halt, crash, halt, now_ms, preempt, rng, run, try_run, without_preemption};

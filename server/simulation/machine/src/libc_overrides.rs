@@ -10,7 +10,7 @@ use std::{mem, ptr, slice};
 
 use libc::{clockid_t, pthread_attr_t, pthread_t, timespec};
 
-use crate::scheduler::{Event, is_simulated, now_ms, preempt, wait, with_world};
+use crate::scheduler::{Event, check_progress, is_simulated, now_ms, preempt, wait, with_world};
 
 /// The wall clock at the start: 2026-01-01.
 const WALL_START_MS: i64 = 1_767_225_600_000;
@@ -114,6 +114,7 @@ overrides! {
 }
 
 fn read_clock(clock: clockid_t) -> i64 {
+    check_progress();
     if !matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE) {
         // No preemption here: tokio and parking_lot read it under locks that all processes need.
         return MONOTONIC_START_MS + now_ms() as i64;

@@ -40,7 +40,7 @@ pub(super) struct Cluster {
     has_one_voter: bool,
     /// Up to where all nodes had the metadata, and all replicas their partitions, when the cluster was last healthy.
     healthy_metadata_end: i64,
-    healthy_ends: BTreeMap<PartitionId, i64>,
+    healthy_ends: BTreeMap<PartitionId, (i64, Vec<i32>)>,
 }
 
 impl Cluster {
@@ -188,7 +188,7 @@ impl Cluster {
         health::of_partitions(image)?;
         let ends = self.partitions.iter().map(|(key, partition)| {
             let end = partition.committed_end();
-            end.map(|end| (*key, end))
+            end.map(|end| (*key, (end, partition.replicas().collect())))
                 .ok_or_else(|| format!("the leader of {} does not act as one", partition.name))
         });
         self.healthy_ends = ends.collect::<Result<_, _>>()?;
@@ -230,7 +230,11 @@ impl Cluster {
         for (key, partition) in &self.partitions {
             let name = &partition.name;
             let mut copies = Vec::new();
-            for id in partition.replicas() {
+            // A request that was held up for long may have created replicas while the nodes stopped.
+            let Some(&(end, ref replicas)) = self.healthy_ends.get(key) else {
+                continue;
+            };
+            for id in partition.replicas().filter(|id| replicas.contains(id)) {
                 let [dir] = &files::find(&dirs[&id], name, key.0)[..] else {
                     violated!(
                         "replicas-equal",
@@ -240,7 +244,6 @@ impl Cluster {
                 copies.push((id, read_stopped(id, dir, name)?));
             }
             // What was appended while the nodes stopped need not have reached all of them.
-            let end = self.healthy_ends.get(key).copied().unwrap_or(0);
             stopped::check_equal(&copies, end, end, partition.is_compacted())
                 .map_err(|violation| violation.at(name))?;
         }

@@ -21,7 +21,7 @@ fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
     dir.join(format!("{base_offset:020}.log"))
 }
 
-fn base_offsets(dir: &Path) -> Vec<i64> {
+pub(super) fn base_offsets(dir: &Path) -> Vec<i64> {
     let offsets = names(dir).filter_map(|name| name.strip_suffix(".log")?.parse().ok());
     let mut offsets: Vec<i64> = offsets.collect();
     offsets.sort_unstable();

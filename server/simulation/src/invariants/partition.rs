@@ -151,10 +151,12 @@ impl PartitionHistory {
             let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
             Some(rules.effective_min_isr(&sample.view.replicas))
         });
+        // An unclean election may give up a log whose disk is away.
+        let has_begun_anew = sample.status.recovered_end_offset == 0 && may_have_lost(now_ms());
         replica::check(&Step {
             before: before.as_ref(),
             now: &sample,
-            kept: replica.kept.take(),
+            kept: replica.kept.take().filter(|_| !has_begun_anew),
             min_isr,
             is_compacted: self.committed.is_compacted,
         })?;
@@ -259,7 +261,11 @@ impl PartitionHistory {
             && let Some(tail) = files::read_tail(dir)
         {
             let checkpoints = files::checkpoints(dir, &self.name);
-            let flushed_offset = checkpoints.recovery_point.unwrap_or(0).min(tail.end_offset);
+            let flushed_offset = checkpoints
+                .recovery_point
+                // At or below the first segment it vouches for no record.
+                .filter(|point| files::base_offsets(dir).first() < Some(point))
+                .map_or(0, |point| point.min(tail.end_offset));
             self.replicas.entry(node).or_default().kept = Some(Kept {
                 start_offset: checkpoints.log_start_offset.unwrap_or(0),
                 end_offset: tail.end_offset,

@@ -8,7 +8,7 @@ use corosensei::Yielder;
 use fastrand::Rng;
 
 use super::queue::Event;
-use super::world::{Work, World};
+use super::world::{Halt, Work, World};
 
 /// One of so many preemptions lets time pass.
 const PREEMPTIONS_PER_STALL: u32 = 40;
@@ -21,6 +21,7 @@ struct Context<'a> {
 thread_local! {
     /// A `Context` on the coroutine's stack; null on real threads.
     static CONTEXT: Cell<*const ()> = const { Cell::new(ptr::null()) };
+    static IS_PREEMPTIBLE: Cell<bool> = const { Cell::new(true) };
 }
 
 /// The body of a coroutine. `work` must not unwind.
@@ -49,8 +50,16 @@ fn suspend() {
     with_context(|context| context.yielder.suspend(()));
 }
 
+/// Halts the simulation if it is called too often while no time passes.
+pub(crate) fn check_progress() {
+    if !with_world(World::step) {
+        crash();
+    }
+}
+
 /// Blocks this thread. `false` when the deadline came first.
 pub(crate) fn wait(event: Event, deadline_ms: Option<u64>) -> bool {
+    check_progress();
     with_world(|world| world.queue.wait(world.running, event, deadline_ms));
     suspend();
     with_world(|world| !world.queue.has_timed_out(world.running))
@@ -71,7 +80,7 @@ pub fn rng() -> Rng {
 
 /// May let other threads run, and now and then time pass. Does nothing outside of a simulation.
 pub fn preempt() {
-    if !is_simulated() {
+    if !is_simulated() || !IS_PREEMPTIBLE.get() {
         return;
     }
     let until = with_world(|world| {
@@ -88,6 +97,13 @@ pub fn preempt() {
     }
 }
 
+/// Runs `work` with [`preempt`] doing nothing on this thread.
+pub fn without_preemption(work: impl FnOnce()) {
+    let before = IS_PREEMPTIBLE.replace(false);
+    work();
+    IS_PREEMPTIBLE.set(before);
+}
+
 /// Kills the calling process. No destructor runs.
 pub fn crash() -> ! {
     with_world(|world| world.kill(world.running_process()));
@@ -97,6 +113,6 @@ pub fn crash() -> ! {
 
 /// Ends the simulation at once.
 pub fn halt() -> ! {
-    with_world(|world| world.is_halted = true);
+    with_world(|world| world.halt = Some(Halt::Requested));
     crash()
 }

@@ -14,8 +14,6 @@ use super::thread_locals::ThreadLocals;
 use super::world::{Halt, World};
 
 const STACK_BYTES: usize = 1536 * 1024;
-/// So many switches within one millisecond count as a livelock.
-const MAX_SWITCHES_PER_MS: u32 = 200_000;
 
 struct Thread {
     coroutine: Coroutine<(), (), ()>,
@@ -30,13 +28,13 @@ struct Executor {
 }
 
 impl Executor {
-    fn next(&self) -> Result<(ThreadId, u64), Halt> {
+    fn next(&self) -> Result<ThreadId, Halt> {
         let world = &mut *self.world.borrow_mut();
-        if world.is_halted {
-            return Err(Halt::Requested);
+        if let Some(halt) = world.halt.take() {
+            return Err(halt);
         }
         world.running = world.queue.next(&mut world.rng).ok_or(Halt::Deadlock)?;
-        Ok((world.running, world.queue.now_ms()))
+        Ok(world.running)
     }
 
     fn start(&mut self, id: ThreadId) -> Thread {
@@ -91,16 +89,8 @@ pub fn try_run<T: 'static>(seed: u64, main: impl FnOnce() -> T + 'static) -> Res
         threads: Vec::new(),
         spare_stacks: Vec::new(),
     });
-    let (mut last_ms, mut switches) = (0, 0);
     loop {
-        let (id, now_ms) = executor.next()?;
-        switches = if now_ms == last_ms { switches + 1 } else { 0 };
-        last_ms = now_ms;
-        if switches > MAX_SWITCHES_PER_MS {
-            let world = executor.world.borrow();
-            let process = &world.processes[world.running_process()];
-            return Err(Halt::Livelock(process.name.to_string()));
-        }
+        let id = executor.next()?;
         executor.resume(id);
         if let Some(outcome) = outcome.take() {
             return Ok(outcome.unwrap_or_else(|payload| panic::resume_unwind(payload)));

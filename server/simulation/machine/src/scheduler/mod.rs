@@ -6,8 +6,8 @@ mod queue;
 mod thread_locals;
 mod world;
 
-pub use current::{crash, halt, now_ms, preempt, rng};
-pub(crate) use current::{is_simulated, wait, with_world};
+pub(crate) use current::{check_progress, is_simulated, wait, with_world};
+pub use current::{crash, halt, now_ms, preempt, rng, without_preemption};
 pub use executor::{run, try_run};
 pub(crate) use queue::{Event, ProcessId};
 pub use world::Halt;

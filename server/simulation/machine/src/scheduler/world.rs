@@ -8,6 +8,9 @@ use fastrand::Rng;
 
 use super::queue::{Event, ProcessId, RunQueue, ThreadId};
 
+/// So many switches and looks at the clock within one millisecond count as a livelock.
+const MAX_STEPS_PER_MS: u32 = 500_000;
+
 pub(crate) type Work = Box<dyn FnOnce()>;
 
 /// Why a simulation ended before its main function did.
@@ -17,7 +20,7 @@ pub enum Halt {
     Requested,
     /// Every thread waits without a deadline.
     Deadlock,
-    /// Threads keep each other busy while no time passes. Has the name of the process that ran last.
+    /// A process is busy while no time passes. Has its name.
     Livelock(String),
 }
 
@@ -48,7 +51,9 @@ pub(crate) struct World {
     /// What those that have not run yet are to do.
     pub(super) unstarted: BTreeMap<ThreadId, Work>,
     pub(super) running: ThreadId,
-    pub(super) is_halted: bool,
+    pub(super) halt: Option<Halt>,
+    /// A millisecond, and the steps that were taken in it.
+    steps: (u64, u32),
     /// Of a hundred preemption points, how many switch threads.
     pub(super) preemption_percent: u8,
 }
@@ -64,7 +69,8 @@ impl World {
             threads: BTreeSet::new(),
             unstarted: BTreeMap::new(),
             running: 0,
-            is_halted: false,
+            halt: None,
+            steps: (0, 0),
         }
     }
 
@@ -87,6 +93,22 @@ impl World {
 
     pub(crate) fn running_process(&self) -> ProcessId {
         self.queue.process_of(self.running)
+    }
+
+    /// Counts a step of the running thread. Returns whether the simulation goes on.
+    pub(super) fn step(&mut self) -> bool {
+        let now_ms = self.queue.now_ms();
+        let before = if self.steps.0 == now_ms {
+            self.steps.1
+        } else {
+            0
+        };
+        self.steps = (now_ms, before + 1);
+        if before == MAX_STEPS_PER_MS {
+            let name = &self.processes[self.running_process()].name;
+            self.halt = Some(Halt::Livelock(name.to_string()));
+        }
+        self.halt.is_none()
     }
 
     /// Its threads never run again.

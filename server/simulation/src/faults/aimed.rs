@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use simulation_machine::network::LinkFault;
 use simulation_machine::now_ms;
 
-use super::disk::remove_files;
+use super::disk::{METADATA_LOG, remove_files};
 use super::network::{both_ways, others};
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
@@ -112,6 +112,29 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     }
     node.start();
     ambush(stage, &node, rng, METADATA_SNAPSHOT);
+    Some(())
+}
+
+/// A controller that has lost its metadata needs a snapshot, and crashes while it installs that. Raft covers such a
+/// loss only while nothing else is wrong, so no other fault may run.
+pub(super) fn new_controller(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let cluster = stage.cluster;
+    cluster.wait_until_whole();
+    let active = cluster.observer.active_controller()?;
+    let node = stage.claim(rng, |node| node.is_controller && node.id != active)?;
+    announce("new controller", format_args!("node {}", node.plan.id));
+    stop_or_kill(&node, rng);
+    node.disk.empty(METADATA_LOG);
+    cluster.observer.on_disk_replaced(node.plan.id);
+    change_metadata(&cluster.network, active, rng.i32(140..180));
+    node.disk
+        .crash_after_change_of(METADATA_SNAPSHOT, rng.u32(..12));
+    node.start();
+    node.ends_within(AMBUSH_TIMEOUT);
+    node.kill();
+    node.disk.clear_faults();
+    node.start();
+    cluster.wait_until_whole();
     Some(())
 }
 

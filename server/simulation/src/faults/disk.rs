@@ -11,7 +11,7 @@ use crate::exposure::Loss;
 use crate::plan::one_of;
 
 const WHOLE_DISK: &str = "";
-const METADATA_LOG: &str = "data0/__cluster_metadata-0";
+pub(super) const METADATA_LOG: &str = "data0/__cluster_metadata-0";
 const SECOND_LOG_DIR: &str = "data1";
 /// A controller whose disk is replaced stays down until the others have had time to elect a leader.
 const CONTROLLER_REPLACEMENT_MS: u64 = 8000;

@@ -43,7 +43,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::lost_files, 2),
     (aimed::crash_at_file, 8),
     (aimed::crash_in_election, 6),
-    (aimed::long_absence, 4),
+    (aimed::long_absence, 3),
     (aimed::leader_flaps, 4),
     (aimed::rolling_outage, 6),
 ];
@@ -66,6 +66,9 @@ impl<'a> Faults<'a> {
 
     /// Starts faults for so long, and returns when the last has ended.
     pub(crate) fn inject_for(self, duration_ms: u64, rng: &mut Rng) {
+        if rng.u8(..8) == 0 {
+            aimed::new_controller(&self.stage, rng);
+        }
         let (stage, end_ms) = (&self.stage, now_ms() + duration_ms);
         thread::scope(|scope| {
             while now_ms() < end_ms {

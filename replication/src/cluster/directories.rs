@@ -1,6 +1,6 @@
 //! Which log directory a replica lies in, and whether it can be used there (KIP-858).
 
-use highwater_storage::types::BrokerId;
+use highwater_storage::types::{BrokerId, TopicPartition};
 use uuid::Uuid;
 
 use super::image::{ClusterImage, PartitionImage};
@@ -48,6 +48,28 @@ pub fn wanted_directory(
 #[must_use]
 pub fn is_unassigned(directory: Uuid) -> bool {
     matches!(directory, UNASSIGNED_DIRECTORY | MIGRATING_DIRECTORY)
+}
+
+/// Whether `broker`, which has caught up from `stored` to `image`, gives up records that have no topic id, as a power
+/// cut before a log's first flush can leave them. It does if the name has changed hands, or if it can copy a leader and
+/// cannot be elected before it has.
+#[must_use]
+pub fn may_be_of_earlier_topic(
+    stored: &ClusterImage,
+    image: &ClusterImage,
+    log: &TopicPartition,
+    broker: BrokerId,
+) -> bool {
+    let Some(current) = image.topic(&log.topic) else {
+        return false;
+    };
+    let earlier = stored.topic(&log.topic);
+    earlier.is_some_and(|earlier| earlier.id != current.id)
+        || current.partition(log.partition).is_some_and(|partition| {
+            partition.leader.is_some()
+                && !partition.isr.contains(&broker)
+                && !partition.eligible_leader_replicas.contains(&broker)
+        })
 }
 
 impl ClusterImage {

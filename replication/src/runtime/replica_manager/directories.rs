@@ -243,7 +243,7 @@ impl ReplicaManager {
 }
 
 /// Whether the replica on `broker` leads, or can be elected as it is, without catching up with another one first.
-pub(super) fn counts_as_complete(partition: &PartitionImage, broker: BrokerId) -> bool {
+fn counts_as_complete(partition: &PartitionImage, broker: BrokerId) -> bool {
     let electable = [
         &partition.isr,
         &partition.eligible_leader_replicas,

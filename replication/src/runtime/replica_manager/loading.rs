@@ -5,7 +5,7 @@ use std::sync::Arc;
 use highwater_storage::{Log, TopicPartition};
 
 use super::ReplicaManager;
-use super::directories::counts_as_complete;
+use crate::cluster::directories::may_be_of_earlier_topic;
 use crate::cluster::image::{ClusterImage, PartitionImage};
 use crate::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 
@@ -35,7 +35,9 @@ impl ReplicaManager {
         for log in self.logs.logs() {
             let topic_partition = log.topic_partition();
             if self.belongs_here(image, &log) {
-                if !self.may_be_of_earlier_topic(stored, image, &log) {
+                let lacks_id = log.topic_id().is_none() && log.log_end_offset() > 0;
+                let broker = self.local_broker();
+                if !(lacks_id && may_be_of_earlier_topic(stored, image, topic_partition, broker)) {
                     continue;
                 }
                 tracing::error!(%topic_partition, "the records have no topic id and may be those of a deleted topic, setting its log aside");
@@ -69,30 +71,6 @@ impl ReplicaManager {
         });
         // A log that was made but never given an id belongs to whoever has its name.
         assigned.is_some_and(|topic| log.topic_id().is_none_or(|id| id == topic.id))
-    }
-
-    /// A power cut before a log's first flush can keep records and take their topic id. They are given up if the name
-    /// has changed hands, or if a leader has all that counts.
-    fn may_be_of_earlier_topic(
-        &self,
-        stored: &ClusterImage,
-        image: &ClusterImage,
-        log: &Log,
-    ) -> bool {
-        let TopicPartition { topic, partition } = log.topic_partition();
-        let is_anonymous = log.topic_id().is_none() && log.log_end_offset() > 0;
-        image
-            .topic(topic)
-            .filter(|_| is_anonymous)
-            .is_some_and(|current| {
-                let can_be_copied = |state: &Arc<PartitionImage>| {
-                    state.leader.is_some() && !counts_as_complete(state, self.local_broker())
-                };
-                stored
-                    .topic(topic)
-                    .is_some_and(|earlier| earlier.id != current.id)
-                    || current.partition(*partition).is_some_and(can_be_copied)
-            })
     }
 
     /// A partition has logs in two directories: a disk is back that was away when the replica, or the topic, was made

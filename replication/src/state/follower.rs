@@ -328,5 +328,19 @@ pub fn follower_log_start_offset(leader_log_start_offset: i64, log: LogOffsets) 
         .then_some(leader_log_start_offset)
 }
 
+/// Whether the log ends in uncommitted records of an earlier epoch, at offsets that the leader has deleted. It has
+/// forgotten their epochs too, so it cannot notice that it had other records there.
+#[must_use]
+pub fn has_unverifiable_tail(
+    leader_epoch: LeaderEpoch,
+    leader_log_start_offset: i64,
+    log: &impl FollowerLog,
+) -> bool {
+    let offsets = log.offsets();
+    leader_log_start_offset >= offsets.log_end_offset
+        && offsets.high_watermark < offsets.log_end_offset
+        && log.latest_epoch() != Some(leader_epoch)
+}
+
 #[cfg(test)]
 mod tests;

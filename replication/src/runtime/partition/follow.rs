@@ -14,6 +14,7 @@ use thiserror::Error;
 use super::role::{Partition, Role};
 use crate::state::follower::{
     FetchPosition, FollowerState, follower_high_watermark, follower_log_start_offset,
+    has_unverifiable_tail,
 };
 use crate::state::leadership::LogOffsets;
 use crate::state::truncation::FollowerLog;
@@ -90,13 +91,13 @@ impl Partition {
             if sent.fetch_offset != self.log.log_end_offset() {
                 return Err(FollowError::Stale);
             }
-            if self.has_unverifiable_tail(sent, leader_log_start_offset) {
+            let before = self.log.high_watermark();
+            if has_unverifiable_tail(sent.leader_epoch, leader_log_start_offset, &*self.log) {
                 self.log.truncate_fully_and_start_at(sent.fetch_offset)?;
             }
             let appended = self.append_records(sent.leader_epoch, records, now_ms)?;
-            let before = self.log.high_watermark();
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
-            if next != before {
+            if next != self.log.high_watermark() {
                 self.log.set_high_watermark(next);
             }
             if let Some(offset) = follower_log_start_offset(leader_log_start_offset, self.offsets())
@@ -115,14 +116,6 @@ impl Partition {
             throttle.record(appended.size_bytes as u64, self.context.now_ms());
         }
         Ok(appended)
-    }
-
-    /// Whether the log ends in uncommitted records of an earlier epoch, at offsets that the leader has deleted. It has
-    /// forgotten their epochs too, so it cannot notice that it had other records there.
-    fn has_unverifiable_tail(&self, sent: FetchPosition, leader_log_start_offset: i64) -> bool {
-        leader_log_start_offset >= sent.fetch_offset
-            && self.log.high_watermark() < sent.fetch_offset
-            && self.log.latest_epoch() != Some(sent.leader_epoch)
     }
 
     /// Whether what this replica fetches is bounded as long as it is not in sync.

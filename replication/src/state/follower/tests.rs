@@ -235,3 +235,12 @@ fn the_log_start_follows_the_leader_up_to_the_high_watermark() {
     assert_eq!(follower_log_start_offset(5, log), None);
     assert_eq!(follower_log_start_offset(4, log), None);
 }
+
+#[test]
+fn only_an_uncommitted_tail_of_another_epoch_below_the_leaders_start_is_unverifiable() {
+    assert!(has_unverifiable_tail(EPOCH, 20, &log()));
+    assert!(!has_unverifiable_tail(EPOCH, 19, &log()));
+    assert!(!has_unverifiable_tail(LeaderEpoch(4), 20, &log()));
+    let committed = Epochs(vec![(4, 0)], 20, 20);
+    assert!(!has_unverifiable_tail(EPOCH, 20, &committed));
+}

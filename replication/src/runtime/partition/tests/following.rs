@@ -249,3 +249,15 @@ fn a_follower_leads_from_the_end_of_its_log() {
         "until its followers have fetched"
     );
 }
+
+#[test]
+fn a_tail_that_the_leader_cannot_verify_is_dropped() {
+    let fixture = following();
+    append(&fixture, at(0), &batch(0, 0, 5), (2, 0)).expect("appended");
+    append(&fixture, at(5), &bytes::Bytes::new(), (5, 5)).expect("taken over");
+    let log = fixture.partition.log();
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (5, 5));
+    assert_eq!(log.latest_epoch(), None);
+    let segment = log.dir().join("00000000000000000000.log");
+    assert!(!segment.exists(), "a crash would bring the records back");
+}

@@ -294,13 +294,13 @@ impl MetadataReplica {
         let (mut offset, mut epoch) = (from_offset, self.image.epoch());
         let (mut timestamp_ms, mut size_bytes) = (self.timestamp_ms, 0);
         for (header, batch) in batches {
-            // A snapshot may end inside a batch only if it was written elsewhere; ours end between batches.
             if header.base_offset > offset {
                 return Err(MetadataError::Corrupt {
                     path: self.dir().display().to_string(),
                     reason: format!("offsets {offset} to {} are missing", header.base_offset - 1),
                 });
             }
+            // A snapshot may end inside a batch only if it was written elsewhere; ours end between batches.
             let decoded = decode_batch(&header, &batch)?;
             offset = decoded.next_offset;
             epoch = decoded.epoch;

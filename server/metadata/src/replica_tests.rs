@@ -17,6 +17,10 @@ const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 const NOW_MS: i64 = 1_700_000_000_000;
 
 fn open(dir: &Path) -> MetadataReplica {
+    MetadataReplica::open(open_log(dir), CLUSTER_ID).expect("the log replays")
+}
+
+fn open_log(dir: &Path) -> Arc<Log> {
     let settings = LogManagerSettings {
         log_dirs: vec![dir.to_owned()],
         ..LogManagerSettings::default()
@@ -28,7 +32,7 @@ fn open(dir: &Path) -> MetadataReplica {
         metadata_log_config(),
         NOW_MS,
     );
-    MetadataReplica::open(log.expect("the log opens"), CLUSTER_ID).expect("the log replays")
+    log.expect("the log opens")
 }
 
 fn topic(name: &str) -> MetadataRecord {
@@ -190,4 +194,53 @@ fn the_history_survives_a_snapshot_and_one_of_another_history_is_refused() {
     assert!(error.to_string().contains("recover-metadata"), "{error}");
     drop(replica);
     assert_eq!(names(open(dirs[1].path()).image()), ["a"]);
+}
+
+#[test]
+fn an_emptied_or_restored_folder_continues_from_what_it_has() {
+    for is_restored in [false, true] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut replica = open(dir.path());
+        let folder = replica.dir().to_owned();
+        let [(path, older), _] = ["a", "b"].map(|name| {
+            replica
+                .append(&batches(&replica, 1, &[name]), 1, NOW_MS)
+                .expect("appended");
+            let id = replica.write_snapshot(NOW_MS).expect("written");
+            let path = id.expect("a snapshot").path(&folder);
+            let content = std::fs::read(&path).expect("read");
+            (path, content)
+        });
+        drop(replica);
+        std::fs::remove_dir_all(&folder).expect("removed");
+        std::fs::create_dir(&folder).expect("created");
+        if is_restored {
+            std::fs::write(path, older).expect("written");
+        }
+        MetadataReplica::open(open_log(dir.path()), CLUSTER_ID).expect_err("offsets are missing");
+        let mut replica =
+            MetadataReplica::open_or_rewind(open_log(dir.path()), CLUSTER_ID).expect("rewound");
+        replica
+            .append(&batches(&replica, 2, &["c"]), 2, NOW_MS)
+            .expect("appended");
+        drop(replica);
+        let expected: &[&str] = if is_restored { &["a", "c"] } else { &["c"] };
+        assert_eq!(names(open(dir.path()).image()), expected);
+    }
+}
+
+#[test]
+fn a_log_is_not_replayed_across_a_gap() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = open_log(dir.path());
+    for (name, offset) in [("a", 0), ("b", 3)] {
+        let batch = data_batch(&[topic(name)], offset, 1, NOW_MS).expect("a batch");
+        log.append_as_follower(&batch, LeaderEpoch(1), NOW_MS)
+            .expect("appended");
+    }
+    let error = MetadataReplica::open(log, CLUSTER_ID).expect_err("a gap");
+    assert!(
+        error.to_string().contains("offsets 1 to 2 are missing"),
+        "{error}"
+    );
 }

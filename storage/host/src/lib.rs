@@ -16,5 +16,7 @@ mod socket;
 mod stream;
 #[cfg(feature = "tokio")]
 pub mod task;
+#[cfg(feature = "testing")]
+pub mod testing;
 
 pub use host::{Entered, Host, enter, inherit};

@@ -127,6 +127,24 @@ fn a_start_that_writes_nothing_leaves_the_mark_of_the_clean_stop() {
 }
 
 #[test]
+fn the_log_of_the_quorum_counts_as_metadata() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let logs = open(&[dir.path()]);
+    let metadata = create(&logs, &tp("__cluster_metadata", 0));
+    std::fs::write(metadata.dir().join("quorum-log"), "x").expect("written");
+    assert!(logs.has_metadata().expect("listed"));
+}
+
+#[test]
+fn a_directory_with_an_unreadable_checkpoint_is_unusable() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("cleaner-offset-checkpoint"), [0xff]).expect("written");
+    LogManager::check_usable(dir.path()).expect("only damaged");
+    std::fs::create_dir(dir.path().join("log-start-offset-checkpoint")).expect("created");
+    LogManager::check_usable(dir.path()).expect_err("unreadable");
+}
+
+#[test]
 fn records_and_metadata_are_found_without_opening_a_log() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
     let logs = open(&[dirs[0].path(), dirs[1].path()]);

@@ -337,3 +337,15 @@ fn with_replicas_in_topics(
         with_replicas(&image, &format!("t-{index}"), chunk, &[])
     })
 }
+
+#[test]
+fn an_isr_that_outlasts_its_leader_leaves_a_last_leader() {
+    let image = with_topic(&cluster_of(&[1]), "t", 1);
+    let no_leader = PartitionChangeRecord {
+        leader: -1,
+        ..change(0, &image)
+    };
+    let image = restart(&fence(&apply(&image, &[no_leader.into()]), 1), 1, None);
+    assert_eq!(partition(&image).last_known_elr, [BrokerId(1)]);
+    assert_eq!(partition(&unfence(&image, 1)).leader, Some(BrokerId(1)));
+}

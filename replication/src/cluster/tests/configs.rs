@@ -226,3 +226,15 @@ fn min_insync_replicas_of_a_topic_forgets_its_eligible_leaders() {
         ]
     );
 }
+
+#[test]
+fn a_change_of_min_insync_replicas_keeps_the_last_leader() {
+    let leaderless = fence(&with_topic(&cluster_of(&[1]), "t", 1), 1);
+    for resource in [ConfigResource::topic("t"), ConfigResource::default_broker()] {
+        let image =
+            alter(&leaderless, &resource, &[("min.insync.replicas", set("2"))]).expect("set");
+        assert_eq!(partition(&image).eligible_leader_replicas, []);
+        assert_eq!(partition(&image).last_known_elr, [BrokerId(1)]);
+        assert_eq!(partition(&unfence(&image, 1)).leader, Some(BrokerId(1)));
+    }
+}

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use highwater_host::testing::Syncs;
+
 use super::*;
 
 const CLUSTER: &str = "5L6g3nShT-eMCtK--X86sw";
@@ -149,4 +151,14 @@ fn a_node_starts_without_a_directory_whose_disk_has_failed() {
     let dirs = both().expect("both again");
     assert!(unusable(&dirs).is_empty());
     assert_eq!(dirs.directory_ids, ids);
+}
+
+#[test]
+fn the_names_of_a_new_directory_and_of_new_ones_above_it_are_synced() {
+    let root = tempfile::tempdir().expect("a directory");
+    let dir = root.path().join("a/b/data");
+    let syncs = Syncs::during(|| drop(open_dirs(vec![dir.clone()]).expect("formatted")));
+    for parent in dir.ancestors().skip(1).take(3) {
+        assert!(syncs.contains(parent), "{}", parent.display());
+    }
 }

@@ -350,6 +350,8 @@ fn be_u32(bytes: &[u8]) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use highwater_host::testing::Syncs;
+
     use super::*;
 
     fn open(path: &Path) -> Result<(LogFile, Vec<Vec<u8>>), MetadataError> {
@@ -374,6 +376,16 @@ mod tests {
             log.sync().expect("on disk");
         }
         extents
+    }
+
+    #[test]
+    fn the_first_sync_covers_the_names_of_the_file_and_its_folder() {
+        let root = tempfile::tempdir().expect("a directory");
+        let folder = root.path().join("metadata");
+        std::fs::create_dir(&folder).expect("created");
+        let syncs = Syncs::during(|| drop(written(&folder.join("log"), &[1])));
+        assert!(syncs.contains(&folder));
+        assert!(syncs.contains(root.path()));
     }
 
     #[test]

@@ -286,3 +286,16 @@ async fn a_long_log_is_replaced_by_a_snapshot() {
         .await
         .expect("in time");
 }
+
+#[test]
+fn a_log_without_epochs_is_continued_in_the_epoch_of_its_snapshot() {
+    let (_node, mut replica) = TestNode::new(Vec::new());
+    let batch = highwater_metadata::data_batch(&[topic("a")], 0, 3, NOW_MS).unwrap();
+    replica.append(&batch, 3, NOW_MS).unwrap();
+    replica.write_snapshot(NOW_MS).unwrap();
+    replica.log().truncate_fully_and_start_at(1).unwrap();
+    let replica = MetadataReplica::open(Arc::clone(replica.log()), CLUSTER_ID).unwrap();
+    assert_eq!(replica.log().latest_epoch(), None);
+    let position = nothing_beyond(&replica);
+    assert_eq!((position.end_offset(), position.last_epoch()), (1, 3));
+}

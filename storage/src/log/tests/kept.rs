@@ -197,6 +197,28 @@ fn unflushed_batches_that_a_crash_lost_leave_no_hole() {
 }
 
 #[test]
+fn a_log_that_is_younger_than_the_checkpoint_gets_no_hole() {
+    let stopped = Stopped::by_crash();
+    let checkpoint = stopped.0.path().join("recovery-point-offset-checkpoint");
+    std::fs::write(checkpoint, "0\n1\nolder 0 0\n").expect("written");
+    stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
+    assert_eq!(end_of(&stopped.start_and_lose_nothing()), 4);
+}
+
+#[test]
+fn the_metadata_log_gets_no_hole_even_without_a_checkpoint() {
+    let stopped = Stopped::after(|_, _| ());
+    stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
+    let (root, metadata) = (
+        stopped.0.path(),
+        TopicPartition::new("__cluster_metadata", 0),
+    );
+    std::fs::rename(root.join("t-0"), root.join(metadata.to_string())).expect("renamed");
+    let log = open_manager(root).get_or_create(&metadata, None, small_segments(), NOW_MS);
+    assert_eq!(log.expect("online").log_end_offset(), 4);
+}
+
+#[test]
 fn the_gaps_of_an_interrupted_compaction_are_no_loss() {
     let root = tempfile::tempdir().expect("a directory");
     let mut config = small_segments();

@@ -1,7 +1,11 @@
 //! When a partition's directory is synced, and what an error in the middle of renames leaves.
 
+use highwater_host::testing::Syncs;
+
 use super::compaction::{compacted, keyed, pass, table};
 use super::*;
+use crate::checkpoint::PARTITION_METADATA;
+use crate::types::TopicId;
 
 fn filled() -> (FaultyDisk, Fixture, Log) {
     let disk = FaultyDisk::default();
@@ -117,4 +121,29 @@ fn compaction_flushes_the_records_that_replace_others() {
         log.recovery_point(),
         log.active_segment().expect("one").base_offset()
     );
+}
+
+#[test]
+fn the_topic_id_of_a_new_log_is_synced_once_with_its_directory() {
+    let operations: [fn(&Log); 2] = [
+        |log| log.flush().expect("flushed"),
+        |log| log.truncate_fully_and_start_at(90).expect("truncated"),
+    ];
+    for operation in operations {
+        let fixture = Fixture::new(compacted());
+        let (log, path) = (fixture.open(), fixture.dir().join(PARTITION_METADATA));
+        let syncs = Syncs::during(|| log.set_topic_id(TopicId::random()).expect("set"));
+        assert!(!syncs.contains(&path));
+        for is_first in [true, false] {
+            fill(&log, 35);
+            assert_eq!(Syncs::during(|| operation(&log)).contains(&path), is_first);
+        }
+    }
+}
+
+#[test]
+fn the_topic_id_of_a_log_with_records_is_synced_at_once() {
+    let (_, fixture, log) = filled();
+    let syncs = Syncs::during(|| log.set_topic_id(TopicId::random()).expect("set"));
+    assert!(syncs.contains(&fixture.dir().join(PARTITION_METADATA)));
 }

@@ -292,3 +292,39 @@ fn deleting_a_topic_deletes_a_log_that_could_not_be_opened() {
     assert!(!disks.has("a", |name| name == "t-0"));
     assert!(replicas.logs().offline_partitions().is_empty());
 }
+
+#[test]
+fn records_without_a_topic_id_are_set_aside_if_a_leader_can_be_copied() {
+    let id = TopicId(Uuid::from_u128(77));
+    for (leader, end_offset) in [(B1, 3), (B2, 0)] {
+        let disks = Disks(tempfile::tempdir().expect("a directory"));
+        disks.put("a", id, 3);
+        std::fs::remove_file(disks.path("a").join("t-0/partition.metadata")).expect("removed");
+        let replicas = disks.start(&["a"], placed(id, Uuid::nil(), &[leader]));
+        let partition = replicas.partition(TOPIC, 0).expect("hosted");
+        assert_eq!(partition.log().log_end_offset(), end_offset);
+        assert_eq!(partition.log().topic_id(), Some(id));
+        assert_eq!(
+            disks.has("a", |name| name.ends_with("-stray")),
+            leader == B2
+        );
+    }
+}
+
+#[test]
+fn a_log_that_cannot_be_opened_is_not_reported_as_gone() {
+    let disks = Disks(tempfile::tempdir().expect("a directory"));
+    let leaderless = PartitionRecord {
+        last_known_elr: Some(vec![1]),
+        ..placed(TopicId(Uuid::from_u128(77)), LOST_DIRECTORY, &[])
+    };
+    let reports = || {
+        disks
+            .start(&["a"], leaderless.clone())
+            .next_log_end_reports()
+    };
+    assert!(matches!(reports().as_slice(), [gone] if gone.end.is_none()));
+    let unreadable = disks.path("a").join("t-0/00000000000000000000.log");
+    std::fs::create_dir_all(unreadable).expect("created");
+    assert!(reports().is_empty());
+}

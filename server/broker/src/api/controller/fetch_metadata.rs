@@ -225,10 +225,7 @@ fn evaluate(
     }
     let log = part.controller.metadata_log();
     loop {
-        let start_offset = log.log().log_start_offset();
         match compare(log, partition.fetch_offset, partition.last_fetched_epoch) {
-            // A new snapshot came between. A mix of both states would look like lost metadata to the fetcher.
-            _ if log.log().log_start_offset() != start_offset => continue,
             Err(error) => return Evaluated::Refused(error),
             Ok(Compared::Snapshot(id)) => return Evaluated::Snapshot(id),
             Ok(Compared::Diverging(epoch, end_offset)) => {
@@ -265,6 +262,7 @@ fn evaluate(
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
 enum Compared {
     Same,
     Diverging(i32, i64),
@@ -273,6 +271,21 @@ enum Compared {
 
 /// How the fetcher's log compares to this one, as KRaft's leader decides it.
 fn compare(log: &MetadataLog, fetch_offset: i64, epoch: i32) -> Result<Compared, ResponseError> {
+    loop {
+        let start_offset = log.log().log_start_offset();
+        let compared = compare_once(log, fetch_offset, epoch);
+        // If a snapshot came between, the mix of both states would look like lost metadata to the fetcher.
+        if log.log().log_start_offset() == start_offset {
+            return compared;
+        }
+    }
+}
+
+fn compare_once(
+    log: &MetadataLog,
+    fetch_offset: i64,
+    epoch: i32,
+) -> Result<Compared, ResponseError> {
     let newest = log.latest_snapshot().map_err(|error| {
         tracing::error!(%error, "the snapshots of the metadata cannot be listed");
         ResponseError::KafkaStorageError
@@ -314,3 +327,6 @@ fn end_of_epoch(log: &Log, epoch: i32) -> (i32, i64) {
         ),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,50 @@
+//! Hosts for the tests of other crates.
+
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
+
+use crate::host::{Host, enter};
+
+/// Device and inode, which a rename keeps.
+type FileId = (u64, u64);
+
+fn id_of(metadata: &Metadata) -> FileId {
+    (metadata.dev(), metadata.ino())
+}
+
+/// The files and directories that were forced to disk.
+#[derive(Debug)]
+pub struct Syncs(Vec<FileId>);
+
+impl Syncs {
+    /// Runs `work` and records its syncs.
+    pub fn during(work: impl FnOnce()) -> Self {
+        let (sender, synced) = mpsc::channel();
+        let _entered = enter(Arc::new(Recorder(sender)));
+        work();
+        Self(synced.try_iter().collect())
+    }
+
+    /// Whether what is now at `path` was synced.
+    pub fn contains(&self, path: &Path) -> bool {
+        path.metadata()
+            .is_ok_and(|found| self.0.contains(&id_of(&found)))
+    }
+}
+
+struct Recorder(mpsc::Sender<FileId>);
+
+impl Host for Recorder {
+    fn sync_data(&self, file: &File) -> io::Result<()> {
+        self.sync_all(file)
+    }
+
+    fn sync_all(&self, file: &File) -> io::Result<()> {
+        self.0
+            .send(id_of(&file.metadata()?))
+            .map_err(io::Error::other)
+    }
+}

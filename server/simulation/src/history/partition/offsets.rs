@@ -59,15 +59,14 @@ impl PartitionHistory {
 
     /// DeleteRecords waits only for live replicas. All that can be elected have heard of it once the
     /// same leader has committed another write. As in Kafka, a follower that crashes before its next
-    /// checkpoint forgets it.
+    /// checkpoint forgets it; what a restart must keep is judged inside the nodes.
     fn must_know_deletion(&self, answer: &Answer, deleted: &Answer) -> bool {
         let next_write = self.freshness.writes_after(deleted).next();
-        (answer.broker == deleted.broker && answer.is_after(deleted))
+        let has_heard = (answer.broker == deleted.broker && answer.is_after(deleted))
             || next_write.is_some_and(|write| {
-                write.broker == deleted.broker
-                    && answer.started_ms < deleted.asked_ms
-                    && self.freshness.must_know(answer, write)
-            })
+                write.broker == deleted.broker && self.freshness.must_know(answer, write)
+            });
+        has_heard && answer.started_ms < deleted.asked_ms
     }
 
     /// The high watermark of a fetch, which may be behind that of the previous leader.

@@ -176,6 +176,8 @@ impl PartitionHistory {
         }
         if record.is_tombstone
             && let Some(entry) = self.committed.get_mut(&offset)
+            // A broker acknowledges a duplicate even if it copied the batch after compaction.
+            && (answer.leader_epoch.is_some() || !answer.is_after(&entry.confirmed))
         {
             entry.holders.insert(answer.broker, answer);
         }

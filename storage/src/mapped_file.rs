@@ -12,7 +12,7 @@
 //! [`read_errors`] describes how that becomes an error.
 //!
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
-//! partitions cost neither descriptors nor maps. This is the only file of the project with `unsafe` in it.
+//! partitions cost neither descriptors nor maps. This is the only file of the broker with `unsafe` in it.
 #![allow(unsafe_code)]
 
 pub(crate) mod read_errors;

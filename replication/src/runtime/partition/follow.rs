@@ -95,6 +95,7 @@ impl Partition {
             if has_unverifiable_tail(sent.leader_epoch, leader_log_start_offset, &*self.log) {
                 self.log.truncate_fully_and_start_at(sent.fetch_offset)?;
             }
+            self.maybe_restart_at_batch(records, leader_log_start_offset)?;
             let appended = self.append_records(sent.leader_epoch, records, now_ms)?;
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
             if next != self.log.high_watermark() {
@@ -136,7 +137,6 @@ impl Partition {
                 size_bytes: 0,
             });
         }
-        self.maybe_restart_at_batch(records)?;
         let info = self.log.append_as_follower(records, leader_epoch, now_ms)?;
         let last_epoch = (info.size_bytes > 0)
             .then(|| self.log.latest_epoch())
@@ -148,15 +148,19 @@ impl Partition {
         })
     }
 
-    /// The leader's log may begin within a batch (DeleteRecords). An empty log that begins there
-    /// too begins at the batch instead, so that the batch can be appended.
-    fn maybe_restart_at_batch(&self, records: &Bytes) -> Result<(), FollowError> {
+    /// The leader's log may begin within a batch (DeleteRecords). A log that ends there, and is empty or has only
+    /// offsets that the leader has deleted, begins at the batch instead, so that the batch can be appended.
+    fn maybe_restart_at_batch(
+        &self,
+        records: &Bytes,
+        leader_log_start_offset: i64,
+    ) -> Result<(), FollowError> {
         let LogOffsets {
             log_start_offset,
             log_end_offset,
             ..
         } = self.offsets();
-        if log_start_offset != log_end_offset {
+        if log_start_offset.max(leader_log_start_offset) < log_end_offset {
             return Ok(());
         }
         if let Ok(first) = BatchHeader::parse(records)

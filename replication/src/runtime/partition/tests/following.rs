@@ -261,3 +261,12 @@ fn a_tail_that_the_leader_cannot_verify_is_dropped() {
     let segment = log.dir().join("00000000000000000000.log");
     assert!(!segment.exists(), "a crash would bring the records back");
 }
+
+#[test]
+fn a_log_that_ends_inside_the_leaders_first_batch_begins_anew_with_it() {
+    let fixture = following();
+    append(&fixture, at(0), &batch(0, 0, 1), (1, 0)).expect("appended");
+    append(&fixture, at(1), &batch(0, 0, 3), (3, 1)).expect("appended");
+    let log = fixture.partition.log();
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (1, 3));
+}

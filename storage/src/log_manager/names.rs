@@ -39,6 +39,15 @@ pub(super) fn parse_dir_name(name: &str) -> DirName {
     partition.map_or(DirName::Other, DirName::Partition)
 }
 
+/// The partition that a directory had which waits to be removed.
+pub(super) fn deleted_partition(name: &str) -> Option<TopicPartition> {
+    let (former_name, _) = name.strip_suffix("-delete")?.rsplit_once('.')?;
+    match parse_dir_name(former_name) {
+        DirName::Partition(partition) => Some(partition),
+        DirName::Deleted | DirName::Other => None,
+    }
+}
+
 /// Why a partition's directory is taken away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fate {

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::ffi::OsStr;
 
+use super::names::deleted_partition;
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 use crate::errors::StorageError;
 use crate::log::check_complete;
@@ -43,9 +44,17 @@ impl LogManager {
             .flatten()
             .map(|entry| entry.file_name())
             .collect();
+        // A deletion renames the folder first, and a crash may have come before the checkpoints.
+        let has_crashed = self.dirs.iter().any(|dir| dir.clean_mark().is_none());
+        let names = listed
+            .iter()
+            .filter(|_| has_crashed)
+            .filter_map(|name| name.to_str());
+        let deleted: HashSet<_> = names.filter_map(deleted_partition).collect();
         let dirs = self.dirs.iter();
         dirs.flat_map(|log_dir| log_dir.recovery_points.all().into_keys())
             .filter(|named| !listed.contains(OsStr::new(&named.to_string())))
+            .filter(|named| !deleted.contains(named))
             .filter(|named| &*named.topic != CLUSTER_METADATA_TOPIC && !self.lies_here(named))
             .collect()
     }
@@ -107,5 +116,19 @@ mod tests {
             assert_eq!(third.log_dirs()[0].was_clean, is_clean);
             assert_eq!(third.missing_logs(), [TopicPartition::new("removed", 0)]);
         }
+    }
+
+    #[test]
+    fn a_log_whose_deletion_was_interrupted_is_not_missing() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let checkpoint = dir.path().join("recovery-point-offset-checkpoint");
+        std::fs::write(checkpoint, "0\n2\na.b 0 5\na.b 1 5\n").expect("written");
+        std::fs::create_dir(dir.path().join(format!("a.b-0.{:032}-delete", 7))).expect("created");
+        let settings = LogManagerSettings {
+            log_dirs: vec![dir.path().to_owned()],
+            ..LogManagerSettings::default()
+        };
+        let logs = LogManager::open(settings).expect("opened");
+        assert_eq!(logs.missing_logs(), [TopicPartition::new("a.b", 1)]);
     }
 }

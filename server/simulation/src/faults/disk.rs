@@ -80,6 +80,10 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     stop_or_kill(&node, rng);
     node.disk.detach(SECOND_LOG_DIR);
     node.start();
+    if !node.plan.is_controller {
+        // A broker that finds no metadata refuses to start, since they may be in that directory.
+        node.allow_failure();
+    }
     wait(duration_ms(rng));
     stop_or_kill(&node, rng);
     node.disk.attach(SECOND_LOG_DIR);

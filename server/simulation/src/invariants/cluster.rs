@@ -68,7 +68,8 @@ impl Cluster {
     }
 
     /// The node has started and registered, so the controller has had its chance to learn of a loss.
-    pub(super) fn on_up(&mut self, id: i32, log_dirs: Vec<PathBuf>) -> Verdict {
+    pub(super) fn on_up(&mut self, id: i32, log_dirs: Vec<PathBuf>, misses_one: bool) -> Verdict {
+        self.node(id).has_missed_log_dir |= misses_one;
         self.check_strays(id, &log_dirs)?;
         if !files::are_present(&log_dirs) {
             self.forget_logs(id);

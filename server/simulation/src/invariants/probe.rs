@@ -52,7 +52,11 @@ pub(super) fn start(id: i32, broker: &Arc<Broker>, cluster: Arc<Mutex<Cluster>>)
     let (image, log_dirs) = (broker.image(), broker.config.current().log_dirs.clone());
     reporter.report(|cluster, id| {
         cluster.on_image(id, &image)?;
-        cluster.on_up(id, log_dirs)
+        cluster.on_up(
+            id,
+            log_dirs,
+            !broker.replicas.logs().unusable_dirs().is_empty(),
+        )
     });
     if let Some(server) = broker.controller.quorum_server() {
         reporter.report(|cluster, id| cluster.quorum.on_start(id, server.initial_vote()));

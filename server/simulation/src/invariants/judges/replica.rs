@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use highwater_replication::runtime::partition::RoleView;
 use highwater_storage::log::LogStatus;
 
 use super::derived::check_epochs;
@@ -130,8 +131,11 @@ fn nothing_goes_back(step: &Step<'_>) -> Verdict {
         return Ok(());
     };
     let (old, new) = (&before.view, &now.view);
+    // A leader that resigns shows the metadata again, which the answer to its AlterPartition may have overtaken.
+    let has_resigned = new.role == RoleView::None;
     ensure!(
-        new.leader_epoch >= old.leader_epoch && new.partition_epoch >= old.partition_epoch,
+        new.leader_epoch >= old.leader_epoch
+            && (new.partition_epoch >= old.partition_epoch || has_resigned),
         "epochs-grow",
         "it went from {old:?} to {new:?}"
     );

@@ -151,7 +151,13 @@ impl OpenLog {
         let interval = self.config.index_interval_bytes;
         let mut segments = Vec::with_capacity(listing.logs.len().max(1));
         for base_offset in &listing.logs {
-            segments.push(Segment::open(dir, *base_offset, &self.config)?);
+            let segment = Segment::open(dir, *base_offset, &self.config)?;
+            if self.is_of_failed_roll(dir, &segment, segments.last())? {
+                tracing::warn!(segment = %segment.path().display(), "removing an empty segment that begins inside the one before it");
+                remove(&segment.path())?;
+                continue;
+            }
+            segments.push(segment);
         }
         if segments.is_empty() {
             let base_offset = self.log_start_offset.unwrap_or(0).max(0);
@@ -204,6 +210,24 @@ impl OpenLog {
             segments.push(segment);
         }
         Err(StorageError::corrupt(dir, "no segment"))
+    }
+
+    /// Whether `segment` is empty and would hide records that went into the one `before` it after a roll had failed.
+    fn is_of_failed_roll(
+        &self,
+        dir: &Arc<Path>,
+        segment: &Segment,
+        before: Option<&Segment>,
+    ) -> Result<bool, StorageError> {
+        let Some(before) = before.filter(|_| segment.size() == 0) else {
+            return Ok(false);
+        };
+        // Opened apart, because it is not recovered yet. Recovery also reports what cannot be read.
+        let before = Segment::open(dir, before.base_offset(), &self.config)?;
+        Ok(matches!(
+            before.find(segment.base_offset(), before.size()),
+            Ok(Some(_))
+        ))
     }
 
     /// Whether the offsets in the `gap` after `segment` were written but never flushed. The log must end before them,

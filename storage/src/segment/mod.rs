@@ -101,12 +101,16 @@ impl Segment {
             segment.time_index.create()?;
             segment.txn_index.create()
         };
-        create().map_err(|error| StorageError::io("create", segment.path(), error))?;
-        if config.preallocate
-            && let Err(error) = segment.log.reserve(u64::from(config.segment_bytes))
-        {
+        let failed = |action, error| {
+            // The segment before it may go on growing. If the file stays, the next start removes it.
             segment.log.close();
-            return Err(StorageError::io("reserve space for", segment.path(), error));
+            let _ = fs::remove_file(segment.path());
+            StorageError::io(action, segment.path(), error)
+        };
+        create().map_err(|error| failed("create", error))?;
+        if config.preallocate {
+            let reserved = segment.log.reserve(u64::from(config.segment_bytes));
+            reserved.map_err(|error| failed("reserve space for", error))?;
         }
         Ok(segment)
     }

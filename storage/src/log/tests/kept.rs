@@ -283,3 +283,39 @@ fn a_loss_of_flushed_records_is_no_clean_shutdown() {
     assert!(!stopped.is_verified_clean());
     assert!(Stopped::cleanly().is_verified_clean());
 }
+
+#[test]
+fn the_empty_segment_of_a_failed_roll_hides_no_records() {
+    for stop in [Stopped::cleanly, Stopped::by_crash] {
+        for base_offset in [3, END - 1] {
+            let stopped = stop();
+            let path = stopped.0.path().join(format!("t-0/{base_offset:020}.log"));
+            std::fs::File::create_new(&path).expect("created");
+            assert_eq!(end_of(&stopped.start_and_lose_nothing()), END);
+            assert!(!path.exists());
+        }
+    }
+}
+
+#[test]
+fn a_failed_roll_leaves_no_segment() {
+    Stopped::after(|_, log| {
+        let path = log.dir().join(format!("{END:020}.log"));
+        std::fs::create_dir(path.with_extension("index")).expect("created");
+        assert!(
+            log.roll(&mut log.writer.lock(), &log.config(), NOW_MS)
+                .is_err()
+        );
+        assert!(!path.exists());
+    });
+}
+
+#[test]
+fn a_high_watermark_checkpoint_that_cannot_be_lowered_is_removed() {
+    let stopped = Stopped::by_crash();
+    let checkpoint = stopped.0.path().join("replication-offset-checkpoint");
+    std::fs::write(&checkpoint, "0\n1\nt 0 99\n").expect("written");
+    std::fs::create_dir(checkpoint.with_extension("tmp")).expect("created");
+    assert_eq!(end_of(&stopped.start()), END);
+    assert!(!checkpoint.exists());
+}

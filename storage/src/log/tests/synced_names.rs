@@ -147,3 +147,12 @@ fn the_topic_id_of_a_log_with_records_is_synced_at_once() {
     let syncs = Syncs::during(|| log.set_topic_id(TopicId::random()).expect("set"));
     assert!(syncs.contains(&fixture.dir().join(PARTITION_METADATA)));
 }
+
+#[test]
+fn retention_moves_the_recovery_point_only_once_the_segments_are_gone_for_good() {
+    let (disk, _fixture, log) = filled();
+    log.increment_log_start_offset(20).expect("moved");
+    disk.fail_next_directory();
+    assert!(log.enforce_retention(NOW_MS).is_err());
+    assert_eq!(log.recovery_point(), 0);
+}

@@ -234,9 +234,11 @@ impl OpenLog {
     /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
     fn is_lost_in_crash(&self, segment: &Segment, gap: Range<i64>) -> bool {
         let checkpoint = &self.log_dir.recovery_points;
-        // A log that a checkpoint lacks is younger than it. The metadata has no old gaps, and may have no checkpoint.
-        let is_new =
-            !checkpoint.is_empty() || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
+        // A log that a checkpoint lacks is younger than it. Without any checkpoint, only compaction explains an empty
+        // segment, and nothing a gap in the metadata.
+        let is_new = !checkpoint.is_empty()
+            || (segment.size() == 0 && !self.config.cleanup_policy.compact)
+            || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
         let recovery_point = checkpoint
             .get(&self.topic_partition)
             .or(is_new.then_some(0));

@@ -319,3 +319,10 @@ fn a_high_watermark_checkpoint_that_cannot_be_lowered_is_removed() {
     assert_eq!(end_of(&stopped.start()), END);
     assert!(!checkpoint.exists());
 }
+
+#[test]
+fn an_emptied_segment_leaves_no_hole_before_the_first_checkpoint() {
+    let stopped = Stopped::after(|_, _| ());
+    stopped.change(0, Vec::clear);
+    assert_eq!(end_of(&stopped.start_and_lose_nothing()), 0);
+}

@@ -18,6 +18,7 @@ use crate::{defects, story};
 
 /// Processor time for a seed and for each of its hours. Ends a loop that never blocks, which the scheduler cannot.
 const CPU_LIMIT_SECONDS: f64 = 120.0;
+const FOR_MANY_SEEDS: [&str; 4] = ["seeds", "from", "jobs", "fail_fast"];
 const SEEDS_PER_PROGRESS_LINE: u64 = 500;
 
 /// Runs whole Highwater clusters under simulated faults. Exits with 1 if a seed fails.
@@ -41,16 +42,16 @@ struct Arguments {
     #[command(flatten)]
     options: Options,
     /// Run this seed alone and print its story
-    #[arg(long, conflicts_with_all = ["seeds", "from", "jobs", "fail_fast"])]
+    #[arg(long, conflicts_with_all = FOR_MANY_SEEDS)]
     seed: Option<u64>,
-    /// What the story shows, such as `warn,simulation::faults=info` or `info,highwater_replication=debug`
-    #[arg(long, requires = "seed", default_value = "info,openraft=off")]
+    /// With --seed: what the story shows, such as `warn,simulation::faults=info` or `info,highwater_replication=debug`
+    #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS, default_value = "info,openraft=off")]
     log: Targets,
-    /// Put the nodes' disks into this empty folder and keep them
-    #[arg(long, requires = "seed")]
+    /// With --seed: put the nodes' disks into this empty folder and keep them
+    #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS)]
     dir: Option<PathBuf>,
-    /// Print the outcome as JSON in place of the story
-    #[arg(long, requires = "seed", conflicts_with = "log")]
+    /// With --seed: print the outcome as JSON in place of the story
+    #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS, conflicts_with = "log")]
     json: bool,
 }
 

@@ -130,14 +130,14 @@ impl Totals {
                 .collect();
             writeln!(
                 text,
-                "{kind:?}s: {sum}, {:.0} a minute ({})",
+                "{kind:?}s: {sum} ({:.0} per real minute): {}",
                 sum as f64 / minutes,
                 each.join(", ")
             )
             .expect("a string takes any text");
         }
         format!(
-            "{text}Simulated hours: {hours:.1}, {:.1} a minute\nSeeds: {} in {:.0} s, {} failed",
+            "{text}Simulated hours: {hours:.1} ({:.1} per real minute)\nSeeds: {} in {:.0} s, {} failed",
             hours / minutes,
             self.seeds,
             elapsed.as_secs_f64(),

@@ -20,10 +20,10 @@ const MAX_QUIET_MS: u64 = 20 * 60_000;
 /// What decides a run besides its seed.
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub(crate) struct Options {
-    /// Nodes of each cluster [default: chosen by the seed]
+    /// Nodes of each cluster, 3 to 5 [default: chosen by the seed]
     #[arg(long, value_parser = clap::value_parser!(i32).range(3..=5))]
     pub(crate) nodes: Option<i32>,
-    /// Simulated hours of each seed, as rounds of load and faults with quiet time between [default: one round]
+    /// Simulated hours of each seed, up to 24, as rounds of load and faults with quiet time between [default: one round]
     #[arg(long, value_parser = parse_hours)]
     pub(crate) hours: Option<f64>,
 }

@@ -77,3 +77,17 @@ fn hours_and_nodes_can_be_chosen() {
     let seconds = story.split_whitespace().nth_back(1).expect("a verdict");
     assert!(seconds.parse::<f64>().expect("a number") >= 360.0);
 }
+
+#[test]
+fn the_options_of_one_seed_are_refused_with_many() {
+    for option in ["--json", "--log=warn", "--dir=unused"] {
+        let output = Command::new(UNOPTIMISED)
+            .args(["--seeds=1", option])
+            .output();
+        assert_eq!(
+            output.expect("it starts").status.code(),
+            Some(2),
+            "{option}"
+        );
+    }
+}

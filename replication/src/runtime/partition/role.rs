@@ -250,7 +250,7 @@ impl Partition {
                             tracing::info!(%topic_partition, %leader_epoch, %leader, log_end_offset, high_watermark, was_leader, "following");
                         }
                         None => {
-                            tracing::warn!(%topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader, "nobody leads: no replica that has all that is committed can");
+                            tracing::warn!(%topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader, "nobody leads: waiting for a replica that has all committed records");
                         }
                     }
                 }

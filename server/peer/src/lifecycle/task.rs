@@ -299,7 +299,7 @@ impl BrokerLifecycle {
                 self.update(Lifecycle::on_stale_epoch);
             }
             Outcome::Failed(reason) => {
-                tracing::warn!(reason = &*reason, "the controller did not take it");
+                tracing::warn!(reason = &*reason, "a registration or heartbeat failed");
                 *self.refusal.lock() = reason;
                 self.update(Lifecycle::on_failure);
             }

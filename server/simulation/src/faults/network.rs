@@ -92,7 +92,7 @@ fn doom(stage: &Stage<'_>, rng: &mut Rng, name: &str, fault: ConnectionFault) ->
     (count > 0).then(|| {
         announce(
             name,
-            format_args!("{count} of node {id}, each at some byte to come"),
+            format_args!("{count} connections of node {id}, within their next 300 bytes"),
         )
     })
 }

@@ -111,7 +111,7 @@ impl<'a> Stage<'a> {
             return;
         }
         if self.backup(id).is_none() {
-            tracing::info!("node {id} is backed up");
+            tracing::info!("a backup of node {id} is taken");
             let backup = Arc::new(node.disk.backup());
             self.state.lock().backups.insert(id, backup);
         } else if rng.u8(..4) == 0 {

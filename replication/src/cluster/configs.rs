@@ -215,7 +215,11 @@ fn keep_last_leaders(image: &ClusterImage, topic_name: &str) -> Vec<MetadataReco
         .filter(|topic| topic_name.is_empty() || *topic.name == *topic_name)
     {
         for (partition_id, partition) in (0..).zip(&topic.partitions) {
-            if let (None, [last]) = (partition.leader, partition.last_known_elr.as_slice()) {
+            let eligible = partition.eligible_leader_replicas.first();
+            if let (None, Some(last)) = (
+                partition.leader,
+                partition.last_known_elr.first().or(eligible),
+            ) {
                 let record = PartitionChangeRecord {
                     topic_id: topic.id.0,
                     partition_id,

@@ -433,6 +433,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         if (will_have_leader || is_gone) && !current.is_empty() {
             record.last_known_elr = Some(Vec::new());
         }
+        // A cancelled reassignment may have taken the last leader away. The last eligible replica stands in for it.
+        let is_nobody_left =
+            self.target_isr.is_empty() && self.target_elr.is_empty() && current.is_empty();
+        let mut were_eligible = self.partition.eligible_leader_replicas.iter();
+        if is_nobody_left
+            && !will_have_leader
+            && let Some(last) = were_eligible.find(|id| self.target_replicas.contains(id))
+        {
+            record.last_known_elr = Some(vec![last.0]);
+        }
     }
 
     fn set_assignment(&self, record: &mut PartitionChangeRecord) {

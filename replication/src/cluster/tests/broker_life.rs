@@ -349,3 +349,14 @@ fn an_isr_that_outlasts_its_leader_leaves_a_last_leader() {
     assert_eq!(partition(&image).last_known_elr, [BrokerId(1)]);
     assert_eq!(partition(&unfence(&image, 1)).leader, Some(BrokerId(1)));
 }
+
+#[test]
+fn the_last_eligible_replica_stands_in_for_a_last_leader_that_is_gone() {
+    let image = fence(&with_topic(&cluster_of(&[1]), "t", 1), 1);
+    let gone = PartitionChangeRecord {
+        last_known_elr: Some(Vec::new()),
+        ..change(0, &image)
+    };
+    let image = restart(&apply(&image, &[gone.into()]), 1, None);
+    assert_eq!(partition(&unfence(&image, 1)).leader, Some(BrokerId(1)));
+}

@@ -3,7 +3,7 @@
 //!
 //! Times are milliseconds of a clock that never goes back; they are arguments.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_storage::types::{BrokerEpoch, BrokerId};
 
@@ -59,6 +59,8 @@ struct Session {
 pub struct BrokerLiveness {
     config: LivenessConfig,
     sessions: BTreeMap<BrokerId, Session>,
+    /// The nodes that the quorum last reported as gone.
+    gone_controllers: BTreeSet<i32>,
 }
 
 impl BrokerLiveness {
@@ -68,6 +70,7 @@ impl BrokerLiveness {
         let mut liveness = Self {
             config,
             sessions: BTreeMap::new(),
+            gone_controllers: BTreeSet::new(),
         };
         for broker in image.brokers().values().filter(|broker| !broker.fenced) {
             liveness.begin_session(broker.id, broker.epoch, now_ms);
@@ -129,6 +132,17 @@ impl BrokerLiveness {
     pub fn on_disconnected(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.disconnected_at_ms.get_or_insert(now_ms);
+        }
+    }
+
+    /// The controllers of these nodes refuse connections, so their brokers count as disconnected. Each counts once: the
+    /// quorum notices a restart later than the next run registers.
+    pub fn on_controllers_gone(&mut self, image: &ClusterImage, gone: &BTreeSet<i32>, now_ms: i64) {
+        let known = std::mem::replace(&mut self.gone_controllers, gone.clone());
+        for id in gone.difference(&known) {
+            if let Some(broker) = image.broker(BrokerId(*id)) {
+                self.on_disconnected(broker.id, broker.epoch, now_ms);
+            }
         }
     }
 

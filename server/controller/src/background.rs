@@ -112,14 +112,12 @@ impl Work {
 
     /// Takes the brokers whose processes are gone for dead, unless they are heard of within the grace.
     fn suspect(&self, gone: &BTreeSet<i32>) {
-        let Some(epoch) = self.active_epoch().filter(|_| !gone.is_empty()) else {
+        let Some(epoch) = self.active_epoch() else {
             return;
         };
         let image = self.controller.image();
         self.sessions.with(epoch, &image, |liveness, now_ms| {
-            for broker in gone.iter().filter_map(|id| image.broker(BrokerId(*id))) {
-                liveness.on_disconnected(broker.id, broker.epoch, now_ms);
-            }
+            liveness.on_controllers_gone(&image, gone, now_ms);
         });
     }
 

@@ -339,3 +339,21 @@ fn a_process_of_an_earlier_run_that_is_gone_says_nothing_of_this_one() {
     liveness.on_process_gone(BrokerId(1), old);
     assert_eq!(liveness.expired_broker(&image, 101), None);
 }
+
+#[test]
+fn an_old_report_of_a_gone_controller_does_not_count_against_a_broker_heard_since() {
+    let image = cluster_of(&[1, 2]);
+    let (id, epoch) = (BrokerId(2), epoch(&image, 2));
+    let mut liveness = fresh(&image);
+    liveness.on_controllers_gone(&image, &[2].into(), 10);
+    assert_eq!(liveness.suspects(&image), [(id, epoch)]);
+
+    liveness.on_heartbeat(&image, id, epoch, image.offset(), 20);
+    liveness.on_controllers_gone(&image, &[2].into(), 30);
+    liveness.on_successor(id, epoch);
+    assert!(liveness.has_live_session(id, epoch, 40));
+
+    liveness.on_controllers_gone(&image, &[].into(), 50);
+    liveness.on_controllers_gone(&image, &[2].into(), 60);
+    assert_eq!(liveness.suspects(&image), [(id, epoch)]);
+}

@@ -79,6 +79,16 @@ impl Exposure {
         self.0.lock().open.0.keys().copied().collect()
     }
 
+    /// The nodes that were damaged at some time from `since_ms` on.
+    pub(crate) fn damaged_since(&self, since_ms: u64) -> Vec<i32> {
+        let state = self.0.lock();
+        let later = state.healed.iter().filter(|(at, _)| *at >= since_ms);
+        let episodes = later.map(|(_, episode)| episode).chain([&state.open]);
+        episodes
+            .flat_map(|episode| episode.0.keys().copied())
+            .collect()
+    }
+
     pub(crate) fn on_healed(&self, now_ms: u64) {
         let mut state = self.0.lock();
         let episode = std::mem::take(&mut state.open);
@@ -134,5 +144,15 @@ mod tests {
         assert!(!exposure.may_have_lost("t", 0));
         exposure.on_loss(2, Loss::Synced);
         assert!(exposure.may_have_lost("t", 0));
+    }
+
+    #[test]
+    fn a_loss_is_known_after_it_has_healed() {
+        let exposure = exposure(false);
+        exposure.on_loss(1, Loss::Unsynced);
+        exposure.on_healed(10);
+        exposure.on_loss(2, Loss::Unsynced);
+        assert_eq!(exposure.damaged_since(10), [1, 2]);
+        assert_eq!(exposure.damaged_since(11), [2]);
     }
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use simulation_machine::now_ms;
 use tokio::sync::watch;
 
 use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, Topic};
@@ -21,6 +22,8 @@ pub(super) struct Context {
     pub(super) cluster: Mutex<ClusterHistory>,
     pub(super) group: Mutex<GroupHistory>,
     partitions: Mutex<BTreeMap<PartitionId, PartitionHistory>>,
+    /// When a partition was last judged.
+    judged_ms: AtomicU64,
     next_unique: AtomicU64,
     is_paused: watch::Sender<bool>,
 }
@@ -34,6 +37,7 @@ impl Context {
             cluster: Mutex::default(),
             group: Mutex::default(),
             partitions: Mutex::default(),
+            judged_ms: AtomicU64::new(0),
             next_unique: AtomicU64::new(1),
             is_paused: watch::Sender::new(false),
         }
@@ -92,7 +96,9 @@ impl Context {
     }
 
     fn note_data_loss(&self) {
-        for broker in self.exposure.damaged_nodes() {
+        // A node can lose data and catch up between two answers.
+        let since_ms = self.judged_ms.swap(now_ms(), Ordering::Relaxed);
+        for broker in self.exposure.damaged_since(since_ms) {
             self.partitions
                 .lock()
                 .values_mut()

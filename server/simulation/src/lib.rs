@@ -18,3 +18,4 @@ mod scenario;
 mod second_history;
 mod settings;
 mod story;
+mod verdict;

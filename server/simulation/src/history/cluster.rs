@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
+use super::answer::Answer;
 use super::register::Register;
-use super::verdict::{Answer, Verdict, Violation, require};
+use crate::verdict::{Verdict, Violation, ensure};
 
 const CHANGES_STAY: &str = "acknowledged admin changes stay";
 
@@ -96,7 +97,7 @@ impl ClusterHistory {
             let name = &topic.name;
             let found = found.iter().find(|found| found.id == *id);
             if let Some(deleted) = topic.deleted {
-                require!(
+                ensure!(
                     found.is_none(),
                     CHANGES_STAY,
                     "{name} ({id}) is back, deleted by {deleted}"
@@ -107,7 +108,7 @@ impl ClusterHistory {
             }
             if let Some((expected, answer)) = topic.partitions {
                 let count = found.map_or(0, |found| found.partitions);
-                require!(
+                ensure!(
                     count >= expected,
                     CHANGES_STAY,
                     "{name} ({id}) has {count} partitions, but {answer} confirmed {expected}"

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::verdict::Answer;
+use super::answer::Answer;
 
 /// The replicated writes to one log. Whoever acknowledges one was the true leader after it was sent.
 #[derive(Debug, Default)]

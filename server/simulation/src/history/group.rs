@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::answer::{Answer, MayHaveLost};
 use super::freshness::Freshness;
 use super::register::Register;
-use super::verdict::{Answer, MayHaveLost, Verdict, Violation, require};
+use crate::verdict::{Verdict, Violation, ensure};
 
 /// A committed offset, which its metadata makes unique.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +62,7 @@ impl GroupHistory {
     ) -> Verdict {
         let register = self.offsets.entry(partition.to_owned()).or_default();
         if let Some(found) = found {
-            require!(
+            ensure!(
                 register.was_sent(found),
                 "only committed offsets are fetched",
                 "{answer} has {found:?} for {partition}, which was refused or never sent"
@@ -121,7 +122,7 @@ impl GroupHistory {
             let is_kept = self
                 .first_commit
                 .is_some_and(|first| earlier.is_after(&first) && !lost(first.asked_ms));
-            require!(
+            ensure!(
                 other == index || !is_kept,
                 INVARIANT,
                 "{}, but {earlier} gave out {:?}",

@@ -4,16 +4,16 @@
 //! only has to know what it provably could know (`freshness`). And a fact that the faults may have
 //! wiped out is never held against a broker ([`MayHaveLost`]).
 
+mod answer;
 mod cluster;
 mod freshness;
 mod group;
 mod partition;
 mod register;
-mod verdict;
 
+pub(crate) use answer::{Answer, MayHaveLost};
 pub(crate) use cluster::{ClusterHistory, TopicState};
 pub(crate) use group::{Commit, GroupHistory};
 pub(crate) use partition::{
     Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,
 };
-pub(crate) use verdict::{Answer, MayHaveLost, Verdict};

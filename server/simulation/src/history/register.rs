@@ -1,6 +1,6 @@
 //! A value that clients overwrite: a committed offset, a setting, a list of replicas.
 
-use super::verdict::Answer;
+use super::answer::Answer;
 
 #[derive(Debug)]
 pub(super) struct Write<T> {

@@ -14,9 +14,9 @@ use super::judges::quorum::QuorumHistory;
 use super::judges::{derived, health, stopped};
 use super::partition::{Disk, PartitionHistory};
 use super::sample::{Contents, NodeSample, PartitionId, ReplicaSample};
-use super::verdict::{Verdict, ensure, violated};
 use crate::exposure::Exposure;
 use crate::plan::Plan;
+use crate::verdict::{Verdict, ensure, violated};
 
 #[derive(Default)]
 struct Node {

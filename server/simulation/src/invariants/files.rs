@@ -10,7 +10,7 @@ use bytes::Bytes;
 use highwater_storage::{LeaderEpoch, TopicId, TopicPartition};
 
 use super::sample::{Batch, Checkpoints, Contents};
-use super::verdict::{Verdict, ensure, violated};
+use crate::verdict::{Verdict, ensure, violated};
 
 fn names(dir: &Path) -> impl Iterator<Item = String> {
     let entries = fs::read_dir(dir).into_iter().flatten();

@@ -14,7 +14,6 @@ mod partition;
 mod probe;
 mod sample;
 mod sampler;
-mod verdict;
 
 #[cfg(test)]
 mod tests;

@@ -16,8 +16,8 @@ use super::judges::committed::Committed;
 use super::judges::leadership::LeadershipHistory;
 use super::judges::replica::{self, Kept, Step};
 use super::sample::{Contents, ReplicaSample};
-use super::verdict::{Verdict, ensure};
 use crate::exposure::Exposure;
+use crate::verdict::{Verdict, ensure};
 
 /// The storage of a node.
 #[derive(Default)]

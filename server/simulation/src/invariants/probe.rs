@@ -16,8 +16,8 @@ use super::cluster::Cluster;
 use super::judges::derived;
 use super::sample::{NodeSample, PartitionId};
 use super::sampler::Sampler;
-use super::verdict::Verdict;
 use crate::story;
+use crate::verdict::Verdict;
 
 /// Commits and changes of the metadata are sampled at once; all else at least this often.
 const INTERVAL: Duration = Duration::from_millis(200);

@@ -10,7 +10,7 @@ use highwater_storage::{Log, ReadError, StorageError};
 
 use super::files;
 use super::sample::{Answers, Batch, Contents, ReplicaSample};
-use super::verdict::{Verdict, ensure, violated};
+use crate::verdict::{Verdict, ensure, violated};
 
 /// About so many batches of a log are looked up by offset and by time.
 const LOOKUPS: usize = 16;

@@ -12,8 +12,9 @@ use tokio::sync::watch;
 
 use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, Topic};
 use crate::exposure::Exposure;
-use crate::history::{ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory, Verdict};
+use crate::history::{ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory};
 use crate::story;
+use crate::verdict::Verdict;
 
 pub(super) struct Context {
     pub(super) brokers: Vec<i32>,

@@ -1,7 +1,8 @@
 //! Which records compaction, retention and DeleteRecords may remove.
 
 use super::state::{Committed, PartitionHistory, Sent};
-use crate::history::verdict::{Answer, MayHaveLost, Verdict, require};
+use crate::history::answer::{Answer, MayHaveLost};
+use crate::verdict::{Verdict, ensure};
 
 pub(super) const LAST_VALUE_STAYS: &str = "compaction keeps each key's last value";
 
@@ -80,7 +81,7 @@ impl PartitionHistory {
             let Some(skipped) = entry.skipped else {
                 continue;
             };
-            require!(
+            ensure!(
                 entry.record.is_tombstone
                     || lost(entry.sent_ms)
                     || self

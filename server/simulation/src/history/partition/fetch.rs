@@ -2,7 +2,8 @@
 
 use super::cleanup::LAST_VALUE_STAYS;
 use super::state::{PartitionHistory, Record};
-use crate::history::verdict::{Answer, MayHaveLost, Verdict, require};
+use crate::history::answer::{Answer, MayHaveLost};
+use crate::verdict::{Verdict, ensure};
 
 const EPOCHS: &str = "leader epochs do not go back";
 const OFFSETS: &str = "one record an offset";
@@ -49,12 +50,12 @@ impl PartitionHistory {
         let mut seen = Vec::new();
         for batch in &fetched.batches {
             let end = batch.next_offset;
-            require!(
+            ensure!(
                 end <= high_watermark,
                 "consumers read below the high watermark",
                 "{answer} served offsets up to {end} with a high watermark of {high_watermark}"
             );
-            require!(
+            ensure!(
                 end > position,
                 OFFSETS,
                 "{answer} served a batch that ends at {end} in place of offset {position}"
@@ -64,7 +65,7 @@ impl PartitionHistory {
                 .iter()
                 .skip_while(|(offset, _)| *offset < fetch_offset)
             {
-                require!(
+                ensure!(
                     (position..end).contains(offset),
                     OFFSETS,
                     "{answer} served {} at offset {offset} in place of {position}",
@@ -97,7 +98,7 @@ impl PartitionHistory {
             return Ok(());
         };
         if let Some((earlier, known)) = entry.read {
-            require!(
+            ensure!(
                 known == epoch,
                 EPOCHS,
                 "{entry} has epoch {known} for {earlier}, but {epoch} for {answer}"
@@ -111,7 +112,7 @@ impl PartitionHistory {
             .find(|entry| entry.read.is_some());
         for other in before.into_iter().chain(after) {
             let other_epoch = other.read.map_or(epoch, |(_, epoch)| epoch);
-            require!(
+            ensure!(
                 other_epoch == epoch
                     || (other_epoch < epoch) == (other.offset < offset)
                     || lost(other.sent_ms),
@@ -126,7 +127,7 @@ impl PartitionHistory {
         if from == to {
             return Ok(());
         }
-        require!(
+        ensure!(
             self.cleanup.is_compacted(),
             "no gaps without compaction",
             "{answer} skipped offsets {from}..{to}; known there: {:?}",
@@ -137,7 +138,7 @@ impl PartitionHistory {
             .between(from, to)
             .filter(|entry| self.must_agree(&answer, entry, lost))
         {
-            require!(
+            ensure!(
                 entry.skipped.is_some() || self.may_be_compacted(entry, &answer, lost),
                 LAST_VALUE_STAYS,
                 "{answer} skipped {entry}"
@@ -187,7 +188,7 @@ impl PartitionHistory {
             |held| !lost(tombstone.sent_ms) || self.freshness.has_led_since(&answer, held);
         let is_same_fetch =
             (dropped.asked_ms, dropped.answered_ms) == (answer.asked_ms, answer.answered_ms);
-        require!(
+        ensure!(
             offset > tombstone.offset
                 || record.is_tombstone
                 || !(is_same_fetch || answer.is_after(dropped))

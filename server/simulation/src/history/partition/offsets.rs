@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::state::{NOTHING_LOST, PartitionHistory};
-use crate::history::verdict::{Answer, MayHaveLost, Verdict, Violation, require};
+use crate::history::answer::{Answer, MayHaveLost};
+use crate::verdict::{Verdict, Violation, ensure};
 
 const BY_TIME: &str = "offsets by time are right";
 
@@ -35,7 +36,7 @@ impl PartitionHistory {
         if let Some((before, deleted)) = self.deleted
             && offset < before
         {
-            require!(
+            ensure!(
                 !self.must_know_deletion(&answer, &deleted) || lost(0),
                 "deleted records stay deleted",
                 "the log starts at {offset} for {answer}, but {deleted} deleted up to {before}"
@@ -44,7 +45,7 @@ impl PartitionHistory {
         let mut judged = offset.max(self.judged_log_start);
         for entry in self.between(self.judged_log_start, offset) {
             if !lost(entry.sent_ms) && !self.may_be_removed(entry, &answer, lost) {
-                require!(
+                ensure!(
                     !self.must_agree(&answer, entry, lost),
                     "retention removes only what it may",
                     "{entry} is gone: the log starts at {offset} for {answer}, with {:?}",
@@ -93,14 +94,14 @@ impl PartitionHistory {
         lost: MayHaveLost<'_>,
     ) -> Verdict {
         for entry in self.between(offset, i64::MAX) {
-            require!(
+            ensure!(
                 !self.must_know(&answer, entry, lost),
                 NOTHING_LOST,
                 "{entry} is beyond the latest offset {offset} of {answer}"
             );
         }
         for (known, earlier) in self.high_watermarks.values() {
-            require!(
+            ensure!(
                 offset >= *known || !self.freshness.must_know(&answer, earlier) || lost(0),
                 "the latest offset does not go back",
                 "it is {offset} for {answer}, but was {known} for {earlier}"
@@ -123,7 +124,7 @@ impl PartitionHistory {
         else {
             return Ok(());
         };
-        require!(
+        ensure!(
             !self.must_know(&answer, entry, lost) || self.may_be_removed(entry, &answer, lost),
             NOTHING_LOST,
             "offset {offset} is out of range for {answer}, in spite of {entry}"
@@ -141,9 +142,9 @@ impl PartitionHistory {
     ) -> Verdict {
         let says = || format!("{answer} found (offset, time) {found:?} for time {time}");
         if let Some((offset, timestamp)) = found {
-            require!(timestamp >= time, BY_TIME, "{}", says());
+            ensure!(timestamp >= time, BY_TIME, "{}", says());
             if let Some(entry) = self.committed.get(&offset) {
-                require!(
+                ensure!(
                     entry.record.timestamp == timestamp || !self.must_agree(&answer, entry, lost),
                     BY_TIME,
                     "{}, but there is {entry}",
@@ -183,12 +184,12 @@ fn advance(
         return Ok(());
     };
     let (known, earlier) = by_epoch.entry(epoch).or_insert((offset, answer));
-    require!(
+    ensure!(
         earlier.broker == answer.broker,
         "one leader per epoch",
         "both {earlier} and {answer} led"
     );
-    require!(
+    ensure!(
         offset >= *known || !answer.is_after(earlier) || lost(earlier.asked_ms),
         invariant,
         "it is {offset} for {answer}, but was {known} for {earlier}"

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::state::{Committed, NOTHING_LOST, PartitionHistory, Record, RecordId, Sent, Sequence};
-use crate::history::verdict::{Answer, MayHaveLost, Verdict, Violation, require};
+use crate::history::answer::{Answer, MayHaveLost};
+use crate::verdict::{Verdict, Violation, ensure};
 
 const REFUSED: &str = "nothing refused is stored";
 
@@ -42,7 +43,7 @@ impl PartitionHistory {
         for Record { id, .. } in records {
             let sent = self.sent_mut(*id);
             sent.refused = Some(answer);
-            require!(
+            ensure!(
                 sent.placed.is_none(),
                 REFUSED,
                 "{answer} refused {id}, which was read: {:?}",
@@ -92,7 +93,7 @@ impl PartitionHistory {
             number: first.number - 1,
             ..first
         }) else {
-            require!(
+            ensure!(
                 first.number > 0,
                 "no false sequence error",
                 "{answer} refused {first:?}, the first of its epoch"
@@ -120,7 +121,7 @@ impl PartitionHistory {
             .read
             .is_some_and(|(_, epoch)| answer.leader_epoch >= Some(epoch));
         // A replica that copied a cleaned log knows only the batches that were left.
-        require!(
+        ensure!(
             !(self.must_know(answer, before, lost) || led_later && !lost(0))
                 || self.may_be_removed(before, answer, lost),
             "no false sequence error",
@@ -151,7 +152,7 @@ impl PartitionHistory {
                     && !lost(entry.sent_ms)
             });
             if let Some(entry) = displaced.next() {
-                require!(
+                ensure!(
                     !is_certain && !self.must_know(&answer, entry, lost),
                     NOTHING_LOST,
                     "{entry} is gone: {answer} has {id}, sent at {sent_ms} ms, at offset {offset}"
@@ -188,7 +189,7 @@ impl PartitionHistory {
     fn check_sent(&self, offset: i64, record: &Record, answer: Answer) -> Result<u64, Violation> {
         let sent = self.sent.get(&record.id);
         let original = sent.map(|sent| sent.record);
-        require!(
+        ensure!(
             original == Some(*record),
             "only what was sent is read",
             "{answer} has {record:?} at offset {offset}; sent to this partition: {original:?}"
@@ -218,7 +219,7 @@ impl PartitionHistory {
             && other != offset
         {
             // A retry is recognised only as long as the first copy is in the log.
-            require!(
+            ensure!(
                 sent.sequence.is_some()
                     && (lost(sent.sent_ms)
                         || self.may_be_deleted(offset.min(other), &answer, lost)),
@@ -253,7 +254,7 @@ impl PartitionHistory {
             };
             // A broker that has lost a producer's earlier batches accepts any sequence.
             let lowest = offset.min(other_offset);
-            require!(
+            ensure!(
                 other.producer_id != sequence.producer_id
                     || (*other < sequence) == (other_offset < offset)
                     || self.may_have_forgotten(sequence.min(*other), lowest, &answer, lost),

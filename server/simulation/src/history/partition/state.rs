@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::history::answer::{Answer, MayHaveLost};
 use crate::history::freshness::Freshness;
-use crate::history::verdict::{Answer, MayHaveLost};
 
 pub(super) const NOTHING_LOST: &str = "nothing acknowledged is lost";
 

@@ -1,7 +1,8 @@
 use super::cleanup::LAST_VALUE_STAYS;
 use super::fetch::{Fetched, FetchedBatch};
 use super::state::{Cleanup, NOTHING_LOST, PartitionHistory, Record, RecordId, Sequence};
-use crate::history::verdict::{Answer, MayHaveLost, Verdict};
+use crate::history::answer::{Answer, MayHaveLost};
+use crate::verdict::Verdict;
 
 const PLAIN: Cleanup = Cleanup {
     delete_retention_ms: None,

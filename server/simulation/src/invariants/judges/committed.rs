@@ -5,7 +5,7 @@ use std::sync::Arc;
 use highwater_storage::LeaderEpoch;
 
 use crate::invariants::sample::{Batch, Contents, ReplicaSample};
-use crate::invariants::verdict::{Verdict, ensure, violated};
+use crate::verdict::{Verdict, ensure, violated};
 
 /// Whether the faults excuse the loss of what was committed at a time.
 type MayHaveLost<'a> = &'a dyn Fn(u64) -> bool;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use highwater_storage::LeaderEpoch;
 
 use crate::invariants::sample::{Answers, Checkpoints, Contents, ReplicaSample};
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 const CHECKS: &[fn(&ReplicaSample, &Answers) -> Verdict] = &[
     offset_lookups,

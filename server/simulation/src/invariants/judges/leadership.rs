@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use highwater_replication::runtime::partition::{Leadership, PartitionView, RoleView};
 use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 #[derive(Default)]
 pub(crate) struct LeadershipHistory {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 /// How many images are kept for nodes that lag.
 const KEPT_IMAGES: usize = 1024;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use highwater_controller::QuorumVote;
 
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 #[derive(Default)]
 pub(crate) struct QuorumHistory {

@@ -7,7 +7,7 @@ use highwater_storage::log::LogStatus;
 
 use super::derived::check_epochs;
 use crate::invariants::sample::ReplicaSample;
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 const CHECKS: &[fn(&Step<'_>) -> Verdict] = &[
     offsets_are_ordered,

@@ -1,7 +1,7 @@
 //! The files of all replicas are equal at the end.
 
 use crate::invariants::sample::Contents;
-use crate::invariants::verdict::{Verdict, ensure};
+use crate::verdict::{Verdict, ensure};
 
 /// The copy of each node reaches `min_end`, and below `equal_below` they are equal where they overlap.
 pub(crate) fn check_equal(

@@ -11,7 +11,7 @@ use highwater_storage::{BrokerId, LeaderEpoch, PartitionEpoch};
 use uuid::Uuid;
 
 use crate::invariants::sample::{Batch, Contents, ReplicaSample};
-use crate::invariants::verdict::Verdict;
+use crate::verdict::Verdict;
 
 /// The name of the broken invariant.
 pub(super) fn broken<T>(verdict: Verdict<T>) -> Option<&'static str> {

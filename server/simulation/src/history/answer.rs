@@ -1,32 +1,9 @@
-//! What every check takes and returns.
+//! What every check takes.
 
 use std::fmt;
 
-/// A broken promise.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Violation {
-    pub(crate) invariant: &'static str,
-    pub(crate) message: String,
-}
-
-pub(crate) type Verdict = Result<(), Violation>;
-
 /// Whether the faults excuse the loss of what was committed at the given time.
 pub(crate) type MayHaveLost<'a> = &'a dyn Fn(u64) -> bool;
-
-/// Returns a [`Violation`] unless the condition holds.
-macro_rules! require {
-    ($condition:expr, $invariant:expr, $($message:tt)+) => {
-        let holds: bool = $condition;
-        if !holds {
-            return Err($crate::history::verdict::Violation {
-                invariant: $invariant,
-                message: format!($($message)+),
-            });
-        }
-    };
-}
-pub(super) use require;
 
 /// Who answered a request, and when.
 #[derive(Debug, Clone, Copy)]

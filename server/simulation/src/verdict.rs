@@ -3,17 +3,17 @@
 use std::fmt::Display;
 
 /// A broken invariant.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Violation {
-    pub(super) invariant: &'static str,
-    pub(super) message: String,
+    pub(crate) invariant: &'static str,
+    pub(crate) message: String,
 }
 
-pub(super) type Verdict<T = ()> = Result<T, Violation>;
+pub(crate) type Verdict<T = ()> = Result<T, Violation>;
 
 impl Violation {
     /// Adds where it was found.
-    pub(super) fn at(mut self, place: impl Display) -> Self {
+    pub(crate) fn at(mut self, place: impl Display) -> Self {
         self.message = format!("{place}: {}", self.message);
         self
     }
@@ -22,7 +22,7 @@ impl Violation {
 /// Returns a [`Violation`] of the named invariant.
 macro_rules! violated {
     ($invariant:expr, $($message:tt)+) => {
-        return Err($crate::invariants::verdict::Violation {
+        return Err($crate::verdict::Violation {
             invariant: $invariant,
             message: format!($($message)+),
         })
@@ -34,9 +34,9 @@ macro_rules! ensure {
     ($condition:expr, $($violation:tt)+) => {
         match $condition {
             true => {}
-            false => $crate::invariants::verdict::violated!($($violation)+),
+            false => $crate::verdict::violated!($($violation)+),
         }
     };
 }
 
-pub(super) use {ensure, violated};
+pub(crate) use {ensure, violated};

@@ -48,7 +48,6 @@ fn wrong_variables_are_named() {
             &["KAFKA_AUTHORIZER_CLASS_NAME=org.example.Authorizer"],
             "KAFKA_AUTHORIZER_CLASS_NAME: authorizer.class.name=org.example.Authorizer is not supported yet: ",
         ),
-        (&["CLUSTER_ID=mine"], "'mine' is no cluster id: "),
     ] {
         let arguments: Vec<&str> = variables.iter().flat_map(|set| ["-e", *set]).collect();
         let sentence = refused(docker, &arguments);

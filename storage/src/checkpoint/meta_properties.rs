@@ -29,24 +29,28 @@ impl MetaProperties {
         let Some(text) = read_text(&path)? else {
             return Ok(None);
         };
-        let field = |name: &str| {
+        let escaped = |name: &str| {
             text.lines()
                 .filter(|line| !line.trim_start().starts_with(['#', '!']))
                 .find_map(|line| {
                     let (key, value) = line.split_once('=')?;
-                    // Java writes its properties with some characters escaped.
-                    (key.trim() == name).then(|| value.trim().replace('\\', ""))
+                    (key.trim() == name).then(|| value.trim_ascii_start())
                 })
                 .ok_or_else(|| StorageError::corrupt(&path, format!("no {name}")))
         };
         let bad = |name: &str| StorageError::corrupt(&path, format!("bad {name}"));
-        if field("version")? != "1" {
+        let field = |name: &str| unescape(escaped(name)?).ok_or_else(|| bad(name));
+        if field("version")?.trim() != "1" {
             return Err(bad("version"));
         }
         Ok(Some(Self {
             cluster_id: field("cluster.id")?,
-            node_id: field("node.id")?.parse().map_err(|_| bad("node.id"))?,
+            node_id: field("node.id")?
+                .trim()
+                .parse()
+                .map_err(|_| bad("node.id"))?,
             directory_id: field("directory.id")?
+                .trim()
                 .parse()
                 .map_err(|_| bad("directory.id"))?,
         }))
@@ -59,7 +63,9 @@ impl MetaProperties {
     pub fn write(&self, log_dir: &Path) -> Result<(), StorageError> {
         let text = format!(
             "version=1\ncluster.id={}\nnode.id={}\ndirectory.id={}\n",
-            self.cluster_id, self.node_id, self.directory_id
+            escape(&self.cluster_id),
+            self.node_id,
+            self.directory_id
         );
         write_atomically(
             log_dir,
@@ -68,6 +74,40 @@ impl MetaProperties {
             Durability::Synced,
         )
     }
+}
+
+/// A cluster id can be any text. Kafka reads the file as Java properties in Latin-1, so only ASCII is written.
+fn escape(value: &str) -> String {
+    let escaped = value.encode_utf16().map(|unit| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii_graphic() && byte != b'\\' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04X}"),
+    });
+    escaped.collect()
+}
+
+/// A value of Java properties; `None` when an escape is malformed.
+fn unescape(value: &str) -> Option<String> {
+    let mut units = Vec::new();
+    let mut rest = value.chars();
+    while let Some(mut character) = rest.next() {
+        if character == '\\' {
+            character = match rest.next()? {
+                't' => '\t',
+                'n' => '\n',
+                'r' => '\r',
+                'f' => '\x0c',
+                'u' => {
+                    let (digits, after) = rest.as_str().split_at_checked(4)?;
+                    units.push(u16::from_str_radix(digits, 16).ok()?);
+                    rest = after.chars();
+                    continue;
+                }
+                other => other,
+            };
+        }
+        units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
+    }
+    String::from_utf16(&units).ok()
 }
 
 #[cfg(test)]
@@ -101,6 +141,18 @@ mod tests {
             .expect("there");
         assert_eq!(properties.node_id, 1);
         assert_eq!(properties.cluster_id, "5L6g3nShT-eMCtK--X86sw");
+    }
+
+    #[test]
+    fn values_are_escaped_as_java_properties() {
+        assert_eq!(
+            unescape(r"\ my id\:é\\\=\r ").as_deref(),
+            Some(" my id:é\\=\r ")
+        );
+        assert_eq!(escape("a-_=é\n"), r"a-_=\u00E9\u000A");
+        for malformed in [r"a\", r"\u12", r"\u12xy", r"\uD83C"] {
+            assert_eq!(unescape(malformed), None, "{malformed}");
+        }
     }
 
     #[test]

@@ -88,10 +88,8 @@ pub enum LogDirError {
         /// The directory of one of the partitions.
         partition: PathBuf,
     },
-    /// The cluster id asked for is not one.
-    #[error(
-        "'{0}' is no cluster id: 22 characters of URL-safe base64, as kafka-storage random-uuid prints, are expected"
-    )]
+    /// The cluster id asked for does not fit into a string of the protocol. Any other text is taken, as by Kafka.
+    #[error("the cluster id has {} bytes: at most 32767 are expected", .0.len())]
     InvalidClusterId(String),
 }
 
@@ -290,9 +288,7 @@ fn agree(
     asked_for: Option<&str>,
 ) -> Result<String, LogDirError> {
     if let Some(id) = asked_for
-        && !id
-            .parse::<TopicId>()
-            .is_ok_and(|parsed| parsed.to_string() == id)
+        && i16::try_from(id.len()).is_err()
     {
         return Err(LogDirError::InvalidClusterId(id.to_owned()));
     }

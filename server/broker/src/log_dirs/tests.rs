@@ -65,18 +65,8 @@ fn directories_of_others_are_refused() {
         error.starts_with("/d0 and /d1 have the same directory.id "),
         "{error}"
     );
-    for bad in [
-        "",
-        "cluster",
-        "5L6g3nShT-eMCtK--X86sw=",
-        "5L6g3nShT/eMCtK++X86sw",
-    ] {
-        assert!(
-            agree_on(&[None], Some(bad))
-                .expect_err("no id")
-                .contains("is no cluster id")
-        );
-    }
+    let error = agree_on(&[None], Some(&"x".repeat(32768))).expect_err("too long");
+    assert!(error.starts_with("the cluster id has 32768 bytes"));
 }
 
 #[test]

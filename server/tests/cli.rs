@@ -8,5 +8,7 @@ mod process;
 mod recovery;
 #[path = "cli/running.rs"]
 mod running;
+#[path = "cli/scripts.rs"]
+mod scripts;
 #[path = "cli/stored_data.rs"]
 mod stored_data;

@@ -4,15 +4,14 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap_complete::Shell;
-use highwater_tools as tools;
 
-use super::{definition, definition_of_tool};
+use super::{definition, definition_of_tool, scripts};
 
 /// The script for a shell: for `highwater`, and for every name under which it is one of Kafka's scripts.
 pub(super) fn script(shell: Shell) -> String {
     let mut script = of(shell, definition(), "highwater");
-    for name in tools::scripts() {
-        let tool = tools::named_by_program(&OsString::from(&name));
+    for name in scripts::names() {
+        let tool = scripts::named_by_program(&OsString::from(&name));
         if let Some(definition) = tool.and_then(|tool| definition_of_tool(&tool)) {
             script.push('\n');
             append(&mut script, &of(shell, definition, &name));
@@ -42,7 +41,7 @@ mod tests {
     #[test]
     fn every_name_of_a_tool_is_registered() {
         let bash = script(Shell::Bash);
-        for name in tools::scripts().chain(["highwater".to_owned()]) {
+        for name in scripts::names().chain(["highwater".to_owned()]) {
             let registered =
                 |line: &str| line.contains("complete -F") && line.ends_with(&format!(" {name}"));
             assert!(bash.lines().any(registered), "{name}");

@@ -7,9 +7,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use highwater_tools as tools;
 
-use super::failed;
+use super::{failed, scripts};
 
 /// Where the links go, and what they point to.
 #[derive(Debug, Args)]
@@ -39,7 +38,7 @@ fn link(arguments: &LinkToolsArguments) -> anyhow::Result<()> {
     let directory = &arguments.directory;
     fs::create_dir_all(directory)
         .with_context(|| format!("cannot make {}", directory.display()))?;
-    for script in tools::scripts() {
+    for script in scripts::names() {
         link_one(&directory.join(script), &program)?;
     }
     Ok(())

@@ -9,6 +9,7 @@ mod logging;
 mod playground;
 mod ready;
 mod recover_metadata;
+mod scripts;
 mod settings;
 mod signals;
 mod start;
@@ -72,16 +73,18 @@ enum Command {
     },
     #[command(flatten)]
     Tool(Box<Tool>),
+    #[command(flatten)]
+    NodeScript(scripts::NodeScript),
 }
 
 /// How the broker is started.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub struct StartArguments {
     #[command(flatten)]
     settings: settings::SettingsArguments,
 
     /// Id of the cluster: an empty data directory gets it, one with another id is refused [env: CLUSTER_ID]
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster_id: Option<String>,
 
     /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: info]
@@ -123,6 +126,19 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::ConfigDocs => print(&config::markdown()),
         Command::Completions { shell } => print(&completions::script(shell)),
         Command::Tool(tool) => tool.run(),
+        Command::NodeScript(script) => {
+            let start = |settings| {
+                start::start(&StartArguments {
+                    settings,
+                    ..StartArguments::default()
+                })
+            };
+            script.run(called.script(), start).unwrap_or_else(|error| {
+                // Without the program's name, as Kafka's scripts print it.
+                let _ = writeln!(std::io::stderr().lock(), "{}", in_full(&error));
+                ExitCode::from(FAILURE)
+            })
+        }
     }
 }
 
@@ -141,9 +157,16 @@ struct Called {
 
 impl Called {
     fn of(arguments: impl IntoIterator<Item = OsString>) -> Self {
-        let arguments: Vec<OsString> = arguments.into_iter().collect();
+        let mut arguments: Vec<OsString> = arguments.into_iter().collect();
         let program = arguments.first();
-        let script_of = program.and_then(|name| tools::named_by_program(name));
+        let script_of = program.and_then(|name| scripts::named_by_program(name));
+        let command = script_of.as_ref().or(arguments.get(1));
+        if command.is_some_and(|command| command == "server-start")
+            && let Some(option) = arguments.iter_mut().find(|word| *word == "-daemon")
+        {
+            // clap has no long options with one dash.
+            *option = OsString::from("--daemon");
+        }
         Called {
             arguments,
             script_of,
@@ -162,12 +185,20 @@ impl Called {
         parse(arguments)
     }
 
+    /// The path that the program was called by, if that is a script's.
+    fn script(&self) -> Option<&Path> {
+        self.script_of
+            .as_ref()
+            .and(self.arguments.first())
+            .map(Path::new)
+    }
+
     fn is_tool(&self) -> bool {
         self.script_of.is_some()
             || self
                 .arguments
                 .get(1)
-                .is_some_and(|name| tools::is_tool(name))
+                .is_some_and(|name| scripts::is_script(name))
     }
 
     /// What the help belongs to: `kafka-topics.sh`, `highwater topics`, or `highwater`.

@@ -24,9 +24,23 @@ pub(super) struct SettingsArguments {
     /// /etc/highwater, data in /var/lib/highwater, all interfaces
     #[arg(long)]
     pub(super) container: bool,
+
+    /// Variables set neither keys nor the cluster id.
+    #[arg(skip)]
+    pub(super) without_variables: bool,
 }
 
 impl SettingsArguments {
+    /// The settings as Kafka's scripts read them. Run books use variables such as `KAFKA_LOG_DIR` for their own ends.
+    pub(super) fn of_script(file: PathBuf, overrides: Vec<String>) -> Self {
+        Self {
+            file: Some(file),
+            overrides,
+            without_variables: true,
+            ..Self::default()
+        }
+    }
+
     /// The configuration that these arguments and the variables of the environment make, and what is to be said about it.
     ///
     /// # Errors
@@ -35,6 +49,8 @@ impl SettingsArguments {
         &self,
         variables: impl Iterator<Item = (OsString, OsString)>,
     ) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>)> {
+        let variables =
+            variables.filter(|(name, _)| !(self.without_variables && is_config_variable(name)));
         let variables = text_variables(variables)?;
         let mut file = self.file.clone();
         if self.container && file.is_none() {

@@ -40,7 +40,7 @@ fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
         .cluster_id
         .clone()
         .or_else(|| variable(CLUSTER_ID_VARIABLE))
-        .filter(|id| !id.is_empty());
+        .filter(|id| !id.is_empty() && !arguments.settings.without_variables);
     let runtime = runtime::build()?;
     let code = runtime.block_on(serve(arguments, config, cluster_id.as_deref(), began))?;
     runtime.shutdown_background();

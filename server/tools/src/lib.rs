@@ -5,6 +5,7 @@
 
 mod broker_api_versions;
 mod cluster_options;
+mod cluster_tool;
 mod configs;
 mod console_consumer;
 mod console_producer;
@@ -13,6 +14,7 @@ mod consumer_perf_test;
 mod delete_records;
 mod dump_log;
 mod error;
+mod features;
 mod fixed;
 mod get_offsets;
 mod java_order;
@@ -26,6 +28,7 @@ mod producer_perf_test;
 mod properties;
 mod reassign;
 mod records;
+pub mod releases;
 mod signals;
 mod table;
 mod tool;

@@ -10,13 +10,16 @@ use clap::Subcommand;
 
 use crate::error::ToolError;
 use crate::{
-    broker_api_versions, configs, console_consumer, console_producer, consumer_groups,
-    consumer_perf_test, delete_records, dump_log, get_offsets, leader_election, log_dirs,
-    metadata_quorum, producer_perf_test, reassign, topics,
+    broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
+    consumer_groups, consumer_perf_test, delete_records, dump_log, features, get_offsets,
+    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign, topics,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
 const FAILURE: u8 = 1;
+
+/// The subcommand for `kafka-cluster.sh`, because `highwater cluster` starts brokers.
+const CLUSTER_TOOL: &str = "cluster-tool";
 
 /// The tools; the name of each is that of Kafka's script without `kafka-` and `.sh`.
 #[derive(Debug, Subcommand)]
@@ -74,6 +77,14 @@ pub enum Tool {
     /// Describe the controller quorum and its replication lag
     #[command(display_order = 112)]
     MetadataQuorum(metadata_quorum::MetadataQuorumArguments),
+
+    /// Print the cluster's id and endpoints, and unregister nodes (kafka-cluster.sh)
+    #[command(display_order = 113, subcommand, name = CLUSTER_TOOL)]
+    Cluster(cluster_tool::ClusterCommand),
+
+    /// Describe and change the levels of features
+    #[command(display_order = 114)]
+    Features(features::FeaturesArguments),
 }
 
 impl Tool {
@@ -122,6 +133,8 @@ impl Tool {
             Tool::ConsoleProducer(arguments) => console_producer::run(arguments, out).await,
             Tool::ConsumerPerfTest(arguments) => consumer_perf_test::run(arguments, out).await,
             Tool::ProducerPerfTest(arguments) => producer_perf_test::run(arguments, out).await,
+            Tool::Cluster(command) => cluster_tool::run(command, out).await,
+            Tool::Features(arguments) => features::run(arguments, out).await,
             Tool::DumpLog(arguments) => dump_log::run(&arguments, out),
         }
     }
@@ -137,7 +150,10 @@ pub fn scripts() -> impl Iterator<Item = String> {
     let tools = Tool::augment_subcommands(clap::Command::new("tools"));
     let names: Vec<String> = tools
         .get_subcommands()
-        .map(|tool| format!("kafka-{}.sh", tool.get_name()))
+        .map(|tool| match tool.get_name() {
+            CLUSTER_TOOL => "kafka-cluster.sh".to_owned(),
+            name => format!("kafka-{name}.sh"),
+        })
         .collect();
     names.into_iter()
 }
@@ -147,6 +163,11 @@ pub fn named_by_program(program: &OsStr) -> Option<OsString> {
     let name = Path::new(program).file_name()?.to_str()?;
     let name = name.strip_prefix("kafka-")?;
     let name = name.strip_suffix(".sh").unwrap_or(name);
+    let name = if name == "cluster" {
+        CLUSTER_TOOL
+    } else {
+        name
+    };
     Tool::has_subcommand(name).then(|| OsString::from(name))
 }
 

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::io::Write;
 
 use clap::Args;
-use highwater_cluster_client::admin::{KafkaError, NodeInfo};
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
@@ -27,10 +27,19 @@ pub(super) async fn run(
     arguments: BrokerApiVersionsArguments,
     out: &mut dyn Write,
 ) -> Result<(), ToolError> {
-    let cluster = arguments.cluster.cluster()?;
-    let request = ApiVersionsRequest::default()
+    print(&arguments.cluster.cluster()?, out).await
+}
+
+/// The request, with the software's name that nodes insist on.
+pub(crate) fn request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("highwater"))
-        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+}
+
+/// Prints the versions of every node.
+pub(crate) async fn print(cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
+    let request = request();
     for node in cluster.nodes().await? {
         let answer = cluster.try_node(node.id, &request).await;
         let answer =

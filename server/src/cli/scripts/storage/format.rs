@@ -1,0 +1,140 @@
+//! `storage format`: what a first start does to empty directories, as a step of its own.
+
+use std::io::{self, Write};
+use std::path::Path;
+
+use anyhow::{bail, ensure};
+use clap::Args;
+use highwater_broker::log_dirs;
+use highwater_config::{BrokerConfig, QuorumConfig};
+use highwater_storage::MetaProperties;
+
+use super::levels::{self, LevelArguments};
+
+#[derive(Debug, Args)]
+pub(crate) struct FormatArguments {
+    /// Id of the cluster: any text, usually from random-uuid
+    #[arg(long, short = 't', value_name = "ID")]
+    cluster_id: String,
+
+    /// Skip directories that are formatted already
+    #[arg(long, short = 'g')]
+    ignore_formatted: bool,
+
+    /// This controller is the only voter of a new quorum
+    #[arg(long, short)]
+    standalone: bool,
+
+    #[command(flatten)]
+    levels: LevelArguments,
+
+    /// Refused, as SASL is not supported
+    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
+}
+
+pub(super) fn format(
+    arguments: &FormatArguments,
+    config: &BrokerConfig,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    ensure!(
+        arguments.add_scram.is_empty(),
+        "--add-scram is not supported: only PLAINTEXT is served."
+    );
+    check_quorum(arguments, &config.quorum)?;
+    let wanted = arguments
+        .levels
+        .check(arguments.standalone)
+        .map_err(anyhow::Error::msg)?;
+    let version = levels::initial_version().map_err(anyhow::Error::msg)?;
+
+    let settings = config.log_manager();
+    let metadata_dir = settings.log_dirs.first().cloned();
+    let mut is_done = true;
+    for dir in &settings.log_dirs {
+        match MetaProperties::read(dir) {
+            Ok(Some(found)) => check_formatted(arguments, config.node_id, dir, &found)?,
+            // Opening decides whether the node can do without a directory that cannot be read.
+            Ok(None) | Err(_) => is_done = false,
+        }
+    }
+    if is_done {
+        return Ok(writeln!(
+            out,
+            "All of the log directories are already formatted."
+        )?);
+    }
+
+    let dirs = log_dirs::open(settings, config.node_id, Some(&arguments.cluster_id))?;
+    if wanted != version {
+        writeln!(
+            io::stderr(),
+            "metadata.version {wanted} is not supported; using {version}."
+        )?;
+    }
+    for dir in dirs.manager.unusable_dirs() {
+        let dir = dir.path.display();
+        writeln!(
+            out,
+            "I/O error trying to read log directory {dir}. Ignoring..."
+        )?;
+    }
+    writeln!(out, "Bootstrap metadata: {}", levels::bootstrap_metadata())?;
+    for dir in &dirs.formatted {
+        let kind = match Some(dir) == metadata_dir.as_ref() {
+            true if arguments.standalone => "dynamic metadata voter",
+            true => "metadata",
+            false => "data",
+        };
+        let dir = dir.display();
+        writeln!(
+            out,
+            "Formatting {kind} directory {dir} with metadata.version {version}."
+        )?;
+    }
+    Ok(())
+}
+
+/// A controller's voters come either from its settings or from the options.
+fn check_quorum(arguments: &FormatArguments, quorum: &QuorumConfig) -> anyhow::Result<()> {
+    let is_static = !quorum.voters.is_empty();
+    match (arguments.standalone, is_static, quorum.roles.controller) {
+        (true, true, _) => bail!(
+            "You cannot specify controller.quorum.voters and format the node with --initial-controllers or \
+             --standalone. If you want to use dynamic quorum, please remove controller.quorum.voters and specify \
+             controller.quorum.bootstrap.servers instead."
+        ),
+        (true, _, false) => bail!("You can only use --standalone on a controller."),
+        (false, false, true) => bail!(
+            "Because controller.quorum.voters is not set on this controller, you must specify one of the following: \
+             --standalone, --initial-controllers, or --no-initial-controllers."
+        ),
+        _ => Ok(()),
+    }
+}
+
+fn check_formatted(
+    arguments: &FormatArguments,
+    node_id: i32,
+    dir: &Path,
+    found: &MetaProperties,
+) -> anyhow::Result<()> {
+    let dir = dir.display();
+    ensure!(
+        found.cluster_id == arguments.cluster_id,
+        "Invalid cluster.id in: {dir}/meta.properties. Expected {}, but read {}",
+        arguments.cluster_id,
+        found.cluster_id
+    );
+    ensure!(
+        found.node_id == node_id,
+        "Stored node id {} doesn't match previous node id {node_id} in {dir}/meta.properties.",
+        found.node_id
+    );
+    ensure!(
+        arguments.ignore_formatted,
+        "Log directory {dir} is already formatted. Use --ignore-formatted to ignore this directory and format the others."
+    );
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! `kafka-storage.sh`.
+
+mod format;
+mod info;
+mod levels;
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use clap::{Args, Subcommand};
+use highwater_broker::log_dirs;
+use highwater_config::BrokerConfig;
+use highwater_tools::releases;
+
+use crate::cli::settings::SettingsArguments;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum StorageCommand {
+    /// Print what the data directories of a node belong to
+    Info(ConfigFile),
+    /// Give the data directories of a node their cluster id
+    Format {
+        #[command(flatten)]
+        file: ConfigFile,
+        #[command(flatten)]
+        arguments: format::FormatArguments,
+    },
+    /// Print the feature levels that a release of Apache Kafka starts with
+    VersionMapping {
+        /// The release
+        #[arg(long, short, value_name = "VERSION", default_value = releases::LATEST)]
+        release_version: String,
+    },
+    /// Print what the level of a feature requires
+    FeatureDependencies {
+        /// The feature and its level
+        #[arg(long, short, value_name = "FEATURE=LEVEL", required = true)]
+        feature: Vec<String>,
+    },
+    /// Print a new id for a cluster or a directory
+    RandomUuid,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ConfigFile {
+    /// Properties file of the node
+    #[arg(long, short, value_name = "FILE")]
+    config: PathBuf,
+}
+
+impl ConfigFile {
+    fn load(self) -> anyhow::Result<Arc<BrokerConfig>> {
+        let settings = SettingsArguments::of_script(self.config, Vec::new());
+        Ok(settings.load(std::env::vars_os())?.0.current())
+    }
+}
+
+pub(super) fn run(command: StorageCommand, out: &mut dyn Write) -> anyhow::Result<ExitCode> {
+    match command {
+        StorageCommand::Info(file) => {
+            return Ok(info::info(file.load()?.log_manager().log_dirs, out)?);
+        }
+        StorageCommand::Format { file, arguments } => {
+            format::format(&arguments, &*file.load()?, out)?
+        }
+        StorageCommand::VersionMapping { release_version } => {
+            let text = releases::version_mapping(&release_version).map_err(anyhow::Error::msg)?;
+            writeln!(out, "{text}")?;
+        }
+        StorageCommand::FeatureDependencies { feature } => {
+            for feature in &feature {
+                let text = releases::dependencies(feature).map_err(anyhow::Error::msg)?;
+                writeln!(out, "{text}")?;
+            }
+        }
+        StorageCommand::RandomUuid => writeln!(out, "{}", log_dirs::new_cluster_id())?,
+    }
+    Ok(ExitCode::SUCCESS)
+}

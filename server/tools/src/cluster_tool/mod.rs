@@ -1,0 +1,192 @@
+//! `kafka-cluster.sh`: the cluster's id and its nodes.
+
+mod unregister_controller;
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use kafka_protocol::messages::{
+    BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest,
+    UnregisterBrokerResponse,
+};
+use kafka_protocol::protocol::Request;
+
+use self::unregister_controller::UnregisterControllerRequest;
+use crate::broker_api_versions;
+use crate::cluster_options::EitherBootstrap;
+use crate::error::ToolError;
+
+/// Commands of the tool.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Print the id of the cluster
+    ClusterId(Connection),
+    /// Remove the registration of a broker that is gone for good
+    Unregister(Unregister),
+    /// Remove the registration of a controller that is gone for good
+    UnregisterController(Unregister),
+    /// Print the addresses of the brokers or the controllers
+    ListEndpoints {
+        #[command(flatten)]
+        connection: Connection,
+
+        /// Fenced brokers too
+        #[arg(long)]
+        include_fenced_brokers: bool,
+    },
+    /// Print the versions of each API that the brokers or the controllers serve
+    ApiVersions(Connection),
+}
+
+/// The options of every command.
+#[derive(Debug, Args)]
+#[command(mut_arg("bootstrap_server", |option| option.short('b')))]
+#[command(mut_arg("bootstrap_controller", |option| option.short('C')))]
+pub struct Connection {
+    #[command(flatten)]
+    bootstrap: EitherBootstrap,
+
+    /// Properties file of the client
+    #[arg(long, short = 'c', value_name = "FILE")]
+    command_config: Option<PathBuf>,
+
+    /// Deprecated name of --command-config
+    #[arg(long, value_name = "FILE", conflicts_with = "command_config")]
+    config: Option<PathBuf>,
+}
+
+/// Which node is unregistered.
+#[derive(Debug, Args)]
+pub struct Unregister {
+    #[command(flatten)]
+    connection: Connection,
+
+    /// Id of the node
+    #[arg(long, short = 'i')]
+    id: i32,
+}
+
+impl Connection {
+    fn cluster(&self, out: &mut dyn Write) -> Result<Cluster, ToolError> {
+        if self.config.is_some() {
+            writeln!(
+                out,
+                "Option --config has been deprecated and will be removed in a future version. Use --command-config instead."
+            )?;
+        }
+        let file = self.command_config.as_deref().or(self.config.as_deref());
+        Ok(self.bootstrap.cluster(file)?)
+    }
+}
+
+/// Runs the tool.
+pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<(), ToolError> {
+    match command {
+        ClusterCommand::ClusterId(connection) => {
+            let described = describe(&connection.cluster(out)?, false).await?;
+            Ok(writeln!(out, "Cluster ID: {}", described.cluster_id)?)
+        }
+        ClusterCommand::Unregister(node) => node.send("Broker", node.request(), out).await,
+        ClusterCommand::UnregisterController(node) => {
+            let request = UnregisterControllerRequest(node.request());
+            node.send("Controller", request, out).await
+        }
+        ClusterCommand::ListEndpoints {
+            connection,
+            include_fenced_brokers,
+        } => {
+            let are_brokers = connection.bootstrap.bootstrap_controller.is_none();
+            if include_fenced_brokers && !are_brokers {
+                return ToolError::refuse(
+                    "The option --include-fenced-brokers is only supported with --bootstrap-server option",
+                );
+            }
+            let mut described = describe(&connection.cluster(out)?, include_fenced_brokers).await?;
+            described.brokers.sort_by_key(|node| node.broker_id);
+            Ok(print_endpoints(&described.brokers, are_brokers, out)?)
+        }
+        ClusterCommand::ApiVersions(connection) => {
+            broker_api_versions::print(&connection.cluster(out)?, out).await
+        }
+    }
+}
+
+async fn describe(
+    cluster: &Cluster,
+    with_fenced: bool,
+) -> Result<DescribeClusterResponse, KafkaError> {
+    let request = DescribeClusterRequest::default()
+        .with_endpoint_type(cluster.endpoint_type())
+        .with_include_fenced_brokers(with_fenced);
+    let response = cluster.call_any("listNodes", &request).await?;
+    KafkaError::check(response.error_code, response.error_message.as_deref())?;
+    Ok(response)
+}
+
+impl Unregister {
+    fn request(&self) -> UnregisterBrokerRequest {
+        UnregisterBrokerRequest::default().with_broker_id(BrokerId(self.id))
+    }
+
+    async fn send(
+        &self,
+        role: &str,
+        request: impl Request<Response = UnregisterBrokerResponse>,
+        out: &mut dyn Write,
+    ) -> Result<(), ToolError> {
+        let cluster = self.connection.cluster(out)?;
+        let call = format!("unregister{role}");
+        let attempt = async || {
+            let response = cluster.call_controller(&call, &request).await?;
+            KafkaError::check(response.error_code, response.error_message.as_deref())
+        };
+        match cluster.retry(&call, attempt).await {
+            Ok(()) => writeln!(out, "{role} {} is no longer registered.", self.id)?,
+            Err(error) if error.is_unsupported() => {
+                let role = role.to_lowercase();
+                writeln!(
+                    out,
+                    "The target cluster does not support the {role} unregistration API."
+                )?;
+            }
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+}
+
+fn print_endpoints(
+    nodes: &[DescribeClusterBroker],
+    are_brokers: bool,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    // As in Kafka, the titles do not count for the widths.
+    let hosts = nodes.iter().map(|node| node.host.chars().count());
+    let racks = nodes.iter().filter_map(|node| node.rack.as_deref());
+    let host_width = hosts.max().unwrap_or(100);
+    let rack_width = racks.map(|rack| rack.chars().count()).max().unwrap_or(10);
+    let mut row = |[id, host, port, rack, state, role]: [&str; 6]| {
+        write!(
+            out,
+            "{id:10} {host:host_width$} {port:10} {rack:rack_width$} "
+        )?;
+        if are_brokers {
+            write!(out, "{state:10} ")?;
+        }
+        writeln!(out, "{role:15}")
+    };
+    row(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])?;
+    nodes.iter().try_for_each(|node| {
+        row([
+            &node.broker_id.0.to_string(),
+            &node.host,
+            &node.port.to_string(),
+            node.rack.as_deref().unwrap_or("null"),
+            if node.is_fenced { "fenced" } else { "unfenced" },
+            if are_brokers { "broker" } else { "controller" },
+        ])
+    })
+}

@@ -1,0 +1,166 @@
+//! `features`: the levels of a cluster's features (KIP-584).
+
+mod update;
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
+
+use self::update::{Levels, Operation, update};
+use crate::cluster_options::EitherBootstrap;
+use crate::error::ToolError;
+use crate::{broker_api_versions, releases};
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+#[command(mut_group("EitherBootstrap", |group| group.required(false)))]
+pub struct FeaturesArguments {
+    #[command(flatten)]
+    bootstrap: Option<EitherBootstrap>,
+
+    /// Properties file of the client
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+
+    #[command(subcommand)]
+    command: FeaturesCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum FeaturesCommand {
+    /// Print the supported and the finalized level of each feature
+    Describe {
+        /// The node to ask [default: any]
+        #[arg(long, value_name = "ID")]
+        node_id: Option<i32>,
+    },
+    /// Raise levels
+    Upgrade(Levels),
+    /// Lower levels
+    Downgrade {
+        #[command(flatten)]
+        levels: Levels,
+
+        /// Even if metadata is lost
+        #[arg(long = "unsafe")]
+        is_unsafe: bool,
+    },
+    /// Lower levels to 0
+    Disable {
+        /// The name of a feature
+        #[arg(long)]
+        feature: Vec<String>,
+
+        /// Even if metadata is lost
+        #[arg(long = "unsafe")]
+        is_unsafe: bool,
+
+        /// Only check the change
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Print the levels that a release of Apache Kafka starts with
+    VersionMapping {
+        /// The release
+        #[arg(long, value_name = "VERSION", default_value = releases::LATEST)]
+        release_version: String,
+    },
+    /// Print what the level of a feature requires
+    FeatureDependencies {
+        /// The feature and its level
+        #[arg(long, value_name = "FEATURE=LEVEL", required = true)]
+        feature: Vec<String>,
+    },
+}
+
+/// Runs the tool.
+pub(super) async fn run(
+    arguments: FeaturesArguments,
+    out: &mut dyn Write,
+) -> Result<(), ToolError> {
+    let cluster = || match &arguments.bootstrap {
+        Some(bootstrap) => Ok(bootstrap.cluster(arguments.command_config.as_deref())?),
+        None => ToolError::refuse(
+            "You must specify either --bootstrap-controller or --bootstrap-server.",
+        ),
+    };
+    match arguments.command {
+        FeaturesCommand::Describe { node_id } => describe(&cluster()?, node_id, out).await,
+        FeaturesCommand::Upgrade(levels) => {
+            update(&cluster()?, Operation::Upgrade, &levels, out).await
+        }
+        FeaturesCommand::Downgrade { levels, is_unsafe } => {
+            let operation = Operation::Downgrade { is_unsafe };
+            update(&cluster()?, operation, &levels, out).await
+        }
+        FeaturesCommand::Disable {
+            feature,
+            is_unsafe,
+            dry_run,
+        } => {
+            let levels = Levels::disabled(&feature, dry_run);
+            update(&cluster()?, Operation::Disable { is_unsafe }, &levels, out).await
+        }
+        FeaturesCommand::VersionMapping { release_version } => {
+            let text = releases::version_mapping(&release_version).map_err(ToolError::Failed)?;
+            Ok(writeln!(out, "{text}")?)
+        }
+        FeaturesCommand::FeatureDependencies { feature } => {
+            feature.iter().try_for_each(|feature| {
+                let text = releases::dependencies(feature).map_err(ToolError::Failed)?;
+                Ok(writeln!(out, "{text}")?)
+            })
+        }
+    }
+}
+
+async fn describe(
+    cluster: &Cluster,
+    node_id: Option<i32>,
+    out: &mut dyn Write,
+) -> Result<(), ToolError> {
+    const CALL: &str = "describeFeatures";
+    let request = broker_api_versions::request();
+    let mut response = match node_id {
+        Some(id @ ..0) => {
+            return ToolError::refuse(format!("Invalid node id {id}: must be non-negative."));
+        }
+        Some(id) => cluster.call_node(CALL, id, &request).await?,
+        None => cluster.call_controller(CALL, &request).await?,
+    };
+    KafkaError::check(response.error_code, None)?;
+    let epoch = match response.finalized_features_epoch {
+        ..0 => "-".to_owned(),
+        epoch => epoch.to_string(),
+    };
+    response
+        .supported_features
+        .sort_by(|a, b| a.name.cmp(&b.name));
+    for feature in &response.supported_features {
+        let name = feature.name.as_str();
+        let finalized = response
+            .finalized_features
+            .iter()
+            .find(|finalized| finalized.name == feature.name)
+            .map_or(0, |finalized| finalized.max_version_level);
+        let [min, max, finalized] = [feature.min_version, feature.max_version, finalized]
+            .map(|level| level_text(name, level));
+        writeln!(
+            out,
+            "Feature: {name:40}  SupportedMinVersion: {min:15}  SupportedMaxVersion: {max:15}  \
+             FinalizedVersionLevel: {finalized:15}  Epoch: {epoch}"
+        )?;
+    }
+    Ok(())
+}
+
+fn level_text(feature: &str, level: i16) -> String {
+    if feature != METADATA_VERSION_FEATURE {
+        return level.to_string();
+    }
+    releases::metadata_version_name(level)
+        .map_or_else(|_| format!("UNKNOWN {level}"), str::to_owned)
+}

@@ -4,6 +4,8 @@
 mod arguments;
 #[path = "cli/process.rs"]
 mod process;
+#[path = "cli/reconfiguring.rs"]
+mod reconfiguring;
 #[path = "cli/recovery.rs"]
 mod recovery;
 #[path = "cli/running.rs"]
@@ -12,3 +14,5 @@ mod running;
 mod scripts;
 #[path = "cli/stored_data.rs"]
 mod stored_data;
+#[path = "cli/text_files.rs"]
+mod text_files;

@@ -173,7 +173,7 @@ impl BrokerConfig {
     /// # Errors
     /// When a value is not allowed, or two keys contradict each other.
     pub fn from_static(config: &StaticConfig) -> Result<Self, ConfigError> {
-        Self::from_layers(&Layers(vec![config.entries()]))
+        Self::from_layers(&Layers(vec![config.entries()])).map_err(|error| config.explain(error))
     }
 
     pub(super) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {

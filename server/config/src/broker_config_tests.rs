@@ -25,9 +25,10 @@ fn the_defaults_are_those_of_a_single_node_on_loopback() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 15] = [
+    const READ_BY_HAND: [&str; 16] = [
         "advertised.listeners",
         "broker.id",
+        "config.providers",
         "controller.listener.names",
         "controller.quorum.bootstrap.servers",
         "controller.quorum.voters",
@@ -230,14 +231,20 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 7] = [
+    const FOLLOWED_BY_A_PART: [&str; 13] = [
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
+        "listener.security.protocol.map",
+        "listeners",
+        "log.cleaner.backoff.ms",
+        "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
         "max.connections",
         "max.connections.per.ip",
         "max.connections.per.ip.overrides",
+        "num.recovery.threads.per.data.dir",
         "num.replica.fetchers",
+        "producer.id.expiration.ms",
     ];
     let synonyms: Vec<&str> = highwater_storage::TOPIC_CONFIG_KEYS
         .iter()

@@ -7,12 +7,16 @@ use arc_swap::ArcSwap;
 use highwater_storage::log_config::topic_config_key;
 
 use crate::broker_config::BrokerConfig;
+use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
-use crate::key::{ConfigKey, Support, UpdateMode};
+use crate::key::{Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
+use crate::providers::CONFIG_PROVIDERS;
+use crate::reconfiguration::{
+    LISTENER_KEYS, check_listeners, check_thread_counts, without_listeners,
+};
 use crate::static_config::StaticConfig;
-use crate::value::{ConfigType, ConfigValue};
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,63 +25,6 @@ pub enum DynamicScope {
     Broker,
     /// All brokers; stored under the empty name.
     AllBrokers,
-}
-
-/// Where a value comes from, as DescribeConfigs numbers it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ConfigSource {
-    /// Set at run time for one broker.
-    DynamicBroker,
-    /// Set at run time for all brokers.
-    DynamicDefaultBroker,
-    /// From the file, the environment or the command line.
-    StaticBroker,
-    /// The default.
-    Default,
-}
-
-impl ConfigSource {
-    /// The code in a DescribeConfigs response.
-    pub fn code(self) -> i8 {
-        match self {
-            ConfigSource::DynamicBroker => 2,
-            ConfigSource::DynamicDefaultBroker => 3,
-            ConfigSource::StaticBroker => 4,
-            ConfigSource::Default => 5,
-        }
-    }
-}
-
-/// A key that sets the value, directly or when nothing stronger does.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigSynonym {
-    /// The key.
-    pub name: String,
-    /// Its value; `None` when it is null or sensitive.
-    pub value: Option<String>,
-    /// Where the value comes from.
-    pub source: ConfigSource,
-}
-
-/// One entry of DescribeConfigs for a broker.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerConfigEntry {
-    /// The key.
-    pub name: String,
-    /// The value in effect; `None` when it is null or sensitive.
-    pub value: Option<String>,
-    /// Where the value comes from.
-    pub source: ConfigSource,
-    /// Whether only a restart changes it.
-    pub read_only: bool,
-    /// Whether the value is hidden.
-    pub sensitive: bool,
-    /// Type of the value; `None` for a key that is not in the table.
-    pub config_type: Option<ConfigType>,
-    /// What the key does; empty for a key that is not in the table.
-    pub documentation: &'static str,
-    /// The keys and sources that set the value, the strongest first.
-    pub synonyms: Vec<ConfigSynonym>,
 }
 
 /// The configuration in effect and the static one that it is built on.
@@ -119,19 +66,36 @@ impl DynamicConfig {
     ) -> Arc<BrokerConfig> {
         let usable_all = usable(all_brokers, DynamicScope::AllBrokers);
         let usable_this = usable(this_broker, DynamicScope::Broker);
-        match BrokerConfig::from_layers(&Layers(vec![
-            &usable_this,
-            &usable_all,
-            self.base.entries(),
-        ])) {
+        let built = self.build(&usable_all, &usable_this).or_else(|error| {
+            let config = self.build(&usable_all, &without_listeners(usable_this))?;
+            tracing::error!(%error, "the listeners that were set at run time have no effect");
+            Ok::<_, ConfigError>(config)
+        });
+        match built {
             Ok(config) => self.current.store(Arc::new(config)),
             Err(error) => tracing::error!(%error, "dynamic broker configuration has no effect"),
         }
         self.current()
     }
 
-    /// Judges a change before it is written: `entries` is what the resource holds after the change, `changed` the keys
-    /// that the request names. Keys outside the table are let through, as in Kafka.
+    fn build(
+        &self,
+        all_brokers: &Entries,
+        this_broker: &Entries,
+    ) -> Result<BrokerConfig, ConfigError> {
+        let base = self.base.entries();
+        let config = BrokerConfig::from_layers(&Layers(vec![this_broker, all_brokers, base]))?;
+        if LISTENER_KEYS
+            .iter()
+            .any(|key| this_broker.contains_key(*key))
+        {
+            check_listeners(base, &config)?;
+        }
+        Ok(config)
+    }
+
+    /// Judges a change before it is written, as far as any node can: `entries` is what the resource holds after the
+    /// change, `changed` the keys that the request names. Keys outside the table are let through, as in Kafka.
     ///
     /// # Errors
     /// A sentence for the client; the code is INVALID_REQUEST.
@@ -142,18 +106,21 @@ impl DynamicConfig {
         changed: &BTreeSet<String>,
     ) -> Result<(), String> {
         for name in changed {
-            let Some(key) = keys::find(name) else {
-                if keys::find_for_listener(name).is_some() {
-                    return Err(format!("{name} is not supported yet"));
-                }
-                continue;
+            let is_set = entries.contains_key(name);
+            let key = match (keys::find(name), keys::find_for_listener(name)) {
+                (Some(key), _) => key,
+                (_, Some((_, key))) if matches!(key.support, Support::NoCounterpart(_)) => key,
+                (_, Some(_)) if is_set => return Err(format!("{name} is not supported yet")),
+                _ => continue,
             };
             match (key.update_mode, key.support) {
+                // Apache Kafka may have stored it.
+                _ if name == CONFIG_PROVIDERS && !is_set => {}
                 (UpdateMode::ReadOnly, _) => {
                     return Err(format!("Cannot update these configs dynamically: [{name}]"));
                 }
                 // Taking it away asks for nothing.
-                (_, Support::NotYet | Support::Refused) if entries.contains_key(name) => {
+                (_, Support::NotYet | Support::Refused) if is_set => {
                     return Err(format!("{name} is not supported yet"));
                 }
                 (UpdateMode::PerBroker, _) if scope == DynamicScope::AllBrokers => {
@@ -167,9 +134,41 @@ impl DynamicConfig {
                 key.parse(text).map_err(|error| error.to_string())?;
             }
         }
-        let usable = usable(entries, scope);
+        let usable = without_listeners(usable(entries, scope));
         BrokerConfig::from_layers(&Layers(vec![&usable, self.base.entries()]))
             .map(|_| ())
+            .map_err(|error| error.to_string())
+    }
+
+    /// Judges a change that concerns this node by the listeners and thread counts that it runs with. `entries` replaces
+    /// `all_brokers` or `this_broker`, as `scope` says.
+    ///
+    /// # Errors
+    /// As [`validate`](Self::validate).
+    pub fn validate_for_node(
+        &self,
+        scope: DynamicScope,
+        entries: &BTreeMap<String, String>,
+        all_brokers: &BTreeMap<String, String>,
+        this_broker: &BTreeMap<String, String>,
+    ) -> Result<(), String> {
+        let old_all = usable(all_brokers, DynamicScope::AllBrokers);
+        let old_this = usable(this_broker, DynamicScope::Broker);
+        let (all, mut this) = match scope {
+            DynamicScope::AllBrokers => (usable(entries, scope), old_this.clone()),
+            DynamicScope::Broker => (old_all.clone(), usable(entries, scope)),
+        };
+        // Stored listeners that no longer fit the file must not block other changes.
+        if LISTENER_KEYS
+            .iter()
+            .all(|key| this.get(*key) == old_this.get(*key))
+        {
+            this = without_listeners(this);
+        }
+        let base = self.base.entries();
+        let before = Layers(vec![&old_this, &old_all, base]);
+        self.build(&all, &this)
+            .and_then(|_| check_thread_counts(&before, &Layers(vec![&this, &all, base])))
             .map_err(|error| error.to_string())
     }
 
@@ -235,8 +234,6 @@ impl DynamicConfig {
     }
 }
 
-type Sources<'a> = [(ConfigSource, &'a Entries)];
-
 /// Entries that take effect in this scope.
 fn usable(entries: &BTreeMap<String, String>, scope: DynamicScope) -> Entries {
     entries
@@ -258,102 +255,6 @@ fn usable(entries: &BTreeMap<String, String>, scope: DynamicScope) -> Entries {
         })
         .map(|(name, text)| (name.clone(), text.clone()))
         .collect()
-}
-
-/// The names under which a broker key may be given, the strongest first: `log.retention.ms` also as minutes and hours,
-/// and a listener's own key also without its prefix.
-fn names_of(name: &str) -> Vec<&str> {
-    let families: [&[&str]; 4] = [
-        &[
-            "log.retention.ms",
-            "log.retention.minutes",
-            "log.retention.hours",
-        ],
-        &["log.roll.ms", "log.roll.hours"],
-        &["log.roll.jitter.ms", "log.roll.jitter.hours"],
-        &["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
-    ];
-    if let Some(family) = families.into_iter().find(|family| family[0] == name) {
-        return family.to_vec();
-    }
-    match keys::find_for_listener(name) {
-        Some((_, key)) => vec![name, key.name],
-        None => vec![name],
-    }
-}
-
-fn known(name: &str) -> Option<&'static ConfigKey> {
-    keys::find(name).or_else(|| Some(keys::find_for_listener(name)?.1))
-}
-
-/// All values that there are for these names: first by source, then by name.
-fn synonyms(names: &[&str], sources: &Sources<'_>) -> Vec<ConfigSynonym> {
-    let mut list = Vec::new();
-    for (source, entries) in sources {
-        for name in names {
-            let Some(text) = entries.get(*name) else {
-                continue;
-            };
-            let value = match known(name) {
-                Some(key) if key.is_sensitive() => None,
-                Some(key) => key
-                    .parse(text)
-                    .map_or_else(|_| Some(text.clone()), |value| value.to_text()),
-                None => None,
-            };
-            list.push(ConfigSynonym {
-                name: (*name).to_owned(),
-                value,
-                source: *source,
-            });
-        }
-    }
-    for name in names {
-        if let Some(key) = keys::find(name)
-            && key.default.is_some()
-        {
-            let value = key
-                .default_value()
-                .to_text()
-                .filter(|_| !key.is_sensitive());
-            list.push(ConfigSynonym {
-                name: (*name).to_owned(),
-                value,
-                source: ConfigSource::Default,
-            });
-        }
-    }
-    list
-}
-
-fn describe_key(name: &str, sources: &Sources<'_>) -> BrokerConfigEntry {
-    let key = known(name);
-    let sensitive = key.is_none_or(ConfigKey::is_sensitive);
-    let own = sources
-        .iter()
-        .find_map(|(source, entries)| Some((*source, entries.get(name)?)));
-    let value = match (key, own) {
-        (Some(key), Some((_, text))) => key.parse(text).unwrap_or(ConfigValue::Text(text.clone())),
-        (Some(key), None) => key.default_value(),
-        (None, _) => ConfigValue::Null,
-    };
-    let mut synonyms = synonyms(&names_of(name), sources);
-    if value == ConfigValue::Null && !sensitive {
-        synonyms.clear();
-    }
-    BrokerConfigEntry {
-        name: name.to_owned(),
-        value: value.to_text().filter(|_| !sensitive),
-        source: own.map_or(ConfigSource::Default, |(source, _)| source),
-        read_only: key.is_none_or(|key| {
-            key.update_mode == UpdateMode::ReadOnly
-                || matches!(key.support, Support::NotYet | Support::Refused)
-        }),
-        sensitive,
-        config_type: key.map(|key| key.config_type),
-        documentation: key.map_or("", |key| key.doc),
-        synonyms,
-    }
 }
 
 #[cfg(test)]

@@ -50,7 +50,7 @@ pub enum ConfigError {
     /// The value of a variable that sets a key is not text.
     #[error("the value of {0} is not UTF-8")]
     VariableIsNotText(String),
-    /// The properties file has a bad escape.
+    /// A line of the properties file cannot be used.
     #[error("{path}, line {line}: {reason}")]
     MalformedFile {
         /// The file.

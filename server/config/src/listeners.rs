@@ -307,6 +307,12 @@ impl ListenerKeys<'_> {
             None if is_unroutable(&end_point.host) && self.is_controller(&end_point.name) => {
                 (host_name(), end_point.port)
             }
+            // Left out of advertised.listeners, as one that is added at run time has to be.
+            None if is_unroutable(&end_point.host)
+                && advertised.keys().any(|name| !self.is_controller(name)) =>
+            {
+                (host_name(), end_point.port)
+            }
             None if is_unroutable(&end_point.host) => {
                 return Err(ConfigError::invalid(
                     LISTENERS,

@@ -1,27 +1,65 @@
 //! Java's `.properties` format, as Kafka's configuration files use it.
 
+use std::path::Path;
+
+use crate::property::Property;
+use crate::text::{Place, TextError, decode_text, is_invisible, numbered_lines, read_text};
+
 /// Reads a properties text into its entries, in their order; of a key that is there twice the later one counts.
 ///
 /// As in Java: `#` and `!` begin comment lines; key and value are separated by `=`, `:` or blanks; a backslash at the
 /// end of a line joins it with the next; `\t`, `\n`, `\r`, `\f` and `\uXXXX` are escapes, and any other escaped
-/// character stands for itself. The text is UTF-8; a file that is not is read as Latin-1.
+/// character stands for itself. Unlike in Java, the encoding is detected ([`decode_text`]), and no-break spaces and
+/// the like around a key are blanks.
 ///
 /// # Errors
-/// The line number (from 1) and the reason, for a `\u` without four hexadecimal digits.
+/// The line number (from 1) and the reason, for a `\u` without four hexadecimal digits or a damaged encoding.
 pub fn parse_properties(bytes: &[u8]) -> Result<Vec<(String, String)>, (usize, String)> {
-    let text = match std::str::from_utf8(bytes) {
-        Ok(text) => text.to_owned(),
-        Err(_) => bytes.iter().copied().map(char::from).collect(),
-    };
-    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
+    let entries = parse_text(&decode_text(bytes)?)?.into_iter();
+    Ok(entries
+        .map(|(_, property)| (property.key, property.written))
+        .collect())
+}
+
+/// The entries of a file, read as by [`parse_properties`], with their places.
+///
+/// # Errors
+/// When the file cannot be read or parsed.
+pub fn read_properties_file(path: &Path) -> Result<Vec<Property>, TextError> {
+    let entries = parse_text(&read_text(path)?).map_err(|error| TextError::at(path, error))?;
+    let placed = entries.into_iter().map(|(line, property)| Property {
+        place: Some(Place {
+            path: path.to_owned(),
+            line,
+        }),
+        ..property
+    });
+    Ok(placed.collect())
+}
+
+/// Each entry with the number of its first line.
+fn parse_text(text: &str) -> Result<Vec<(usize, Property)>, (usize, String)> {
     let mut entries = Vec::new();
-    let mut lines = NaturalLines {
-        rest: text,
-        number: 0,
-    };
-    while let Some((number, line)) = lines.next_logical() {
-        if let Some(entry) = parse_line(&line).map_err(|reason| (number, reason))? {
-            entries.push(entry);
+    let mut lines = numbered_lines(text);
+    while let Some((first, line)) = lines.next() {
+        let line = line.trim_start_matches(is_invisible);
+        if line.starts_with(['#', '!']) {
+            continue;
+        }
+        let (mut line, mut last) = (line.to_owned(), first);
+        while ends_with_open_backslash(&line) {
+            line.pop();
+            let Some((number, next)) = lines.next() else {
+                break;
+            };
+            line.push_str(next.trim_start_matches(is_blank));
+            last = number;
+        }
+        if let Some((key, value)) = parse_line(&line).map_err(|reason| (first, reason))? {
+            let mut property = Property::new(key, value);
+            let is_broken = ends_with_open_backslash(line.trim_end_matches(is_invisible));
+            property.broken_line = is_broken.then_some(last);
+            entries.push((first, property));
         }
     }
     Ok(entries)
@@ -29,49 +67,6 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Vec<(String, String)>, (usize, S
 
 fn is_blank(character: char) -> bool {
     matches!(character, ' ' | '\t' | '\x0c')
-}
-
-struct NaturalLines<'a> {
-    rest: &'a str,
-    number: usize,
-}
-
-impl<'a> NaturalLines<'a> {
-    /// The next line of the file; it ends at `\n`, `\r` or `\r\n`.
-    fn next_natural(&mut self) -> Option<&'a str> {
-        if self.rest.is_empty() {
-            return None;
-        }
-        self.number += 1;
-        let end = self.rest.find(['\n', '\r']).unwrap_or(self.rest.len());
-        let line = &self.rest[..end];
-        let after = &self.rest[end..];
-        self.rest = after
-            .strip_prefix("\r\n")
-            .or_else(|| after.get(1..))
-            .unwrap_or("");
-        Some(line)
-    }
-
-    /// The next line that is not a comment, with those joined to it that a backslash joins, and the number of the first.
-    fn next_logical(&mut self) -> Option<(usize, String)> {
-        loop {
-            let first = self.next_natural()?.trim_start_matches(is_blank);
-            let number = self.number;
-            if first.is_empty() || first.starts_with(['#', '!']) {
-                continue;
-            }
-            let mut line = first.to_owned();
-            while ends_with_open_backslash(&line) {
-                line.pop();
-                match self.next_natural() {
-                    Some(next) => line.push_str(next.trim_start_matches(is_blank)),
-                    None => break,
-                }
-            }
-            return Some((number, line));
-        }
-    }
 }
 
 /// An odd number of backslashes at the end: the last one is not escaped itself.
@@ -92,13 +87,14 @@ fn parse_line(line: &str) -> Result<Option<(String, String)>, String> {
             escaped = false;
         } else if character == '\\' {
             escaped = true;
-        } else if is_blank(character) || matches!(character, '=' | ':') {
+        } else if is_invisible(character) || matches!(character, '=' | ':') {
             key_end = index;
             break;
         }
     }
     let after_blanks = line[key_end..].trim_start_matches(is_blank);
     let value = after_blanks
+        .trim_start_matches(is_invisible)
         .strip_prefix(['=', ':'])
         .map_or(after_blanks, |value| value.trim_start_matches(is_blank));
     let key = unescape(&line[..key_end])?;
@@ -217,6 +213,15 @@ mod tests {
             parse_properties("\u{feff}a=é".as_bytes()).expect("well-formed"),
             pairs(&[("a", "é")])
         );
+    }
+
+    #[test]
+    fn invisible_characters_around_a_key_are_blanks_and_stay_in_a_value() {
+        assert_eq!(
+            parse("\u{a0}a=1\n\u{feff}b\u{a0}= 2\n\u{3000}# c\n\u{a0}\n\u{200b}d=\u{a0}"),
+            pairs(&[("a", "1"), ("b", "2"), ("d", "\u{a0}")])
+        );
+        assert_eq!(parse_properties(b"\xa0a=1"), Ok(pairs(&[("a", "1")])));
     }
 
     /// Writes an entry the way `java.util.Properties.store` does.

@@ -24,7 +24,7 @@ impl ConfigError {
 }
 
 fn shown(key: &str, value: &str) -> String {
-    keys::find(key)
+    keys::find_with_any_prefix(key)
         .map_or(value, |key| key.redact(value))
         .to_owned()
 }

@@ -4,17 +4,28 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::container::container_defaults;
-use crate::environment::environment_properties;
 use crate::error::ConfigError;
+use crate::given::Given;
 use crate::key::Support;
 use crate::keys;
-use crate::properties::parse_properties;
+use crate::property::Property;
+use crate::providers::is_provider_key;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub struct StaticConfig {
     entries: BTreeMap<String, String>,
+    given: Given,
 }
+
+/// Where the entries were written makes no difference.
+impl PartialEq for StaticConfig {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries == other.entries
+    }
+}
+
+impl Eq for StaticConfig {}
 
 /// Something about an entry that the operator should know.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +49,8 @@ pub enum ConfigNotice {
         /// Why it does nothing here.
         reason: &'static str,
     },
+    /// The value is taken as it is written, but was probably meant differently; the whole message.
+    Suspicious(String),
 }
 
 impl StaticConfig {
@@ -51,7 +64,7 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        Self::from_entries(read(file, environment, overrides)?)
+        Self::over(BTreeMap::new(), Given::read(file, environment, overrides)?)
     }
 
     /// As [`StaticConfig::load`], and under all of them what suits a container
@@ -64,10 +77,8 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let given = read(file, environment, overrides)?;
-        let mut entries = container_defaults(&given);
-        entries.extend(given);
-        Self::from_entries(entries)
+        let given = Given::read(file, environment, overrides)?;
+        Self::over(container_defaults(&given.entries()), given)
     }
 
     /// A configuration of these entries, checked as [`StaticConfig::load`] does.
@@ -77,15 +88,25 @@ impl StaticConfig {
     pub fn from_entries<K: Into<String>, V: Into<String>>(
         entries: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Self, ConfigError> {
-        let mut config = StaticConfig {
-            entries: entries
-                .into_iter()
-                .map(|(key, value)| (key.into(), value.into()))
-                .collect(),
-        };
-        config.check()?;
+        let properties = entries
+            .into_iter()
+            .map(|(key, value)| Property::new(key, value));
+        let given = Given::new(properties.collect(), &|name| std::env::var(name).ok())?;
+        Self::over(BTreeMap::new(), given)
+    }
+
+    /// What is given, over the defaults in `entries`.
+    fn over(mut entries: BTreeMap<String, String>, given: Given) -> Result<Self, ConfigError> {
+        entries.extend(given.entries());
+        let mut config = StaticConfig { entries, given };
+        config.check().map_err(|error| config.explain(error))?;
         config.complete_node_id();
         Ok(config)
+    }
+
+    /// See [`Given::explain`].
+    pub(crate) fn explain(&self, error: ConfigError) -> ConfigError {
+        self.given.explain(error)
     }
 
     /// Of `node.id` and `broker.id`, the one that is not given is the other, as in Kafka.
@@ -100,18 +121,19 @@ impl StaticConfig {
         }
     }
 
-    /// The entries as given.
+    /// The entries, with references to config providers resolved.
     pub fn entries(&self) -> &BTreeMap<String, String> {
         &self.entries
     }
 
     fn check(&self) -> Result<(), ConfigError> {
         for (name, text) in &self.entries {
-            let Some(key) = keys::find(name).or_else(|| Some(keys::find_for_listener(name)?.1))
-            else {
+            let Some(key) = keys::find_with_any_prefix(name) else {
                 continue;
             };
-            let value = key.parse(text)?;
+            let value = key
+                .parse(text)
+                .map_err(|_| ConfigError::invalid(name, text.trim(), key.expectation()))?;
             if key.support == Support::Refused && !key.is_default(&value) {
                 return Err(ConfigError::not_supported(
                     name,
@@ -123,51 +145,21 @@ impl StaticConfig {
         Ok(())
     }
 
-    /// What should be said about these entries at start, sorted by key.
+    /// What should be said about these entries at start: about keys, sorted, then about values.
     pub fn notices(&self) -> Vec<ConfigNotice> {
         self.entries
             .iter()
             .filter_map(|(name, text)| notice(name, text))
+            .chain(self.given.warnings().map(ConfigNotice::Suspicious))
             .collect()
     }
-}
-
-/// The entries of the file, the environment over it, and the overrides over both.
-fn read(
-    file: Option<&Path>,
-    environment: impl IntoIterator<Item = (String, String)>,
-    overrides: &[String],
-) -> Result<BTreeMap<String, String>, ConfigError> {
-    let mut entries = BTreeMap::new();
-    if let Some(path) = file {
-        let bytes =
-            highwater_host::fs::read(path).map_err(|error| ConfigError::UnreadableFile {
-                path: path.to_owned(),
-                reason: error.to_string(),
-            })?;
-        let parsed =
-            parse_properties(&bytes).map_err(|(line, reason)| ConfigError::MalformedFile {
-                path: path.to_owned(),
-                line,
-                reason,
-            })?;
-        entries.extend(parsed);
-    }
-    entries.extend(environment_properties(environment));
-    for text in overrides {
-        let (key, value) = text
-            .split_once('=')
-            .filter(|(key, _)| !key.trim().is_empty())
-            .ok_or_else(|| ConfigError::MalformedOverride(text.clone()))?;
-        entries.insert(key.trim().to_owned(), value.to_owned());
-    }
-    Ok(entries)
 }
 
 fn notice(name: &str, text: &str) -> Option<ConfigNotice> {
     let (key, of_listener) = match (keys::find(name), keys::find_for_listener(name)) {
         (Some(key), _) => (key, false),
         (None, Some((_, key))) => (key, true),
+        (None, None) if is_provider_key(name) => return None,
         (None, None) => {
             return Some(ConfigNotice::Unknown {
                 key: name.to_owned(),
@@ -228,6 +220,7 @@ impl std::fmt::Display for ConfigNotice {
             ConfigNotice::Unknown { key, similar: None } => {
                 write!(f, "unknown configuration key {key}")
             }
+            ConfigNotice::Suspicious(text) => f.write_str(text),
             ConfigNotice::NotSupportedYet { key } => {
                 write!(f, "{key} is not supported yet and has no effect")
             }

@@ -58,7 +58,7 @@ fn open(
     handler: &Arc<dyn DynHandler>,
     shared: &Arc<Shared>,
 ) {
-    let Ok(open) = shared.open(peer.ip()) else {
+    let Ok(open) = shared.open(peer.ip(), listener) else {
         shared
             .metrics
             .count_refused(CloseReason::TooManyConnectionsFromAddress);

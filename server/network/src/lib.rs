@@ -8,6 +8,7 @@ pub mod context;
 mod frame;
 mod handler;
 mod listener;
+mod listening;
 mod metrics;
 mod registry;
 mod response_queue;

@@ -11,14 +11,17 @@ use arc_swap::ArcSwap;
 use futures_util::task::AtomicWaker;
 use highwater_config::settings::NetworkConfig;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
+use super::listener::{Listener, ListenerConfig};
 use super::metrics::NetworkMetrics;
 
 /// What acceptors and connections share.
 pub(super) struct Shared {
     config: ArcSwap<NetworkConfig>,
     pub(super) metrics: Arc<NetworkMetrics>,
+    /// The listeners that should be open; `None` once the server stops.
+    pub(super) wanted_listeners: watch::Sender<Option<Vec<ListenerConfig>>>,
     stopping: AtomicBool,
     aborting: AtomicBool,
     next_connection_id: AtomicU64,
@@ -29,8 +32,15 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 struct OpenConnections {
-    wakers: HashMap<u64, Arc<AtomicWaker>>,
+    signals: HashMap<u64, Arc<StopSignal>>,
     by_ip: HashMap<IpAddr, usize>,
+}
+
+/// How one connection is told to end.
+struct StopSignal {
+    waker: AtomicWaker,
+    listener: Arc<Listener>,
+    is_listener_removed: AtomicBool,
 }
 
 /// `max.connections.per.ip` is reached.
@@ -38,15 +48,36 @@ struct OpenConnections {
 pub(super) struct TooManyFromAddress;
 
 impl Shared {
-    pub(super) fn new(config: NetworkConfig, metrics: Arc<NetworkMetrics>) -> Self {
+    pub(super) fn new(
+        config: NetworkConfig,
+        listeners: Vec<ListenerConfig>,
+        metrics: Arc<NetworkMetrics>,
+    ) -> Self {
         Shared {
             config: ArcSwap::from_pointee(config),
             metrics,
+            wanted_listeners: watch::Sender::new(Some(listeners)),
             stopping: AtomicBool::new(false),
             aborting: AtomicBool::new(false),
             next_connection_id: AtomicU64::new(1),
             open: Mutex::default(),
             changed: Notify::new(),
+        }
+    }
+
+    pub(super) fn config(&self) -> Arc<NetworkConfig> {
+        self.config.load_full()
+    }
+
+    /// Asks the connections of a listener to send what they owe and end.
+    pub(super) fn close_connections_of(&self, listener: &str) {
+        let signals: Vec<_> = self.open.lock().signals.values().cloned().collect();
+        for signal in signals
+            .iter()
+            .filter(|signal| signal.listener.name == listener)
+        {
+            signal.is_listener_removed.store(true, Ordering::Release);
+            signal.waker.wake();
         }
     }
 
@@ -58,7 +89,7 @@ impl Shared {
             .await
             .is_err()
         {
-            let left = self.open.lock().wakers.len();
+            let left = self.open.lock().signals.len();
             tracing::warn!(
                 connections = left,
                 "cutting off connections that did not end in time"
@@ -73,13 +104,21 @@ impl Shared {
     }
 
     /// Registers a new connection; dropping the guard removes it.
-    pub(super) fn open(self: &Arc<Self>, ip: IpAddr) -> Result<OpenConnection, TooManyFromAddress> {
+    pub(super) fn open(
+        self: &Arc<Self>,
+        ip: IpAddr,
+        listener: &Arc<Listener>,
+    ) -> Result<OpenConnection, TooManyFromAddress> {
         let ip = ip.to_canonical();
         let config = self.config.load();
         let limit = config.max_connections_per_ip_overrides.get(&ip);
         let limit = *limit.unwrap_or(&config.max_connections_per_ip);
         let id = self.next_connection_id.fetch_add(1, Ordering::Relaxed);
-        let waker = Arc::new(AtomicWaker::new());
+        let signal = Arc::new(StopSignal {
+            waker: AtomicWaker::new(),
+            listener: Arc::clone(listener),
+            is_listener_removed: AtomicBool::new(false),
+        });
         {
             let mut open = self.open.lock();
             let from_ip = open.by_ip.entry(ip).or_default();
@@ -90,7 +129,7 @@ impl Shared {
                 return Err(TooManyFromAddress);
             }
             *from_ip += 1;
-            open.wakers.insert(id, Arc::clone(&waker));
+            open.signals.insert(id, Arc::clone(&signal));
         }
         self.metrics.connections.fetch_add(1, Ordering::Relaxed);
         self.metrics
@@ -100,7 +139,7 @@ impl Shared {
             shared: Arc::clone(self),
             id,
             ip,
-            waker,
+            signal,
             registered: false,
         })
     }
@@ -108,7 +147,7 @@ impl Shared {
     fn close(&self, id: u64, ip: IpAddr) {
         {
             let mut open = self.open.lock();
-            open.wakers.remove(&id);
+            open.signals.remove(&id);
             if let Some(from_ip) = open.by_ip.get_mut(&ip) {
                 *from_ip -= 1;
                 if *from_ip == 0 {
@@ -121,8 +160,8 @@ impl Shared {
     }
 
     fn wake_all(&self) {
-        let wakers: Vec<_> = self.open.lock().wakers.values().cloned().collect();
-        wakers.iter().for_each(|waker| waker.wake());
+        let signals: Vec<_> = self.open.lock().signals.values().cloned().collect();
+        signals.iter().for_each(|signal| signal.waker.wake());
     }
 
     /// Waits until the number of open connections satisfies `enough`. The server's settings may change meanwhile.
@@ -130,7 +169,7 @@ impl Shared {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
             changed.as_mut().enable();
-            if enough(self.open.lock().wakers.len()) {
+            if enough(self.open.lock().signals.len()) {
                 return;
             }
             changed.await;
@@ -153,7 +192,7 @@ pub(super) struct OpenConnection {
     shared: Arc<Shared>,
     id: u64,
     ip: IpAddr,
-    waker: Arc<AtomicWaker>,
+    signal: Arc<StopSignal>,
     registered: bool,
 }
 
@@ -163,20 +202,21 @@ impl OpenConnection {
     }
 
     pub(super) fn config(&self) -> Arc<NetworkConfig> {
-        self.shared.config.load_full()
+        self.shared.config()
     }
 
     /// Registers the task that is woken when the server stops, and again when it aborts. A task keeps its waker for
     /// life, but being woken takes it out of the register.
     pub(super) fn register(&mut self, waker: &Waker) {
         if !self.registered || self.is_stopping() {
-            self.waker.register(waker);
+            self.signal.waker.register(waker);
             self.registered = true;
         }
     }
 
     pub(super) fn is_stopping(&self) -> bool {
         self.shared.stopping.load(Ordering::Acquire)
+            || self.signal.is_listener_removed.load(Ordering::Acquire)
     }
 
     pub(super) fn is_aborting(&self) -> bool {
@@ -201,5 +241,15 @@ impl NetworkSettings {
     pub fn replace(&self, config: NetworkConfig) {
         self.0.config.store(Arc::new(config));
         self.0.changed.notify_waiters();
+    }
+
+    /// Has the listeners opened that are new among these, and the missing ones closed with their connections. That
+    /// happens in the background, once their kind is served; a failure to bind is logged.
+    pub fn set_listeners(&self, listeners: Vec<ListenerConfig>) {
+        self.0.wanted_listeners.send_modify(|wanted| {
+            if let Some(wanted) = wanted {
+                *wanted = listeners;
+            }
+        });
     }
 }

@@ -4,13 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use highwater_config::settings::NetworkConfig;
-use highwater_host::net::ListeningSocket;
-use highwater_host::task;
 use tokio::task::JoinHandle;
 
-use super::acceptor;
 use super::handler::RequestHandler;
 use super::listener::{self, BindError, Listener, ListenerConfig, ListenerKind};
+use super::listening::{Acceptors, Bound};
 use super::metrics::NetworkMetrics;
 use super::registry::{NetworkSettings, Shared};
 
@@ -18,8 +16,8 @@ use super::registry::{NetworkSettings, Shared};
 pub struct SocketServer {
     shared: Arc<Shared>,
     listeners: Vec<Arc<Listener>>,
-    /// Those that nobody accepts from yet; each has its listener at the same place.
-    sockets: Vec<Option<Box<dyn ListeningSocket>>>,
+    /// Those that nobody accepts from yet.
+    sockets: Vec<Bound>,
     acceptors: Vec<JoinHandle<()>>,
 }
 
@@ -32,12 +30,16 @@ impl SocketServer {
     ) -> Result<Self, BindError> {
         let mut bound = Vec::new();
         let mut sockets = Vec::new();
-        for listener in listeners {
-            let (listener, socket) = listener::bind(listener, &config)?;
-            bound.push(listener);
-            sockets.push(Some(socket));
+        for wanted in listeners {
+            let (listener, socket) = listener::bind(wanted, &config)?;
+            bound.push(Arc::clone(&listener));
+            sockets.push(Bound {
+                config: wanted.clone(),
+                listener,
+                socket,
+            });
         }
-        let shared = Shared::new(config, metrics);
+        let shared = Shared::new(config, listeners.to_vec(), metrics);
         Ok(SocketServer {
             shared: Arc::new(shared),
             listeners: bound,
@@ -46,7 +48,7 @@ impl SocketServer {
         })
     }
 
-    /// The bound listeners with their real ports, in the order of the configuration.
+    /// The listeners that were bound at first, with their real ports, in the order of the configuration.
     pub fn listeners(&self) -> &[Arc<Listener>] {
         &self.listeners
     }
@@ -64,17 +66,14 @@ impl SocketServer {
 
     /// Begins to accept and to serve on the listeners of a kind.
     pub fn start_listeners<H: RequestHandler>(&mut self, kind: ListenerKind, handler: &Arc<H>) {
-        for (socket, listener) in self.sockets.iter_mut().zip(&self.listeners) {
-            let Some(socket) = socket.take_if(|_| listener.kind == kind) else {
-                continue;
-            };
-            let accepting = acceptor::accept(
-                socket,
-                Arc::clone(listener),
-                Arc::new(Arc::clone(handler)),
-                Arc::clone(&self.shared),
-            );
-            self.acceptors.push(task::spawn(accepting));
+        let bound: Vec<_> = self
+            .sockets
+            .extract_if(.., |bound| bound.config.kind == kind)
+            .collect();
+        if !bound.is_empty() {
+            let (handler, shared) = (Arc::new(Arc::clone(handler)), Arc::clone(&self.shared));
+            self.acceptors
+                .push(Acceptors::spawn(kind, bound, handler, shared));
         }
     }
 
@@ -82,12 +81,11 @@ impl SocketServer {
     /// is cut off.
     pub async fn stop(mut self, grace: Duration) {
         self.sockets.clear();
-        for acceptor in &self.acceptors {
-            acceptor.abort();
-        }
-        for acceptor in self.acceptors.drain(..) {
-            // Either aborted or ended by itself; there is no result to look at.
-            let _ = acceptor.await;
+        self.shared.wanted_listeners.send_replace(None);
+        for acceptors in self.acceptors.drain(..) {
+            if let Err(error) = acceptors.await {
+                tracing::error!(%error, "closing the listeners failed");
+            }
         }
         self.shared.close_all(grace).await;
     }

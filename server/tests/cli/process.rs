@@ -25,6 +25,17 @@ pub(crate) fn run(arguments: &[&str]) -> Output {
     highwater(arguments).output().expect("the binary runs")
 }
 
+/// Runs a tool with arguments that have no blanks; its output, or all that it wrote if it fails.
+pub(crate) fn tool(server: &str, line: &str) -> Result<String, String> {
+    let words = line.split(' ').chain(["--bootstrap-server", server]);
+    let output = run(&words.collect::<Vec<_>>());
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    match output.status.success() {
+        true => Ok(stdout),
+        false => Err(stdout + &stderr(&output)),
+    }
+}
+
 /// What it wrote on stderr.
 pub(crate) fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()

@@ -4,6 +4,7 @@ use std::io;
 use std::io::Write as _;
 
 use highwater_cluster_client::admin::KafkaError;
+use highwater_config::text::TextError;
 
 /// Why a tool ends with an exit code other than 0.
 #[derive(Debug, thiserror::Error)]
@@ -43,5 +44,11 @@ impl From<KafkaError> for ToolError {
     /// As Java prints the throwable: class with its package, and the text.
     fn from(error: KafkaError) -> Self {
         ToolError::Failed(error.in_full())
+    }
+}
+
+impl From<TextError> for ToolError {
+    fn from(error: TextError) -> Self {
+        ToolError::Failed(error.to_string())
     }
 }

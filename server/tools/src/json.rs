@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use highwater_config::text::{TextError, is_invisible, numbered_lines, read_text};
 use serde_json::Value;
 
 use crate::error::ToolError;
@@ -9,13 +10,56 @@ use crate::error::ToolError;
 /// The only version of the formats.
 const VERSION: i64 = 1;
 
-/// Reads a file.
+/// Reads a file and checks its syntax. What an empty one means is left to the tool.
 ///
 /// # Errors
 /// One sentence with the file's name.
 pub(super) fn read_file(file: &Path) -> Result<String, ToolError> {
-    std::fs::read_to_string(file)
-        .map_err(|error| ToolError::failed(format!("{}: {error}", file.display())))
+    let text = with_plain_blanks(&read_text(file)?);
+    if !text.trim().is_empty() {
+        check_syntax(&text).map_err(|error| TextError::at(file, error))?;
+    }
+    Ok(text)
+}
+
+/// Ends lines with `\n`, and turns no-break spaces and the like outside of strings into blanks.
+fn with_plain_blanks(text: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    for (number, line) in numbered_lines(text) {
+        if number > 1 {
+            plain.push('\n');
+        }
+        let (mut in_string, mut is_escaped) = (false, false);
+        for character in line.chars() {
+            in_string ^= character == '"' && !is_escaped;
+            is_escaped = character == '\\' && !is_escaped;
+            let is_blank = !in_string && is_invisible(character);
+            plain.push(if is_blank { ' ' } else { character });
+        }
+    }
+    plain
+}
+
+fn check_syntax(text: &str) -> Result<(), (usize, String)> {
+    let Err(error) = serde_json::from_str::<Value>(text) else {
+        return Ok(());
+    };
+    let line = text.lines().nth(error.line().saturating_sub(1));
+    let rest = line.and_then(|line| line.get(error.column().saturating_sub(1)..));
+    let cause = match rest
+        .and_then(|rest| rest.chars().next())
+        .filter(|_| !error.is_eof())
+    {
+        Some('/' | '#') => "; JSON has no comments",
+        Some('\'' | '“' | '”' | '„' | '‘' | '’') => "; JSON needs plain double quotes",
+        Some('$') => "; variables are not expanded",
+        Some('`') => "; remove the code fence",
+        _ => "",
+    };
+    Err((
+        error.line(),
+        format!("The input string is not a valid JSON: {error}{cause}"),
+    ))
 }
 
 /// Parses a document of version 1, which is also the version of one that names none.
@@ -95,5 +139,24 @@ mod tests {
         assert!(text(&value, "a").is_err());
         assert_eq!(integer::<i64>(&value, "n").expect("fits"), 1 << 32);
         assert!(integer::<i32>(&value, "n").is_err(), "does not fit");
+    }
+
+    #[test]
+    fn pasted_blanks_count_only_in_strings() {
+        let plain = with_plain_blanks("{\r\u{a0}\"a\\\"\u{a0}\":\u{200b}1}");
+        assert_eq!(plain, "{\n \"a\\\"\u{a0}\": 1}");
+    }
+
+    #[test]
+    fn a_syntax_error_has_its_line_and_cause() {
+        for (text, cause) in [
+            ("{\n// a\n}", "no comments"),
+            ("{\n“a”:1}", "double quotes"),
+            ("{\n\"a\":${N}}", "not expanded"),
+            ("[\n1,]", "trailing comma"),
+        ] {
+            let (line, reason) = check_syntax(text).expect_err(text);
+            assert!(line == 2 && reason.contains(cause), "{line}: {reason}");
+        }
     }
 }

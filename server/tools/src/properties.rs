@@ -62,12 +62,8 @@ pub(crate) fn client_properties<'a>(
     file: Option<&Path>,
     options: impl IntoIterator<Item = &'a String>,
 ) -> Result<ClientProperties, KafkaError> {
-    let mut properties = ClientProperties::load(file)?;
-    for option in options {
-        let (key, value) = key_value(option)?;
-        properties.set(key, value);
-    }
-    Ok(properties)
+    let options = options.into_iter().map(|option| key_value(option));
+    ClientProperties::load_with(file, &options.collect::<Result<Vec<_>, _>>()?)
 }
 
 /// Takes `key=value` apart, as an option specifies a property; the value may be empty.

@@ -87,7 +87,6 @@ pub struct Log {
     /// One flush at a time; those who wait find their work done.
     flushing: Mutex<()>,
     writer: Mutex<Writer>,
-    producer_id_expiration_ms: i64,
 }
 
 /// What only the holder of the rewriting lock may use.

@@ -339,7 +339,6 @@ impl OpenLog {
                 unflushed_since_ms: None,
                 unflushed_records: 0,
             }),
-            producer_id_expiration_ms: self.producer_id_expiration_ms,
         };
         log.on_producers_rebuilt(&mut log.writer.lock().producers);
         if let Some(error) = log.read_error() {

@@ -109,12 +109,10 @@ impl Log {
     }
 
     /// Forgets idle producers.
-    pub(super) fn expire_producers(&self, now_ms: i64) {
+    pub(crate) fn expire_producers(&self, now_ms: i64, expiration_ms: i64) {
         let mut writer = self.writer.lock();
         if !writer.producers.is_empty() {
-            writer
-                .producers
-                .remove_expired(now_ms, self.producer_id_expiration_ms);
+            writer.producers.remove_expired(now_ms, expiration_ms);
         }
     }
 

@@ -68,7 +68,6 @@ impl Log {
     /// When a segment's files cannot be renamed.
     pub(crate) fn enforce_retention(&self, now_ms: i64) -> Result<bool, StorageError> {
         self.check_open()?;
-        self.expire_producers(now_ms);
         let config = self.config.load_full();
         let delay_ms = config.file_delete_delay_ms;
         let log_start_offset = self.log_start_offset();

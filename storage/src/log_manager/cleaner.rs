@@ -18,7 +18,7 @@ impl LogManager {
     /// Compacts the dirtiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
     /// a thread of its own.
     pub fn run_cleaner(&self, now_ms: i64) -> bool {
-        if !self.settings.cleaner_enabled {
+        if !self.settings.load().cleaner_enabled {
             return false;
         }
         let mut dirtiest = None;
@@ -46,7 +46,7 @@ impl LogManager {
         let Some((log, dirty)) = dirtiest else {
             return false;
         };
-        let map_bytes = self.settings.cleaner_dedupe_buffer_bytes;
+        let map_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
         match log.compact(&dirty, map_bytes, &self.cleaner_throttle, now_ms) {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,

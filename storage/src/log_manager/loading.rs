@@ -41,7 +41,7 @@ impl LogManager {
             }
             return Vec::new();
         }
-        let threads = (self.settings.recovery_threads_per_dir.max(1) * self.dirs.len())
+        let threads = (self.settings.load().recovery_threads_per_dir.max(1) * self.dirs.len())
             .min(found.len())
             .max(1);
         let next = AtomicUsize::new(0);

@@ -16,6 +16,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use arc_swap::ArcSwap;
 use highwater_host::fs;
 use names::{Fate, unique_dir_name};
 use parking_lot::{Mutex, RwLock};
@@ -33,7 +34,7 @@ use crate::types::{CLUSTER_METADATA_TOPIC, TopicId, TopicPartition};
 /// All of a broker's logs.
 #[derive(Debug)]
 pub struct LogManager {
-    settings: LogManagerSettings,
+    settings: ArcSwap<LogManagerSettings>,
     dirs: Vec<Arc<LogDir>>,
     /// Those of `log.dirs` that are not among `dirs`.
     unusable: Vec<UnusableLogDir>,
@@ -65,7 +66,7 @@ impl LogManager {
     fn over(settings: LogManagerSettings, dirs: Vec<Arc<LogDir>>) -> Self {
         Self {
             cleaner_throttle: Throttle::new(settings.cleaner_io_max_bytes_per_second),
-            settings,
+            settings: ArcSwap::from_pointee(settings),
             dirs,
             unusable: Vec::new(),
             logs: RwLock::default(),
@@ -74,6 +75,12 @@ impl LogManager {
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
         }
+    }
+
+    /// Puts other settings into effect, from the next sweep, compaction or loading on. The directories stay.
+    pub fn reconfigure(&self, settings: LogManagerSettings) {
+        self.set_cleaner_io_max_bytes_per_second(settings.cleaner_io_max_bytes_per_second);
+        self.settings.store(Arc::new(settings));
     }
 
     /// The log directories. What `meta.properties` says of each is read with [`MetaProperties::read`].
@@ -138,7 +145,7 @@ impl LogManager {
             recovery_point: log_dir.recovery_points.get(topic_partition).unwrap_or(0),
             log_start_offset: log_dir.log_start_offsets.get(topic_partition),
             high_watermark: log_dir.high_watermarks.get(topic_partition),
-            producer_id_expiration_ms: self.settings.producer_id_expiration_ms,
+            producer_id_expiration_ms: self.settings.load().producer_id_expiration_ms,
             now_ms,
         }
         .open()
@@ -247,7 +254,7 @@ impl LogManager {
             recovery_point: 0,
             log_start_offset: None,
             high_watermark: None,
-            producer_id_expiration_ms: self.settings.producer_id_expiration_ms,
+            producer_id_expiration_ms: self.settings.load().producer_id_expiration_ms,
             now_ms,
         }
         .open();

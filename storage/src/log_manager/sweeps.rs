@@ -13,7 +13,9 @@ impl LogManager {
     /// Deletes what retention says, and forgets idle producers. Gives the logs whose start moved.
     pub fn run_retention(&self, now_ms: i64) -> Vec<TopicPartition> {
         let mut moved = Vec::new();
+        let expiration_ms = self.settings.load().producer_id_expiration_ms;
         for log in self.logs() {
+            log.expire_producers(now_ms, expiration_ms);
             match log.enforce_retention(now_ms) {
                 Ok(true) => moved.push(log.topic_partition().clone()),
                 Ok(false) | Err(StorageError::Closed(_) | StorageError::Offline { .. }) => {}

@@ -1,4 +1,5 @@
 mod checkpoints;
+mod reconfiguring;
 
 use super::*;
 use crate::record_batch::RecordBatchBuilder;

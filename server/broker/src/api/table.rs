@@ -80,7 +80,8 @@ pub struct ApiEntry {
 /// A `sync` handler is `fn(&Part, &RequestContext, XRequest) -> Reply`, an `async` one is
 /// `async fn(&Part, RequestContext, XRequest) -> Reply`. A `forwarded` one is `async`, only the active controller
 /// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded). A `raw` one is `sync` and decodes
-/// the body itself, so that its decoder is compiled in its own crate, for speed.
+/// the body itself, so that its decoder is compiled in its own crate, for speed. A `screened` one is `forwarded`
+/// after the broker has taken out what it refuses itself.
 macro_rules! api_table {
     ($(on $served_on:ident { $($kind:ident $name:ident($request:ty) => $handler:path
         $(, advertised_from $from:literal)? $(, up_to $up_to:literal)?;)* })*) => {
@@ -107,6 +108,9 @@ macro_rules! api_table {
             $crate::api::forwarding::forward::<$request>(&broker.forwarding, ctx, frame, body)
         })
     };
+    (@forward screened $request:ty) => {
+        Some($crate::api::forwarding::screen_and_forward::<$request>)
+    };
     (@forward $kind:ident $request:ty) => { None };
     (@dispatch sync $request:ty, $handler:path) => {
         |broker, ctx, body| {
@@ -130,6 +134,9 @@ macro_rules! api_table {
             };
             Ok($crate::api::table::Dispatched::Running(Box::pin(handled)))
         }
+    };
+    (@dispatch screened $request:ty, $handler:path) => {
+        $crate::api::table::api_table!(@dispatch async $request, $handler)
     };
     (@dispatch forwarded $request:ty, $handler:path) => {
         $crate::api::table::api_table!(@dispatch async $request, $handler)

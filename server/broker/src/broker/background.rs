@@ -4,19 +4,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
+use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::LogManager;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{MissedTickBehavior, interval_at, timeout};
+use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
 
 /// How often files of closed and deleted logs are looked through, and segments that were rolled are forced to disk.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(5);
 /// How long stopping waits for work that is running; compaction of a large log is cut off safely by the next start.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The periodic work of a broker.
 pub(super) struct Background {
@@ -26,7 +28,8 @@ pub(super) struct Background {
 }
 
 impl Background {
-    /// Begins all periodic work, at the intervals of the configuration at start. Must run inside a tokio runtime.
+    /// Begins all periodic work but compaction, at the intervals of the configuration at start. Must run inside a
+    /// tokio runtime.
     pub(super) fn start(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> Self {
         let mut background = Background {
             logs: Arc::clone(replicas.logs()),
@@ -104,15 +107,33 @@ impl Background {
                 }
             },
         );
-        if config.log_cleaner_enable {
-            let backoff = millis(config.log_cleaner_backoff_ms);
-            let logs = Arc::clone(logs);
-            let stop = background.stop.subscribe();
-            background.every("cleaner", backoff, backoff, move || {
-                while !*stop.borrow() && logs.run_cleaner(now_ms()) {}
-            });
-        }
         background
+    }
+
+    /// Begins compaction, with rests of `log.cleaner.backoff.ms` as it is at the time.
+    pub(super) fn start_cleaner(
+        &mut self,
+        config: &Arc<DynamicConfig>,
+        publisher: &MetadataPublisher,
+    ) {
+        if !config.current().log_cleaner_enable {
+            return;
+        }
+        let changed = Arc::new(Notify::new());
+        let notify = Arc::clone(&changed);
+        // Subscribers are called in order, so the configuration is the new one by then.
+        let subscriber: MetadataSubscriber = Box::new(move |_, delta| {
+            if !delta.changed_configs.is_empty() {
+                notify.notify_one();
+            }
+        });
+        publisher.join(&publisher.image(), vec![subscriber]);
+        let config = Arc::clone(config);
+        let rested = move || cleaner_rest(Arc::clone(&config), Arc::clone(&changed));
+        let (logs, stop) = (Arc::clone(&self.logs), self.stop.subscribe());
+        self.every_and_on("cleaner", YEAR, YEAR, rested, move || {
+            while !*stop.borrow() && logs.run_cleaner(now_ms()) {}
+        });
     }
 
     /// Runs `work` first after `first`, then every `interval`; a run that takes longer delays the next.
@@ -168,8 +189,13 @@ impl Background {
     }
 }
 
+async fn cleaner_rest(config: Arc<DynamicConfig>, changed: Arc<Notify>) {
+    let began = clock::now();
+    let end = || began + millis(config.current().log_cleaner_backoff_ms.max(1));
+    while timeout_at(end(), changed.notified()).await.is_ok() {}
+}
+
 /// A configured time; what is negative or beyond a year never comes within this run.
 fn millis(ms: i64) -> Duration {
-    const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
     u64::try_from(ms).map_or(YEAR, |ms| Duration::from_millis(ms).min(YEAR))
 }

@@ -121,7 +121,8 @@ impl RunningBroker {
         let image = Arc::clone(replica.image());
         let current = apply_dynamic_config(&config, &image, id);
         server.settings().replace(current.network());
-        logs.set_cleaner_io_max_bytes_per_second(current.log_cleaner_io_max_bytes_per_second);
+        server.settings().set_listeners(current.network_listeners());
+        logs.reconfigure(current.log_manager());
 
         let own = own_voter(id, server.listeners());
         // The metadata log is in the first of them.
@@ -219,7 +220,9 @@ impl RunningBroker {
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
-        self.background = Some(Background::start(&broker.replicas, current));
+        let mut background = Background::start(&broker.replicas, current);
+        background.start_cleaner(&broker.config, broker.controller.publisher());
+        self.background = Some(background);
         serve(&mut self.server, ListenerKind::Broker, &self.broker);
         Ok(())
     }

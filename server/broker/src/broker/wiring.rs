@@ -215,13 +215,12 @@ pub(super) fn config_subscriber(
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }
-        replicas
-            .logs()
-            .set_cleaner_io_max_bytes_per_second(now.log_cleaner_io_max_bytes_per_second);
+        replicas.logs().reconfigure(now.log_manager());
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
         }
         network.replace(now.network());
+        network.set_listeners(now.network_listeners());
     })
 }
 

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_client::{Backoff, ClientConfig};
-use highwater_config::parse_properties;
+use highwater_config::{
+    Property, drop_overridden, is_provider_key, read_properties_file, resolve_references,
+};
 use kafka_protocol::protocol::StrBytes;
 
 use super::error::KafkaError;
@@ -31,7 +33,9 @@ const AT_LEAST_ONE: &[&str] = &[
 /// Properties of a client; later ones override earlier ones.
 #[derive(Debug, Clone, Default)]
 pub struct ClientProperties {
-    entries: Vec<(String, String)>,
+    entries: Vec<Property>,
+    /// As they were loaded, with those of the file that an option overrides.
+    given: Vec<Property>,
 }
 
 impl ClientProperties {
@@ -40,31 +44,88 @@ impl ClientProperties {
     /// # Errors
     /// When the file cannot be read or is no properties file, or asks for what this client does not speak.
     pub fn load(file: Option<&Path>) -> Result<Self, KafkaError> {
-        let Some(file) = file else {
-            return Ok(Self::default());
-        };
-        let entries = read_properties(file).map_err(KafkaError::config)?;
-        let properties = ClientProperties { entries };
+        Self::load_with(file, &[])
+    }
+
+    /// As [`load`](Self::load), with `overrides` over the file. References to config providers are resolved in both.
+    ///
+    /// # Errors
+    /// Also when a config provider fails.
+    pub fn load_with(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
+        let read = file.map(read_properties_file).transpose();
+        let mut given = read
+            .map_err(|error| KafkaError::config(error.to_string()))?
+            .unwrap_or_default();
+        drop_overridden(&mut given);
+        given.extend(
+            overrides
+                .iter()
+                .map(|(key, value)| Property::new(*key, *value)),
+        );
+        let mut entries = given.clone();
+        drop_overridden(&mut entries);
+        let resolved = resolve_references(&mut entries, &|name| std::env::var(name).ok());
+        for warning in entries.iter().filter_map(Property::warning) {
+            warn(&warning);
+        }
+        resolved.map_err(|error| KafkaError::config(error.to_string()))?;
+        let properties = ClientProperties { entries, given };
         properties.check()?;
         Ok(properties)
     }
 
     /// Sets a property over what was there.
     pub fn set(&mut self, key: &str, value: &str) {
-        self.entries.push((key.to_owned(), value.to_owned()));
+        self.entries.push(Property::new(key, value));
     }
 
     /// The value of a property, if it is set.
     pub fn get(&self, key: &str) -> Option<&str> {
-        let mut latest_first = self.entries.iter().rev();
-        latest_first
-            .find(|(name, _)| name == key)
-            .map(|(_, value)| value.trim())
+        self.find(key).map(|property| property.value().trim())
+    }
+
+    fn find(&self, key: &str) -> Option<&Property> {
+        self.entries.iter().rfind(|property| property.key == key)
+    }
+
+    /// What the file and each override said for `key`, as it was written.
+    pub fn given(&self, key: &str) -> impl Iterator<Item = &str> {
+        let given = self
+            .given
+            .iter()
+            .filter(move |property| property.key == key);
+        given.map(|property| property.written.trim())
+    }
+
+    /// The value for a message: the reference, not what a config provider gave for it.
+    pub fn shown(&self, key: &str) -> &str {
+        self.find(key)
+            .map_or("", |property| property.written.trim())
+    }
+
+    /// Refuses the value of `key` in Kafka's words, with its place in the file and a likelier cause if there is one.
+    pub(crate) fn invalid(&self, key: &str, reason: &str) -> KafkaError {
+        let (property, value) = (self.find(key), self.shown(key));
+        let mistake = property.and_then(Property::mistake);
+        let reason = mistake.as_deref().unwrap_or(reason);
+        let place = property.and_then(|property| property.place.as_ref());
+        let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
+        KafkaError::config(format!(
+            "Invalid value {value} for configuration {key}: {reason}{place}"
+        ))
+    }
+
+    /// A property that is `true` or `false`, in any case.
+    pub(crate) fn boolean(&self, key: &str) -> Result<Option<bool>, KafkaError> {
+        let parsed = self.get(key).map(|text| text.to_ascii_lowercase().parse());
+        parsed
+            .transpose()
+            .map_err(|_| self.invalid(key, "Expected value to be either true or false"))
     }
 
     /// The names of all properties that are set.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(|(key, _)| key.as_str())
+        self.entries.iter().map(|property| property.key.as_str())
     }
 
     /// Refuses what a client of Kafka knows and this one does not, rather than to do without it. A property that no such
@@ -86,7 +147,10 @@ impl ClientProperties {
                 false => key == *name,
             })
         };
-        let mut unknown: Vec<&str> = self.keys().filter(|key| !known.contains(key)).collect();
+        let mut unknown: Vec<&str> = self
+            .keys()
+            .filter(|key| !known.contains(key) && !is_provider_key(key))
+            .collect();
         unknown.sort_unstable();
         unknown.dedup();
         if let Some(key) = unknown.iter().find(|key| is_refused(key)) {
@@ -110,10 +174,7 @@ impl ClientProperties {
         let Some(value) = self.get(key) else {
             return Ok(default);
         };
-        let wrong = |reason: String| {
-            let text = format!("Invalid value {value} for configuration {key}: {reason}");
-            KafkaError::config(text)
-        };
+        let wrong = |reason: String| self.invalid(key, &reason);
         let (of_type, most) = match LONGS.contains(&key) {
             true => ("LONG", i64::MAX),
             false => ("INT", i64::from(i32::MAX)),
@@ -145,8 +206,9 @@ impl ClientProperties {
         match self.get("security.protocol") {
             None => Ok(()),
             Some(protocol) if protocol.eq_ignore_ascii_case("PLAINTEXT") => Ok(()),
-            Some(protocol) => Err(KafkaError::config(format!(
-                "security.protocol={protocol} is not supported: Highwater's tools connect in PLAINTEXT only"
+            Some(_) => Err(KafkaError::config(format!(
+                "security.protocol={} is not supported: Highwater's tools connect in PLAINTEXT only",
+                self.shown("security.protocol")
             ))),
         }
     }
@@ -170,14 +232,22 @@ impl ClientProperties {
     }
 }
 
-/// The entries of a properties file, in order.
+/// The entries of a properties file, in order, with a warning for each that was probably meant differently.
 ///
 /// # Errors
 /// When the file cannot be read or is no properties file; the text begins with its name.
 pub fn read_properties(file: &Path) -> Result<Vec<(String, String)>, String> {
-    let wrong = |reason: String| format!("{}: {reason}", file.display());
-    let bytes = std::fs::read(file).map_err(|error| wrong(error.to_string()))?;
-    parse_properties(&bytes).map_err(|(line, reason)| wrong(format!("line {line}: {reason}")))
+    // These take any characters: `key.separator=\ ` means a blank.
+    const FREE_TEXT: [&str; 4] = [".separator", ".delimiter", ".literal", ".marker"];
+    let mut entries = Vec::new();
+    for property in read_properties_file(file).map_err(|error| error.to_string())? {
+        let is_free = FREE_TEXT.iter().any(|end| property.key.ends_with(end));
+        if let Some(warning) = property.warning().filter(|_| !is_free) {
+            warn(&warning);
+        }
+        entries.push((property.key, property.written));
+    }
+    Ok(entries)
 }
 
 #[cfg(test)]

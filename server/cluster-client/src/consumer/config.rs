@@ -38,7 +38,6 @@ const REFUSED: &[&str] = &[
     "check.crcs",
     "client.dns.lookup",
     "client.rack",
-    "config.providers",
     "connections.max.idle.ms",
     "enable.metrics.push",
     "exclude.internal.topics",
@@ -105,42 +104,36 @@ impl ConsumerConfig {
     /// For a property that is wrong or not supported.
     pub fn of(properties: &ClientProperties) -> Result<Self, KafkaError> {
         properties.check_known("consumer", KNOWN, REFUSED)?;
-        let invalid = |key: &str, value: &str, allowed: &str| {
-            KafkaError::config(format!(
-                "Invalid value {value} for configuration {key}: String must be one of: {allowed}"
-            ))
+        let invalid = |key: &str, allowed: &str| {
+            properties.invalid(key, &format!("String must be one of: {allowed}"))
         };
         if let Some(protocol) = properties.get("group.protocol")
             && !protocol.eq_ignore_ascii_case("classic")
         {
             return Err(KafkaError::config(format!(
-                "group.protocol={protocol} is not supported; there is group.protocol=classic"
+                "group.protocol={} is not supported; there is group.protocol=classic",
+                properties.shown("group.protocol")
             )));
         }
         let is_read_committed = match properties.get("isolation.level") {
             None | Some("read_uncommitted") => false,
             Some("read_committed") => true,
-            Some(other) => {
+            Some(_) => {
                 let allowed = "read_committed, read_uncommitted";
-                return Err(invalid("isolation.level", other, allowed));
+                return Err(invalid("isolation.level", allowed));
             }
         };
         let reset = match properties.get("auto.offset.reset") {
             None | Some("latest") => Reset::Latest,
             Some("earliest") => Reset::Earliest,
             Some("none") => Reset::None,
-            Some(other) => {
-                return Err(invalid(
-                    "auto.offset.reset",
-                    other,
-                    "earliest, latest, none",
-                ));
+            Some(_) => {
+                return Err(invalid("auto.offset.reset", "earliest, latest, none"));
             }
         };
-        let auto_commit = match properties.get("enable.auto.commit") {
-            None | Some("true") => Some(properties.millis("auto.commit.interval.ms", 5_000)?),
-            Some("false") => None,
-            Some(other) => return Err(invalid("enable.auto.commit", other, "true, false")),
+        let auto_commit = match properties.boolean("enable.auto.commit")? {
+            None | Some(true) => Some(properties.millis("auto.commit.interval.ms", 5_000)?),
+            Some(false) => None,
         };
         Ok(ConsumerConfig {
             group: properties.get("group.id").map(str::to_owned),

@@ -38,7 +38,6 @@ const REFUSED: &[&str] = &[
     "client.dns.lookup",
     "client.rack",
     "compression.",
-    "config.providers",
     "connections.max.idle.ms",
     "enable.metrics.push",
     "interceptor.classes",
@@ -99,11 +98,7 @@ impl ProducerConfig {
             "all" | "-1" => -1,
             "1" => 1,
             "0" => 0,
-            other => {
-                return Err(KafkaError::config(format!(
-                    "Invalid value {other} for configuration acks: String must be one of: all, -1, 0, 1"
-                )));
-            }
+            _ => return Err(properties.invalid("acks", "String must be one of: all, -1, 0, 1")),
         };
         let linger = properties.millis("linger.ms", 5)?;
         let request_timeout = properties.millis("request.timeout.ms", 30_000)?;
@@ -115,10 +110,8 @@ impl ProducerConfig {
             compression: match properties.get("compression.type") {
                 None => Compression::None,
                 Some(name) => name.parse().map_err(|_| {
-                    KafkaError::config(format!(
-                        "Invalid value {name} for configuration compression.type: String must be one of: gzip, snappy, \
-                         lz4, zstd, none"
-                    ))
+                    let reason = "String must be one of: gzip, snappy, lz4, zstd, none";
+                    properties.invalid("compression.type", reason)
                 })?,
             },
             is_idempotent: idempotence(properties, acks, max_in_flight)?,
@@ -169,14 +162,10 @@ fn idempotence(
     } else {
         None
     };
-    match (properties.get("enable.idempotence"), against) {
-        (Some("false"), _) => Ok(false),
-        (Some("true"), Some(reason)) => Err(KafkaError::config(reason)),
-        (Some("true") | None, None) => Ok(true),
-        (None, Some(_)) => Ok(false),
-        (Some(other), _) => Err(KafkaError::config(format!(
-            "Invalid value {other} for configuration enable.idempotence: Expected value to be either true or false"
-        ))),
+    match (properties.boolean("enable.idempotence")?, against) {
+        (Some(true), Some(reason)) => Err(KafkaError::config(reason)),
+        (Some(true) | None, None) => Ok(true),
+        (Some(false), _) | (None, Some(_)) => Ok(false),
     }
 }
 

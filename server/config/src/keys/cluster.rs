@@ -95,4 +95,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
     )
     .at_least(1)
     .doc("Bytes of metadata records after which a snapshot is taken."),
+    ConfigKey::new("config.providers", List, Some(""))
+        .doc("Names of the providers that replace `${name:[path:]key}` in values at start."),
 ];

@@ -119,6 +119,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .no_counterpart("cleaning runs on one background task")
         .doc("Threads that clean compacted topics."),
     ConfigKey::new("log.cleaner.dedupe.buffer.size", Long, Some("134217728"))
+        .cluster_wide()
         .doc("Memory for the map of keys during cleaning."),
     ConfigKey::new("log.cleaner.io.buffer.size", Int, Some("524288"))
         .at_least(0)
@@ -139,6 +140,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     .doc("Limit on what the cleaner reads and writes."),
     ConfigKey::new("log.cleaner.backoff.ms", Long, Some("15000"))
         .at_least(0)
+        .cluster_wide()
         .doc("How long the cleaner rests when there is nothing to clean."),
     ConfigKey::new("log.cleaner.min.cleanable.ratio", Double, Some("0.5"))
         .between_real(0.0, 1.0)
@@ -166,6 +168,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .doc("As `log.segment.bytes`, without its lower bound; for tests."),
     ConfigKey::new("num.recovery.threads.per.data.dir", Int, Some("2"))
         .at_least(1)
+        .cluster_wide()
         .doc("Logs of one directory that are opened at the same time."),
     ConfigKey::new("message.max.bytes", Int, Some("1048588"))
         .at_least(0)

@@ -124,6 +124,11 @@ pub fn find_for_listener(name: &str) -> Option<(&str, &'static ConfigKey)> {
     find(rest).map(|key| (listener, key))
 }
 
+/// The key of this name, which may have a listener's prefix.
+pub(crate) fn find_with_any_prefix(name: &str) -> Option<&'static ConfigKey> {
+    find(name).or_else(|| Some(find_for_listener(name)?.1))
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::{ConfigValue, Support};

@@ -6,6 +6,7 @@ use crate::value::ConfigType::{Int, List, Long, Text};
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("listeners", List, Some("PLAINTEXT://:9092"))
         .default_here("PLAINTEXT://127.0.0.1:9092")
+        .per_broker()
         .doc(
             "Addresses to listen on, as NAME://host:port. An empty host means every \
              interface, port 0 a free port.",
@@ -19,6 +20,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         Text,
         Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"),
     )
+    .per_broker()
     .doc("Security protocol of each listener name. Only PLAINTEXT is served so far."),
     ConfigKey::new("inter.broker.listener.name", Text, None)
         .doc("Name of the listener that brokers use among themselves."),

@@ -6,6 +6,7 @@ use crate::value::ConfigType::Int;
 pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("producer.id.expiration.ms", Int, Some("86400000"))
         .at_least(1)
+        .cluster_wide()
         .doc("A producer that has written nothing for this long is forgotten."),
     ConfigKey::new(
         "producer.id.expiration.check.interval.ms",

@@ -44,7 +44,6 @@ table! {
         "internal.metadata.max.batch.size.in.bytes": Int = "8388608", internal() => "Largest batch of the metadata log, for tests of Apache Kafka.";
         "internal.metadata.delete.delay.millis": Long = "60000", internal() => "Delay before metadata files are deleted, for tests of Apache Kafka.";
         "unstable.feature.versions.enable": Boolean = "false", internal() => "Offers feature versions that are still being developed.";
-        "config.providers": List = "", cluster_wide().refused_unless_default() => "Classes that fetch values from elsewhere.";
     }
     LOG {
         "cordoned.log.dirs": List = "", per_broker() => "Data directories that get no new partitions.";

@@ -4,7 +4,7 @@ use std::io;
 use std::io::Write;
 use std::path::Path;
 
-use highwater_cluster_client::admin::{Cluster, ConfigChanges, KafkaError};
+use highwater_cluster_client::admin::{Cluster, ConfigChanges, KafkaError, read_properties};
 
 use super::arguments::ConfigsArguments;
 use super::entity::{Entity, EntityType};
@@ -107,10 +107,7 @@ async fn check_loggers(
 }
 
 fn read_settings(file: &Path) -> Result<Settings, ToolError> {
-    let failed = |text: String| ToolError::failed(format!("{}: {text}", file.display()));
-    let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
-    let entries = highwater_config::parse_properties(&bytes)
-        .map_err(|(line, reason)| failed(format!("line {line}: {reason}")))?;
+    let entries = read_properties(file).map_err(ToolError::failed)?;
     let settings = entries.into_iter().collect();
     check_keys(&settings)?;
     Ok(settings)

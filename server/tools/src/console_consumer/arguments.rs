@@ -11,7 +11,7 @@ use highwater_cluster_client::consumer::{Start, Subscription};
 use super::formatter::{DEFAULT, Formatter};
 use crate::error::ToolError;
 use crate::patterns::included_topics;
-use crate::properties::{Properties, key_value};
+use crate::properties::{Properties, client_properties, key_value};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -222,16 +222,10 @@ impl ConsoleConsumerArguments {
             .command_config
             .as_ref()
             .or(self.consumer_config.as_ref());
-        let mut properties = ClientProperties::load(file.map(PathBuf::as_path))?;
+        let options = self.command_property.iter().chain(&self.consumer_property);
+        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
         let mut groups: BTreeSet<String> = self.group.iter().cloned().collect();
-        groups.extend(properties.get("group.id").map(str::to_owned));
-        for property in self.command_property.iter().chain(&self.consumer_property) {
-            let (key, value) = key_value(property)?;
-            if key == "group.id" {
-                groups.insert(value.to_owned());
-            }
-            properties.set(key, value);
-        }
+        groups.extend(properties.given("group.id").map(str::to_owned));
         if groups.len() > 1 {
             let groups: Vec<_> = groups.iter().map(|group| format!("'{group}'")).collect();
             return ToolError::refuse(format!(
@@ -248,6 +242,7 @@ impl ConsoleConsumerArguments {
         }
         match properties.get("auto.offset.reset") {
             Some(reset) if self.from_beginning && reset != "earliest" => {
+                let reset = properties.shown("auto.offset.reset");
                 return ToolError::refuse(format!(
                     "Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one \
                      option"

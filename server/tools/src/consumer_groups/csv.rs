@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::TopicPartition;
+use highwater_config::text::{is_invisible, numbered_lines};
 
 pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -29,31 +30,28 @@ fn quoted(field: &str) -> String {
     }
 }
 
-/// The offsets of each group. Lines of three fields are those of the one group that was named.
-///
-/// The text of an error is a sentence.
-pub(super) fn read(text: &str, single: Option<&str>) -> Result<BTreeMap<String, Offsets>, String> {
-    let mut plans: BTreeMap<String, Offsets> = BTreeMap::new();
-    let lines = text.lines().enumerate();
-    for (number, line) in lines.filter(|(_, line)| !line.trim().is_empty()) {
-        let wrong = || format!("line {} of the reset plan is wrong: {line}", number + 1);
-        let fields = fields(line);
-        let (group, topic, partition, offset) = match (&fields[..], single) {
-            ([topic, partition, offset], Some(group)) => (group, topic, partition, offset),
-            ([group, topic, partition, offset], _) => (group.as_str(), topic, partition, offset),
-            _ => return Err(wrong()),
-        };
-        let partition = partition.trim().parse().map_err(|_| wrong())?;
-        let offset = offset.trim().parse().map_err(|_| wrong())?;
-        plans
-            .entry(group.to_owned())
-            .or_default()
-            .insert(TopicPartition::new(topic.as_str(), partition), offset);
+/// The rows with the numbers of their first lines. A field in quotes may go on over several lines.
+pub(super) fn rows(text: &str) -> Result<Vec<(usize, String)>, (usize, String)> {
+    let has_odd_quotes = |line: &str| line.matches('"').count() % 2 == 1;
+    let mut rows = Vec::new();
+    let mut lines = numbered_lines(text);
+    while let Some((number, line)) = lines.next() {
+        let mut row = line.trim_start_matches('\u{feff}').to_owned();
+        let mut is_open = has_odd_quotes(line);
+        while is_open {
+            let (_, next) = lines
+                .next()
+                .ok_or_else(|| (number, "a quote is not closed".to_owned()))?;
+            row.extend(["\n", next]);
+            is_open = !has_odd_quotes(next);
+        }
+        rows.push((number, row));
     }
-    Ok(plans)
+    Ok(rows)
 }
 
-fn fields(line: &str) -> Vec<String> {
+/// The fields of a row, without the empty ones at its end.
+pub(super) fn fields(line: &str, separator: char) -> Vec<String> {
     let mut fields = vec![String::new()];
     let mut is_quoted = false;
     let mut characters = line.chars().peekable();
@@ -64,41 +62,19 @@ fn fields(line: &str) -> Vec<String> {
                 push(&mut fields, '"');
             }
             '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => fields.push(String::new()),
+            _ if character == separator && !is_quoted => fields.push(String::new()),
             other => push(&mut fields, other),
         }
     }
+    while fields
+        .pop_if(|field| field.chars().all(is_invisible))
+        .is_some()
+    {}
     fields
 }
 
 fn push(fields: &mut [String], character: char) {
     if let Some(field) = fields.last_mut() {
         field.push(character);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_was_written_is_read() {
-        let offsets = Offsets::from([
-            (TopicPartition::new("t", 0), 5),
-            (TopicPartition::new("t", 1), 0),
-        ]);
-        let plans = BTreeMap::from([("a,b\"c".to_owned(), offsets.clone())]);
-        assert_eq!(write(&plans, true), "t,0,5\nt,1,0\n");
-        assert_eq!(read(&write(&plans, false), None), Ok(plans.clone()));
-        assert_eq!(read("t,0,5\nt,1,0\n", Some("a,b\"c")), Ok(plans));
-    }
-
-    #[test]
-    fn a_wrong_line_is_named() {
-        for wrong in ["t,0", "t,x,1", "g,t,0,y"] {
-            let error = read(wrong, Some("g")).expect_err(wrong);
-            assert!(error.contains("line 1"), "{error}");
-        }
-        assert!(read("t,0,1", None).is_err());
     }
 }

@@ -5,6 +5,7 @@ mod csv;
 mod failure;
 mod groups;
 mod offsets;
+mod plan_file;
 mod regex;
 mod reset;
 mod tables;

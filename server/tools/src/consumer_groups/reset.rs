@@ -2,18 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
+use std::path::Path;
 
 use highwater_cluster_client::admin::{
     Cluster, Committed, Committer, EARLIEST, KafkaError, LATEST, TopicPartition, by_topic,
 };
+use highwater_config::text::TextError;
 use highwater_host::clock::now_ms;
+use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::csv::Offsets;
 use super::failure::{Failure, print_error};
 use super::groups::wanted;
 use super::offsets::parse_partitions;
-use super::{csv, groups, tables, time};
+use super::{csv, groups, plan_file, tables, time};
 use crate::error::ToolError;
 use crate::lists::joined;
 
@@ -26,6 +29,11 @@ pub(super) async fn run(
     cluster: &Cluster,
     out: &mut dyn Write,
 ) -> Result<(), Failure> {
+    let file = arguments.from_file.as_ref();
+    let from_file = file
+        .map(|file| plan_file::read(file, &arguments.group))
+        .transpose();
+    let from_file = from_file.map_err(|error| Failure::Kafka(error.to_string()))?;
     let mut plans = BTreeMap::new();
     for group in wanted(arguments, cluster).await? {
         let state = match groups::describe(cluster, &group).await {
@@ -41,7 +49,7 @@ pub(super) async fn run(
             plans.insert(group, Offsets::new());
             continue;
         }
-        let offsets = plan(arguments, cluster, &group, out).await?;
+        let offsets = plan(arguments, cluster, &group, from_file.as_ref(), out).await?;
         if arguments.execute {
             let committer = Committer {
                 group: group.clone(),
@@ -124,6 +132,7 @@ async fn plan(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     group: &str,
+    from_file: Option<&plan_file::Plan>,
     out: &mut dyn Write,
 ) -> Result<Offsets, Failure> {
     let partitions = scope(arguments, cluster, group).await?;
@@ -150,16 +159,12 @@ async fn plan(
         let duration = time::parse_duration(text).map_err(Failure::Kafka)?;
         return at_time(cluster, partitions, now_ms().saturating_sub(duration), out).await;
     }
-    if let Some(file) = &arguments.from_file {
-        let text = std::fs::read_to_string(file)
-            .map_err(|error| Failure::Kafka(format!("{}: {error}", file.display())))?;
-        let single = match &arguments.group[..] {
-            [group] => Some(group.as_str()),
-            _ => None,
-        };
-        let mut plans = csv::read(&text, single).map_err(Failure::Kafka)?;
-        return match plans.remove(group) {
-            Some(offsets) => within_range(cluster, offsets).await,
+    if let Some((file, plan)) = arguments.from_file.as_ref().zip(from_file) {
+        return match plan.groups.get(group).cloned() {
+            Some(offsets) => {
+                check_topics(cluster, file, plan, &offsets).await?;
+                within_range(cluster, offsets).await
+            }
             None => {
                 print_error(out, &format!("No reset plan for group {group} found."))?;
                 Ok(Offsets::new())
@@ -182,6 +187,26 @@ async fn plan(
         "Option '[reset-offsets]' requires one of the following scenarios: [[shift-by], [to-offset], [to-earliest], \
          [to-current], [to-latest], [by-duration], [to-datetime], [from-file]]",
     )))
+}
+
+/// Names the line of a topic that is not there: a misspelt one, or a row of totals.
+async fn check_topics(
+    cluster: &Cluster,
+    file: &Path,
+    plan: &plan_file::Plan,
+    offsets: &Offsets,
+) -> Result<(), KafkaError> {
+    for topic in by_topic(offsets.keys()).into_keys() {
+        let found = cluster.partitions_of(&[topic]).await;
+        if let (Err(error), Some(line)) = (&found, plan.topic_lines.get(topic))
+            && error.code == ResponseError::UnknownTopicOrPartition.code()
+        {
+            let reason = format!("there is no topic {topic}");
+            ToolError::warn(&TextError::at(file, (*line, reason)).to_string());
+        }
+        found?;
+    }
+    Ok(())
 }
 
 fn shift(

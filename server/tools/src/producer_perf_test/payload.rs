@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use bytes::Bytes;
+use highwater_config::text::{TextError, decode_text};
 
 use super::arguments::{KeyDistribution, ProducerPerfTestArguments};
 use crate::error::ToolError;
@@ -51,7 +52,10 @@ impl Payloads {
         let source = if let Some(file) = &arguments.payload_file {
             let path = std::path::absolute(file).unwrap_or_else(|_| file.clone());
             writeln!(out, "Reading payloads from: {}", path.display())?;
-            let text = std::fs::read_to_string(file).unwrap_or_default();
+            // Payloads in UTF-8 are sent byte for byte, whatever they begin with.
+            let text = String::from_utf8(std::fs::read(file).unwrap_or_default())
+                .or_else(|other| decode_text(other.as_bytes()))
+                .map_err(|error| TextError::at(file, error))?;
             if text.is_empty() {
                 return Err(ToolError::failed(
                     "File does not exist or empty file provided.",

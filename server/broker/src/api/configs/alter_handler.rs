@@ -25,6 +25,34 @@ macro_rules! alter_handler {
             }
         }
 
+        impl $crate::api::forwarding::Screened for $request {
+            async fn take_refused(
+                &mut self,
+                part: &$crate::node::ClusterPart,
+                ctx: &highwater_network::RequestContext,
+            ) -> Option<$response> {
+                let changes: Vec<_> = self.resources.iter().map($to_change).collect();
+                let refusals = $crate::api::configs::screening::refusals(part, ctx, &changes).await;
+                let (mut refused, mut results) = (Self::default(), Vec::new());
+                let resources = std::mem::take(&mut self.resources);
+                for (resource, refusal) in resources.into_iter().zip(refusals) {
+                    match refusal {
+                        Some(refusal) => {
+                            ctx.count_error(refusal.0);
+                            refused.resources.push(resource);
+                            results.push(Err(refusal));
+                        }
+                        None => self.resources.push(resource),
+                    }
+                }
+                (!results.is_empty()).then(|| response(&refused, results))
+            }
+
+            fn merge(response: &mut $response, other: $response) {
+                response.responses.extend(other.responses);
+            }
+        }
+
         fn response(
             request: &$request,
             results: Vec<Result<(), $crate::api::configs::config_changes::Refusal>>,

@@ -12,7 +12,7 @@ use highwater_replication::cluster::{ClusterError, ConfigMap, ConfigResource, Re
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 
-use crate::api::config_entries::BROKER_LOGGER;
+use crate::api::config_entries::{BROKER_LOGGER, dynamic_broker_configs};
 use crate::api::metadata_change;
 use crate::api::metadata_change::ChangeError;
 use crate::node::ClusterPart;
@@ -38,7 +38,7 @@ pub(super) enum Change {
 }
 
 impl Change {
-    fn keys(&self) -> Vec<&str> {
+    pub(super) fn keys(&self) -> Vec<&str> {
         match self {
             Self::Incremental(operations) => {
                 operations.iter().map(|(key, ..)| key.as_str()).collect()
@@ -71,7 +71,7 @@ const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 /// A change that passed the checks of this broker.
-enum Checked {
+pub(super) enum Checked {
     Incremental(ConfigResource, Vec<(String, ConfigOperation)>),
     Replace(ConfigResource, ConfigMap),
 }
@@ -117,7 +117,7 @@ fn refusal(error: &ClusterError) -> Refusal {
     (error.error_code(), Some(error.to_string()))
 }
 
-fn repeated_resources(changes: &[ResourceChange]) -> HashSet<(i8, String)> {
+pub(super) fn repeated_resources(changes: &[ResourceChange]) -> HashSet<(i8, String)> {
     let mut seen = HashSet::new();
     let repeated = changes
         .iter()
@@ -168,7 +168,7 @@ async fn submit(
 }
 
 /// Checks a change as the broker that received it does; `None` when there is nothing left to do.
-fn check(
+pub(super) fn check(
     part: &ClusterPart,
     ctx: &RequestContext,
     change: ResourceChange,
@@ -308,6 +308,14 @@ fn check_broker_change(
     let changed: BTreeSet<String> = change.keys().into_iter().map(str::to_owned).collect();
     part.config
         .validate(scope, &entries, &changed)
+        .map_err(invalid)?;
+    // A controller does not know what the broker that forwarded a change runs with.
+    if any_broker && name.parse() != Ok(own) {
+        return Ok(());
+    }
+    let (all_brokers, this_broker) = dynamic_broker_configs(part, &image);
+    part.config
+        .validate_for_node(scope, &entries, &all_brokers, &this_broker)
         .map_err(invalid)
 }
 

@@ -6,6 +6,7 @@ mod config_changes;
 mod describe_configs;
 mod incremental_alter_configs;
 mod list_config_resources;
+mod screening;
 
 use kafka_protocol::messages::*;
 
@@ -16,8 +17,8 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle;
     }
     on Both {
-        forwarded AlterConfigs(AlterConfigsRequest) => alter_configs::handle;
-        forwarded IncrementalAlterConfigs(IncrementalAlterConfigsRequest) => incremental_alter_configs::handle;
+        screened AlterConfigs(AlterConfigsRequest) => alter_configs::handle;
+        screened IncrementalAlterConfigs(IncrementalAlterConfigsRequest) => incremental_alter_configs::handle;
         sync DescribeConfigs(DescribeConfigsRequest) => describe_configs::handle;
     }
 };

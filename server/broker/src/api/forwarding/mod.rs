@@ -5,14 +5,19 @@
 mod tests;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use highwater_network::RequestContext;
 use highwater_peer::controller_channel::{ChannelError, ControllerChannel};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse};
-use kafka_protocol::protocol::{Encodable, Request, StrBytes};
+use kafka_protocol::messages::{
+    DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse, ResponseHeader,
+};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+
+use crate::node::{Broker, ClusterPart};
 
 /// The version of the principal's encoding.
 const PRINCIPAL_VERSION: i16 = 0;
@@ -28,6 +33,19 @@ pub(crate) trait Forwarded: Request {
     fn refused(&self, error: ResponseError, version: i16) -> Self::Response;
 }
 
+/// A forwarded request with parts that the receiving broker has to judge.
+pub(crate) trait Screened: Forwarded {
+    /// Removes the parts that this broker refuses; the response for those, if there are any.
+    fn take_refused(
+        &mut self,
+        part: &ClusterPart,
+        ctx: &RequestContext,
+    ) -> impl Future<Output = Option<Self::Response>> + Send;
+
+    /// Adds the results of `other` to `response`.
+    fn merge(response: &mut Self::Response, other: Self::Response);
+}
+
 /// Forwards the request `frame` (header and body), if it parses.
 pub(super) fn forward<R: Forwarded + Send + 'static>(
     channel: &ControllerChannel,
@@ -39,16 +57,54 @@ pub(super) fn forward<R: Forwarded + Send + 'static>(
     let (channel, ctx) = (channel.clone(), ctx.clone());
     let forwarded = async move {
         let answered = send_envelope(&channel, &ctx, frame).await;
-        let reply: Reply = match answered {
-            Ok(body) => body.into(),
-            Err(error) => {
-                ctx.count_error(error);
-                ctx.encode(&request.refused(error, ctx.api_version)).into()
-            }
-        };
-        reply
+        Reply::from(answered.unwrap_or_else(|error| ctx.encode(&refuse(&ctx, &request, error))))
     };
     Ok(Dispatched::Running(Box::pin(forwarded)))
+}
+
+/// As [`forward`], without the parts that this broker refuses.
+pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'static>(
+    broker: &Arc<Broker>,
+    ctx: &RequestContext,
+    frame: Bytes,
+    body: Bytes,
+) -> Result<Dispatched, DecodeError> {
+    let header = frame[..frame.len() - body.len()].to_vec();
+    let mut request = decode::<R>(ctx.api_version, body)?;
+    let (broker, ctx) = (Arc::clone(broker), ctx.clone());
+    let forwarded = async move {
+        let refused = request.take_refused(&broker.parts.cluster, &ctx).await;
+        let answered = call(&broker.forwarding, &ctx, header, &request).await;
+        let mut response = answered.unwrap_or_else(|error| refuse(&ctx, &request, error));
+        if let Some(refused) = refused {
+            R::merge(&mut response, refused);
+        }
+        Reply::from(ctx.encode(&response))
+    };
+    Ok(Dispatched::Running(Box::pin(forwarded)))
+}
+
+fn refuse<R: Forwarded>(ctx: &RequestContext, request: &R, error: ResponseError) -> R::Response {
+    ctx.count_error(error);
+    request.refused(error, ctx.api_version)
+}
+
+/// Forwards `request` behind the client's header, which `frame` holds, and decodes the response.
+async fn call<R: Request>(
+    channel: &ControllerChannel,
+    ctx: &RequestContext,
+    mut frame: Vec<u8>,
+    request: &R,
+) -> Result<R::Response, ResponseError> {
+    let version = ctx.api_version;
+    let failed = |error| {
+        tracing::error!(api_key = ctx.api_key, %error, "forwarded request or its response is malformed");
+        ResponseError::UnknownServerError
+    };
+    request.encode(&mut frame, version).map_err(failed)?;
+    let mut answer = exchange(channel, ctx, frame.into()).await?;
+    ResponseHeader::decode(&mut answer, R::Response::header_version(version)).map_err(failed)?;
+    R::Response::decode(&mut answer, version).map_err(failed)
 }
 
 async fn send_envelope(
@@ -56,6 +112,16 @@ async fn send_envelope(
     ctx: &RequestContext,
     frame: Bytes,
 ) -> Result<ResponseBody, ResponseError> {
+    exchange(channel, ctx, frame)
+        .await
+        .map(ResponseBody::from_frame)
+}
+
+async fn exchange(
+    channel: &ControllerChannel,
+    ctx: &RequestContext,
+    frame: Bytes,
+) -> Result<Bytes, ResponseError> {
     let envelope = envelope(ctx.peer.ip(), frame)?;
     match channel.call(&envelope).await {
         Ok(response) => open_envelope(ctx, response),
@@ -88,10 +154,7 @@ fn envelope(client: IpAddr, frame: Bytes) -> Result<EnvelopeRequest, ResponseErr
 }
 
 /// The response inside. An error of the envelope itself is none that the client could do anything about.
-fn open_envelope(
-    ctx: &RequestContext,
-    response: EnvelopeResponse,
-) -> Result<ResponseBody, ResponseError> {
+fn open_envelope(ctx: &RequestContext, response: EnvelopeResponse) -> Result<Bytes, ResponseError> {
     let inside = response
         .response_data
         .filter(|_| response.error_code == 0)
@@ -113,5 +176,5 @@ fn open_envelope(
         );
         return Err(ResponseError::UnknownServerError);
     }
-    Ok(ResponseBody::from_frame(inside))
+    Ok(inside)
 }

@@ -1,0 +1,206 @@
+//! The entries of a node as they were written, and errors in those terms.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::environment::environment_properties;
+use crate::error::ConfigError;
+use crate::keys;
+use crate::properties::read_properties_file;
+use crate::property::{Property, drop_overridden};
+use crate::providers::{Variables, resolve_references};
+use crate::text::{Place, TextError};
+
+/// The entry that counts for each key, with its references resolved.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Given(Vec<Property>);
+
+impl Given {
+    /// The entries of the file, the environment over it, and the overrides over both.
+    pub(crate) fn read(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (String, String)>,
+        overrides: &[String],
+    ) -> Result<Self, ConfigError> {
+        let environment: BTreeMap<String, String> = environment.into_iter().collect();
+        let mut properties = file
+            .map(read_properties_file)
+            .transpose()?
+            .unwrap_or_default();
+        for (key, value) in environment_properties(environment.clone()) {
+            properties.push(Property::new(key, value));
+        }
+        for text in overrides {
+            let (key, value) = text
+                .split_once('=')
+                .filter(|(key, _)| !key.trim().is_empty())
+                .ok_or_else(|| ConfigError::MalformedOverride(text.clone()))?;
+            properties.push(Property::new(key.trim(), value));
+        }
+        Self::new(properties, &|name| environment.get(name).cloned())
+    }
+
+    pub(crate) fn new(
+        mut properties: Vec<Property>,
+        variables: Variables<'_>,
+    ) -> Result<Self, ConfigError> {
+        drop_overridden(&mut properties);
+        let mut given = Given(properties);
+        resolve_references(&mut given.0, variables).map_err(|error| given.explain(error))?;
+        Ok(given)
+    }
+
+    pub(crate) fn entries(&self) -> BTreeMap<String, String> {
+        let entry = |property: &Property| (property.key.clone(), property.value().to_owned());
+        self.0.iter().map(entry).collect()
+    }
+
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.0.iter().filter_map(Property::warning)
+    }
+
+    /// Adds file, line and likely cause to an error, and takes out what a config provider gave.
+    pub(crate) fn explain(&self, mut error: ConfigError) -> ConfigError {
+        let is_invalid = matches!(error, ConfigError::InvalidValue { .. });
+        let (ConfigError::InvalidValue {
+            key,
+            value,
+            allowed: reason,
+        }
+        | ConfigError::NotSupported { key, value, reason }) = &mut error
+        else {
+            return error;
+        };
+        let blamed = self.0.iter().find(|property| property.key == *key);
+        if let Some(property) = blamed {
+            let known = keys::find_with_any_prefix(key);
+            if property.resolved.is_some() {
+                let written = property.written.trim();
+                *value = known.map_or(written, |key| key.redact(written)).to_owned();
+            }
+            if known.is_none_or(|key| key.expectation() != *reason) {
+                *reason = property.hide_resolved(reason);
+            }
+            match property.mistake() {
+                Some(mistake) if is_invalid => *reason = mistake,
+                Some(mistake) => *reason = format!("{reason}; {mistake}"),
+                None => {}
+            }
+        }
+        // The cause may be in another entry: a list of listeners that ends early makes their names wrong.
+        let others = self.0.iter().filter(|property| property.key != *key);
+        for warning in others.filter_map(Property::warning) {
+            reason.extend(["\n  also: ", &warning]);
+        }
+        match blamed.and_then(|property| property.place.clone()) {
+            Some(place) => TextError::Malformed(place, error.to_string()).into(),
+            None => error,
+        }
+    }
+}
+
+impl From<TextError> for ConfigError {
+    fn from(error: TextError) -> Self {
+        match error {
+            TextError::Unreadable(path, reason) => ConfigError::UnreadableFile { path, reason },
+            TextError::Malformed(Place { path, line }, reason) => {
+                ConfigError::MalformedFile { path, line, reason }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{DynamicConfig, StaticConfig, keys};
+
+    const ENV: &str = "config.providers=env\n\
+        config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n";
+
+    /// The rack followed by the notices, or the error; the file is called F.
+    fn load(
+        text: &str,
+        variables: &[(&str, &str)],
+        overrides: &[String],
+    ) -> Result<Vec<String>, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text).unwrap();
+        let short = |text: String| text.replace(file.path().to_str().unwrap(), "F");
+        let variables = variables
+            .iter()
+            .map(|(name, value)| (name.to_string(), value.to_string()));
+        let loaded =
+            StaticConfig::load(Some(file.path()), variables, overrides).and_then(|config| {
+                let notices = config
+                    .notices()
+                    .into_iter()
+                    .map(|notice| short(notice.to_string()));
+                let rack = DynamicConfig::new(config)?.current().broker_rack.clone();
+                Ok(rack.into_iter().chain(notices).collect())
+            });
+        loaded.map_err(|error| short(error.to_string()))
+    }
+
+    #[test]
+    fn a_refusal_names_file_line_and_cause() {
+        for (value, cause) in [
+            ("3  # default", "a comment needs its own line"),
+            ("\"3\"", "quotes are part of the value"),
+            ("${N}", "variables such as ${VAR} are not expanded"),
+            ("${env:N}", "a reference is left as it is"),
+            ("\\ \n  3", "the blank after the backslash keeps line 2"),
+            ("x", "a whole number"),
+        ] {
+            let error = load(&format!("#\r\nnum.partitions={value}"), &[], &[]).unwrap_err();
+            assert!(error.starts_with("F, line 2: invalid value"), "{error}");
+            assert!(
+                error.contains(&format!("for num.partitions: {cause}")),
+                "{error}"
+            );
+        }
+        let text = "listeners=\\\nPLAINTEXT://a:1,\\ \nC://a:2\ncontroller.listener.names=C";
+        let error = load(text, &[], &[]).unwrap_err();
+        assert!(error.starts_with("F, line 4: "), "{error}");
+        assert!(error.contains("keeps line 2 from continuing"), "{error}");
+    }
+
+    #[test]
+    fn text_keeps_its_comment_with_a_warning_unless_it_is_overridden() {
+        let text = "broker.rack=a  # the rack";
+        let warning =
+            "F, line 1: broker.rack: a comment needs its own line, here it is part of the value";
+        assert_eq!(load(text, &[], &[]).unwrap(), ["a  # the rack", warning]);
+        assert_eq!(
+            load(text, &[("KAFKA_BROKER_RACK", "b")], &[]).unwrap(),
+            ["b"]
+        );
+    }
+
+    #[test]
+    fn references_and_providers_come_from_any_source() {
+        let (entry, rack) = ("broker.rack=${env:R}", ("R", "r"));
+        let declared: Vec<String> = ENV.lines().map(str::to_owned).collect();
+        assert_eq!(load(entry, &[rack], &declared).unwrap(), ["r"]);
+        assert_eq!(load(ENV, &[rack], &[entry.to_owned()]).unwrap(), ["r"]);
+        assert_eq!(
+            load(ENV, &[rack, ("KAFKA_BROKER_RACK", "${env:R}")], &[]).unwrap(),
+            ["r"]
+        );
+    }
+
+    #[test]
+    fn no_message_about_any_key_shows_what_a_provider_gave() {
+        let names = keys::all()
+            .map(|key| key.name)
+            .chain(["listener.name.a.max.connections", "unknown"]);
+        for name in names.filter(|name| *name != "broker.rack") {
+            let said = load(
+                &format!("{ENV}{name}=${{env:S}}"),
+                &[("S", "s3cret,x s3cret")],
+                &[],
+            );
+            let said = format!("{said:?}").to_lowercase();
+            assert!(!said.contains("s3cret"), "{said}");
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Which settings change at run time, and within which limits.
+
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::DynamicScope::{AllBrokers, Broker};
+use crate::{DynamicConfig, StaticConfig, Support, UpdateMode, keys, parse_properties};
+
+fn entries(text: &str) -> Entries {
+    parse_properties(text.as_bytes())
+        .unwrap()
+        .into_iter()
+        .collect()
+}
+
+fn node(text: &str) -> DynamicConfig {
+    DynamicConfig::new(StaticConfig::from_entries(entries(text)).unwrap()).unwrap()
+}
+
+/// Both validations of a first change for this broker.
+fn judge(config: &DynamicConfig, text: &str) -> Result<(), String> {
+    let (change, none) = (entries(text), Entries::new());
+    config.validate(Broker, &change, &change.keys().cloned().collect())?;
+    config.validate_for_node(Broker, &change, &none, &none)
+}
+
+#[test]
+fn update_modes_are_kafkas() {
+    let mut kafkas = entries(include_str!("update_modes.properties"));
+    kafkas.remove("config.providers");
+    for key in keys::all() {
+        let mode = kafkas.remove(key.name);
+        assert_eq!(
+            key.update_mode.name(),
+            mode.as_deref().unwrap_or("read-only"),
+            "{}",
+            key.name
+        );
+    }
+    assert_eq!(kafkas, Entries::new());
+}
+
+#[test]
+fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
+    let values = entries(
+        "compression.type=lz4\nlog.cleanup.policy=compact\nlog.message.timestamp.type=LogAppendTime\n\
+         log.preallocate=true\nunclean.leader.election.enable=true\nlog.cleaner.min.cleanable.ratio=0.1\n\
+         max.connections.per.ip.overrides=127.0.0.1:5\nnum.replica.fetchers=2\nlog.segment.bytes=2000000\n\
+         log.cleaner.dedupe.buffer.size=2000000",
+    );
+    let (config, none) = (node(""), Entries::new());
+    let before = config.current();
+    for key in keys::all()
+        .filter(|key| key.support == Support::Active && key.update_mode == UpdateMode::ClusterWide)
+    {
+        let text = format!(
+            "{}={}",
+            key.name,
+            values.get(key.name).map_or("4", String::as_str)
+        );
+        assert_eq!(judge(&config, &text), Ok(()), "{text}");
+        assert_ne!(config.apply(&entries(&text), &none), before, "{text}");
+        assert_ne!(config.apply(&none, &entries(&text)), before, "{text}");
+        assert_eq!(config.apply(&none, &none), before);
+    }
+}
+
+#[test]
+fn thread_counts_are_at_most_halved_or_doubled() {
+    for key in THREAD_COUNTS {
+        let config = node(&format!("{key}=4"));
+        let accepted: Vec<_> = (0..10)
+            .filter(|count| judge(&config, &format!("{key}={count}")).is_ok())
+            .collect();
+        assert_eq!(accepted, [2, 3, 4, 5, 6, 7, 8], "{key}");
+        let count = |count: i32| entries(&format!("{key}={count}"));
+        assert_eq!(
+            config.validate_for_node(Broker, &count(16), &count(8), &Entries::new()),
+            Ok(())
+        );
+    }
+    assert_eq!(
+        judge(&node(""), "listener.name.plaintext.num.network.threads=4"),
+        Ok(())
+    );
+}
+
+#[test]
+fn listeners_that_are_not_advertised_come_and_go() {
+    let config = node(
+        "listeners=A://a:1,B://a:2,C://a:3\nadvertised.listeners=A://x:1\ncontroller.listener.names=C\n\
+         listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,D:PLAINTEXT",
+    );
+    for (listeners, is_accepted) in [
+        ("A://a:1,C://a:3", true),
+        ("A://a:1,B://a:5,C://a:3,D://0.0.0.0:4", true),
+        (
+            "A://a:1,C://a:3,E://a:4\nlistener.security.protocol.map=A:PLAINTEXT,E:PLAINTEXT",
+            true,
+        ),
+        (
+            "A://a:1,C://a:3,E://a:4\nlistener.security.protocol.map=A:PLAINTEXT,E:SSL",
+            false,
+        ),
+        ("A://a:1,C://a:3,E://a:4", false),
+        ("B://a:2,C://a:3", false),
+        ("A://a:9,C://a:3", false),
+        ("A://a:1,C://a:9", false),
+        ("B://a:2,A://a:1,C://a:3", false),
+    ] {
+        let text = format!("max.connections=7\nlisteners={listeners}");
+        assert_eq!(judge(&config, &text).is_ok(), is_accepted, "{text}");
+        // A stored value may stop fitting when the file is edited; the other entries still count.
+        let before = config.apply(&Entries::new(), &Entries::new());
+        let after = config.apply(&Entries::new(), &entries(&text));
+        assert_eq!(
+            after.network_listeners() != before.network_listeners(),
+            is_accepted,
+            "{text}"
+        );
+        assert_eq!(after.max_connections, 7);
+    }
+    let changed = BTreeSet::from(["listeners".to_owned()]);
+    let for_all = config.validate(AllBrokers, &entries("listeners=A://a:1,C://a:3"), &changed);
+    assert!(for_all.unwrap_err().contains("broker id must be specified"));
+}
+
+#[test]
+fn a_change_at_run_time_reads_no_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "n=7654321").unwrap();
+    let providers = "config.providers=file\n\
+        config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider";
+    let reference = format!("max.connections=${{file:{}:n}}", file.path().display());
+    let both = format!("{providers}\n{reference}");
+    assert_eq!(node(&both).current().max_connections, 7_654_321);
+    let config = node(providers);
+    for text in [providers, &reference, &both] {
+        let error = judge(&config, text).unwrap_err();
+        let stored = entries(text);
+        let seen = (
+            error,
+            config.apply(&stored, &stored),
+            config.describe(&stored, &stored),
+        );
+        assert!(!format!("{seen:?}").contains("7654321"));
+    }
+}

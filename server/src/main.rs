@@ -7,13 +7,11 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// jemalloc reads this C string before `main`: few arenas, and a thread that gives memory back a second after its last
-/// use, also while the broker is idle.
+/// The first byte of a C string that jemalloc reads before `main`.
 // SAFETY: jemalloc defines the symbol as a weak `const char *`, for programs to replace.
 #[expect(unsafe_code)]
 #[unsafe(export_name = "_rjem_malloc_conf")]
-static ALLOCATOR_OPTIONS: &[u8; 70] =
-    b"background_thread:true,narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0\0";
+static ALLOCATOR_OPTIONS: &u8 = &highwater_host::system::ALLOCATOR_OPTIONS.to_bytes_with_nul()[0];
 
 fn main() -> ExitCode {
     highwater::cli::run(std::env::args_os())

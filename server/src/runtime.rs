@@ -4,7 +4,6 @@ use std::io;
 use std::num::NonZero;
 use std::thread::available_parallelism;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 
 /// More workers than this gain nothing.
@@ -28,15 +27,7 @@ pub(crate) fn build() -> io::Result<Runtime> {
 
 /// Raises the number of open files to what the system allows this process, as the Java runtime does.
 pub(crate) fn raise_open_file_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    if limit.current == limit.maximum {
-        return;
-    }
-    let raised = Rlimit {
-        current: limit.maximum,
-        maximum: limit.maximum,
-    };
-    if let Err(error) = setrlimit(Resource::Nofile, raised) {
+    if let Err(error) = highwater_host::system::raise_open_file_limit() {
         tracing::warn!(%error, "the limit of open files stays as it is");
     }
 }

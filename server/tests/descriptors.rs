@@ -32,7 +32,7 @@ fn is_served(stream: &mut TcpStream) -> bool {
 }
 
 fn open_descriptors() -> u64 {
-    std::fs::read_dir("/proc/self/fd").unwrap().count() as u64
+    std::fs::read_dir("/dev/fd").unwrap().count() as u64
 }
 
 /// Sockets that are made now and connected when no descriptor is left.

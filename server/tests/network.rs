@@ -477,7 +477,7 @@ fn at_max_connections_a_client_waits_until_another_ends() {
 #[test]
 fn connections_that_come_and_go_leave_nothing_behind() {
     let served = Served::start();
-    let descriptors = || std::fs::read_dir("/proc/self/fd").unwrap().count();
+    let descriptors = || std::fs::read_dir("/dev/fd").unwrap().count();
     let mut warm = served.connect();
     warm.send(&[Ask::Answer]);
     warm.receive();

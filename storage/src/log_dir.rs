@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use highwater_host::fs;
+use highwater_host::{fs, system};
 use parking_lot::Mutex;
-use rustix::fs::{FlockOperation, fcntl_lock, flock};
 
 use crate::checkpoint::{
     CLEANER_OFFSET_CHECKPOINT, CleanShutdownMark, LOG_START_OFFSET_CHECKPOINT, OffsetCheckpoint,
@@ -28,7 +27,7 @@ pub(crate) trait Disk: fmt::Debug + Send + Sync {
 
     /// Forces the names in a directory to disk.
     fn sync_dir(&self, dir: &Path) -> Result<(), SyncError> {
-        fs::sync_all(&fs::open(dir)?).map_err(SyncError::Failed)
+        fs::sync_dir_or(dir, SyncError::Failed)
     }
 }
 
@@ -269,7 +268,7 @@ impl LogDir {
 impl Drop for LogDir {
     /// Closing the file is not enough: a child process that is being started shares the lock until its `exec`.
     fn drop(&mut self) {
-        if let Err(error) = flock(&self.lock, FlockOperation::Unlock) {
+        if let Err(error) = system::unlock(&self.lock) {
             tracing::warn!(log_dir = %self.path.display(), %error, "cannot unlock the log directory");
         }
     }
@@ -292,7 +291,7 @@ pub(crate) fn open_lock_file(dir: &Path) -> Result<File, StorageError> {
     .map_err(|error| StorageError::io("open", &path, error))
 }
 
-/// Whether a broker uses this directory now; not for a process that uses it itself, whose lock would end.
+/// Whether a broker uses this directory now.
 ///
 /// # Errors
 /// When its lock file cannot be looked at.
@@ -307,24 +306,14 @@ pub fn is_in_use(dir: &Path) -> Result<bool, StorageError> {
     }
 }
 
-/// Locks the directory against other brokers: against those of this project by `flock`, which holds between two
-/// in one process as well, and against Apache Kafka by a record lock.
+/// Locks the directory against other brokers, Apache Kafka and those in this process included.
 fn lock(dir: &Path) -> Result<File, StorageError> {
-    let path = dir.join(LOCK_FILE);
     let file = open_lock_file(dir)?;
-    for result in [
-        flock(&file, FlockOperation::NonBlockingLockExclusive),
-        fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive),
-    ] {
-        match result {
-            Ok(()) => {}
-            Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::ACCESS) => {
-                return Err(StorageError::DirectoryInUse {
-                    path: dir.to_owned(),
-                });
-            }
-            Err(error) => return Err(StorageError::io("lock", &path, error)),
-        }
+    match system::try_lock(&file) {
+        Ok(true) => Ok(file),
+        Ok(false) => Err(StorageError::DirectoryInUse {
+            path: dir.to_owned(),
+        }),
+        Err(error) => Err(StorageError::io("lock", dir.join(LOCK_FILE), error)),
     }
-    Ok(file)
 }

@@ -12,7 +12,7 @@
 //! [`read_errors`] describes how that becomes an error.
 //!
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
-//! partitions cost neither descriptors nor maps. This is the only file of the broker with `unsafe` in it.
+//! partitions cost neither descriptors nor maps. This is the only file of the crate with `unsafe` in it.
 #![allow(unsafe_code)]
 
 pub(crate) mod read_errors;
@@ -27,10 +27,9 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
-use highwater_host::fs;
+use highwater_host::{fs, system};
 use memmap2::{Advice, Mmap, MmapOptions};
 
-const PAGE_BYTES: usize = 4096;
 /// `mincore` is asked about this many pages at a time.
 const PAGES_PER_QUESTION: usize = 1024;
 
@@ -187,9 +186,12 @@ impl MappedFile {
         fs::set_len(&*self.file()?, len)
     }
 
-    /// Reserves blocks up to `len` without changing the file's length.
+    /// Reserves blocks up to `len` without changing the file's length. A file system that cannot is no error.
     pub(crate) fn reserve(&self, len: u64) -> io::Result<()> {
-        fs::reserve(&*self.file()?, len)
+        match fs::reserve(&*self.file()?, len) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(()),
+            result => result,
+        }
     }
 
     /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
@@ -348,7 +350,7 @@ impl FileMap {
 
 fn page_range(bytes: &[u8]) -> (*const u8, usize) {
     let start = bytes.as_ptr();
-    let before = start.addr() % PAGE_BYTES;
+    let before = start.addr() % system::page_size();
     (start.wrapping_sub(before), before + bytes.len())
 }
 
@@ -359,11 +361,12 @@ pub(crate) fn is_resident(bytes: &[u8]) -> bool {
         return true;
     }
     let (start, len) = page_range(bytes);
+    let page_size = system::page_size();
     let mut states = [0u8; PAGES_PER_QUESTION];
     let mut done = 0;
     while done < len {
-        let part = (len - done).min(PAGES_PER_QUESTION * PAGE_BYTES);
-        let pages = part.div_ceil(PAGE_BYTES);
+        let part = (len - done).min(PAGES_PER_QUESTION * page_size);
+        let pages = part.div_ceil(page_size);
         // SAFETY: `start` is page-aligned, the pages are part of a live map (`bytes` borrows from it), and
         // `states` has room for one byte per page asked about. The call reads no memory of the map.
         let result = unsafe {
@@ -405,16 +408,12 @@ pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
     // All at once, not page by page.
     will_need(bytes);
     let (start, len) = page_range(bytes);
-    // SAFETY: the range is page-aligned and part of a live map; populating for reading changes no byte.
-    let result = unsafe {
-        rustix::mm::madvise(
-            start.cast_mut().cast(),
-            len,
-            rustix::mm::Advice::LinuxPopulateRead,
-        )
-    };
-    if result.is_err() {
-        // A read error, which this finds again, or Linux before 5.14.
+    let is_populated = system::populate_advice().is_some_and(|advice| {
+        // SAFETY: the range is page-aligned and part of a live map; populating for reading changes no byte.
+        unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, advice).is_ok() }
+    });
+    if !is_populated {
+        // A read error, which this finds again, Linux before 5.14, or another system.
         touch_pages(bytes);
     }
     read_errors::check_intact(bytes)
@@ -422,7 +421,11 @@ pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
 
 /// Reads a byte of each page.
 fn touch_pages(bytes: &[u8]) {
-    for byte in bytes.iter().step_by(PAGE_BYTES).chain(bytes.last()) {
+    for byte in bytes
+        .iter()
+        .step_by(system::page_size())
+        .chain(bytes.last())
+    {
         std::hint::black_box(*byte);
     }
 }
@@ -454,7 +457,7 @@ extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, _: *mut
     // SAFETY: with SA_SIGINFO the kernel passes a valid, initialised `siginfo_t`.
     let (code, address) = unsafe { ((*info).si_code, (*info).si_addr()) };
     // Raised by an access of this thread, rather than sent by a process at an arbitrary moment.
-    let is_access = matches!(code, libc::BUS_ADRERR | libc::BUS_OBJERR);
+    let is_access = system::is_access_fault(code);
     if is_access && let Some(map) = read_errors::on_fault(address.addr()) {
         let flags = rustix::mm::MapFlags::PRIVATE | rustix::mm::MapFlags::FIXED;
         // SAFETY: the range is exactly one of our maps. The interrupted code borrows from it, so it is not unmapped

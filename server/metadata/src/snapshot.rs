@@ -142,9 +142,7 @@ pub fn write_durably(
     fs::sync_all(&file).map_err(io("flush", &temporary))?;
     fs::rename(&temporary, path).map_err(io("rename", &temporary))?;
     if let Some(dir) = path.parent() {
-        fs::open(dir)
-            .and_then(|dir| fs::sync_all(&dir))
-            .map_err(io("flush", dir))?;
+        fs::sync_dir(dir).map_err(io("flush", dir))?;
     }
     Ok(())
 }

@@ -34,12 +34,13 @@ pub struct BindError {
     reason: io::Error,
 }
 
-/// Binds a listener without accepting from it yet. Must run inside a tokio runtime.
+/// Binds one of `all` listeners without accepting from it yet. Must run inside a tokio runtime.
 pub(super) fn bind(
     config: &ListenerConfig,
+    all: &[ListenerConfig],
     network: &NetworkConfig,
 ) -> Result<(Arc<Listener>, Box<dyn ListeningSocket>), BindError> {
-    let bound = bind_socket(config, network).and_then(|socket| {
+    let bound = bind_socket(config, all, network).and_then(|socket| {
         let local_address = socket.local_addr()?;
         Ok((socket, local_address))
     });
@@ -65,18 +66,22 @@ pub(super) fn bind(
 
 fn bind_socket(
     config: &ListenerConfig,
+    all: &[ListenerConfig],
     network: &NetworkConfig,
 ) -> io::Result<Box<dyn ListeningSocket>> {
+    // An IPv6 listener may have the port of an IPv4 one.
+    let shares_port = all
+        .iter()
+        .any(|other| other.port == config.port && other.host != config.host);
     let options = BindOptions {
-        dual_stack: true,
+        dual_stack: config.port == 0 || !shares_port,
         receive_buffer_bytes: network.socket_receive_buffer_bytes,
         send_buffer_bytes: network.socket_send_buffer_bytes,
     };
     let backlog = i32::try_from(network.socket_listen_backlog_size).unwrap_or(i32::MAX);
-    let listen = |host| net::bind(host, config.port, options)?.listen(backlog);
-    match config.host.as_str() {
-        // The second is for a machine without IPv6.
-        "" => listen("::").or_else(|_| listen("0.0.0.0")),
-        host => listen(host),
-    }
+    let host = match config.host.as_str() {
+        "" => "0.0.0.0",
+        host => host,
+    };
+    net::bind(host, config.port, options)?.listen(backlog)
 }

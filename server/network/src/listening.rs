@@ -53,10 +53,10 @@ impl Acceptors {
             };
             // First, so that another listener can have the port.
             self.close_others(&wanted).await;
-            for config in wanted {
-                let is_open = self.running.iter().any(|(open, _)| is_same(open, &config));
+            for config in &wanted {
+                let is_open = self.running.iter().any(|(open, _)| is_same(open, config));
                 if config.kind == self.kind && !is_open {
-                    self.open(config).await;
+                    self.open(config.clone(), wanted.clone()).await;
                 }
             }
         }
@@ -71,11 +71,11 @@ impl Acceptors {
         self.running.push((bound.config, task::spawn(accepting)));
     }
 
-    async fn open(&mut self, config: ListenerConfig) {
+    async fn open(&mut self, config: ListenerConfig, all: Vec<ListenerConfig>) {
         let network = self.shared.config();
         // Looking up the host may block.
         let binding = task::spawn_blocking(move || {
-            listener::bind(&config, &network).map(|(listener, socket)| Bound {
+            listener::bind(&config, &all, &network).map(|(listener, socket)| Bound {
                 config,
                 listener,
                 socket,

@@ -31,7 +31,7 @@ impl SocketServer {
         let mut bound = Vec::new();
         let mut sockets = Vec::new();
         for wanted in listeners {
-            let (listener, socket) = listener::bind(wanted, &config)?;
+            let (listener, socket) = listener::bind(wanted, listeners, &config)?;
             bound.push(Arc::clone(&listener));
             sockets.push(Bound {
                 config: wanted.clone(),

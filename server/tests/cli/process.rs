@@ -13,7 +13,8 @@ pub(crate) fn highwater(arguments: &[&str]) -> Command {
     command.args(arguments).stdin(Stdio::null());
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy().into_owned();
-        if text.starts_with("KAFKA_") || text.starts_with("HIGHWATER_") || text == "CLUSTER_ID" {
+        let is_own = text.starts_with("HIGHWATER_") && text != "HIGHWATER_PORTABLE";
+        if text.starts_with("KAFKA_") || is_own || text == "CLUSTER_ID" {
             command.env_remove(name);
         }
     }

@@ -54,7 +54,7 @@ impl WebSockets {
     pub fn bind(listeners: &[HttpAddress]) -> io::Result<Self> {
         let mut sockets = Vec::new();
         for listener in listeners {
-            let socket = bind(listener).map_err(|error| not_bound(listener, &error))?;
+            let socket = bind(listener, listeners).map_err(|error| not_bound(listener, &error))?;
             sockets.push((listener.clone(), socket));
         }
         Ok(WebSockets(sockets))
@@ -151,13 +151,21 @@ fn not_bound(listener: &HttpAddress, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), text)
 }
 
-fn bind(listener: &HttpAddress) -> io::Result<Box<dyn BoundSocket>> {
+fn bind(listener: &HttpAddress, all: &[HttpAddress]) -> io::Result<Box<dyn BoundSocket>> {
     let host = if listener.host.is_empty() {
         "0.0.0.0"
     } else {
         &listener.host
     };
-    net::bind(host, listener.port, BindOptions::default())
+    // An IPv6 listener may have the port of an IPv4 one.
+    let shares_port = all
+        .iter()
+        .any(|other| other.port == listener.port && other.host != listener.host);
+    let options = BindOptions {
+        dual_stack: listener.port == 0 || !shares_port,
+        ..BindOptions::default()
+    };
+    net::bind(host, listener.port, options)
 }
 
 async fn accept(

@@ -86,7 +86,8 @@ pub fn set_len(file: &File, len: u64) -> io::Result<()> {
     host::with(|host| host.set_len(file, len))
 }
 
-/// Reserves blocks for the first `len` bytes of a file, without changing its length.
+/// Reserves blocks for the first `len` bytes of a file, without changing its length. Fails with `Unsupported` where the
+/// system or the file system cannot.
 pub fn reserve(file: &File, len: u64) -> io::Result<()> {
     host::with(|host| host.reserve(file, len))
 }
@@ -114,6 +115,19 @@ pub fn sync_data(file: &File) -> io::Result<()> {
 /// Forces a file or a directory to disk, with its metadata.
 pub fn sync_all(file: &File) -> io::Result<()> {
     host::with(|host| host.sync_all(file))
+}
+
+/// Forces the names in a directory to disk.
+pub fn sync_dir(dir: impl AsRef<Path>) -> io::Result<()> {
+    sync_dir_or(dir, |error| error)
+}
+
+/// As [`sync_dir`], for callers that tell a `failed` sync, which may have lost data, from a directory that did not open.
+pub fn sync_dir_or<E: From<io::Error>>(
+    dir: impl AsRef<Path>,
+    failed: fn(io::Error) -> E,
+) -> Result<(), E> {
+    sync_all(&open(dir)?).map_err(failed)
 }
 
 /// Renames a file or a directory.

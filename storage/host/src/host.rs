@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 #[cfg(feature = "tokio")]
 use crate::socket::{self, BindOptions, BoundSocket, Connecting};
+use crate::system;
 
 /// The size of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,8 +124,7 @@ pub trait Host: Send + Sync + 'static {
 
     /// Reserves blocks for the first `len` bytes of a file, without changing its length.
     fn reserve(&self, file: &File, len: u64) -> io::Result<()> {
-        let mode = rustix::fs::FallocateFlags::KEEP_SIZE;
-        Ok(rustix::fs::fallocate(file, mode, 0, len)?)
+        system::reserve(file, len)
     }
 
     /// The size of the file system that holds `path`.
@@ -148,12 +148,12 @@ pub trait Host: Send + Sync + 'static {
 
     /// Forces the contents of a file to disk.
     fn sync_data(&self, file: &File) -> io::Result<()> {
-        file.sync_data()
+        system::sync(file, File::sync_data)
     }
 
     /// Forces a file or a directory to disk, with its metadata.
     fn sync_all(&self, file: &File) -> io::Result<()> {
-        file.sync_all()
+        system::sync(file, File::sync_all)
     }
 
     /// Renames a file or a directory.

@@ -14,6 +14,7 @@ pub mod random;
 mod socket;
 #[cfg(feature = "tokio")]
 mod stream;
+pub mod system;
 #[cfg(feature = "tokio")]
 pub mod task;
 #[cfg(feature = "testing")]

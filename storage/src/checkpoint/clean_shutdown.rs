@@ -4,7 +4,7 @@ use std::path::Path;
 
 use highwater_host::fs;
 
-use super::file::{Durability, read_text, sync_dir, write_atomically};
+use super::file::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
@@ -45,7 +45,9 @@ impl CleanShutdownMark {
     pub(crate) fn remove(log_dir: &Path) -> Result<(), StorageError> {
         let path = log_dir.join(CLEAN_SHUTDOWN);
         match fs::remove_file(&path) {
-            Ok(()) => sync_dir(log_dir).map_err(|error| StorageError::io("sync", log_dir, error)),
+            Ok(()) => {
+                fs::sync_dir(log_dir).map_err(|error| StorageError::io("sync", log_dir, error))
+            }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(StorageError::io("remove", &path, error)),
         }

@@ -34,7 +34,7 @@ pub(crate) fn write_atomically(
         drop(file);
         fs::rename(&temporary, &path)?;
         if durability == Durability::Synced {
-            sync_dir(dir)?;
+            fs::sync_dir(dir)?;
         }
         Ok(())
     };
@@ -43,11 +43,6 @@ pub(crate) fn write_atomically(
         let _ = fs::remove_file(&temporary);
         StorageError::io("write", &path, error)
     })
-}
-
-/// Forces the names in `dir` to disk.
-pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    fs::sync_all(&fs::open(dir)?)
 }
 
 /// The file's text; None when there is none.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use highwater_host::fs;
 
-use super::file::{Durability, counted_lines, read_text, sync_dir, write_atomically};
+use super::file::{Durability, counted_lines, read_text, write_atomically};
 use crate::errors::StorageError;
 
 const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
@@ -52,7 +52,7 @@ pub(crate) fn sync_leader_epochs(partition_dir: &Path) -> Result<(), StorageErro
     let path = partition_dir.join(LEADER_EPOCH_CHECKPOINT);
     fs::open(&path)
         .and_then(|file| fs::sync_data(&file))
-        .and_then(|()| sync_dir(partition_dir))
+        .and_then(|()| fs::sync_dir(partition_dir))
         .map_err(|error| StorageError::io("flush", &path, error))
 }
 

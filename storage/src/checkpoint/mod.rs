@@ -9,7 +9,7 @@ mod offset_checkpoint;
 mod partition_metadata;
 
 pub(crate) use clean_shutdown::CleanShutdownMark;
-pub(crate) use file::{Durability, sync_dir};
+pub(crate) use file::Durability;
 pub(crate) use leader_epochs::{read_leader_epochs, sync_leader_epochs, write_leader_epochs};
 pub use meta_properties::MetaProperties;
 pub(crate) use offset_checkpoint::{

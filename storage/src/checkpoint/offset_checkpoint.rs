@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use super::file::{Durability, counted_lines, read_text, sync_dir, write_atomically};
+use super::file::{Durability, counted_lines, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -126,7 +126,7 @@ impl OffsetCheckpoint {
         let failed = |error| StorageError::io("remove", &path, error);
         highwater_host::fs::remove_file(&path).map_err(failed)?;
         known.clear();
-        sync_dir(&self.dir).map_err(failed)
+        highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
     /// Changes what the file holds, durably, if that is a change. After an error it holds what it did.

@@ -10,7 +10,6 @@ use highwater_host::fs;
 
 use super::listing::remove;
 use super::old_format::refuse_old_format;
-use crate::checkpoint::sync_dir;
 use crate::errors::StorageError;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 use crate::segment::{LOG_LAST, Segment, file_name};
@@ -88,7 +87,7 @@ impl Damage {
             from.seek(SeekFrom::Start(self.position.into()))?;
             fs::copy(&from, &file, u64::MAX)?;
             fs::sync_data(&file)?;
-            kept.parent().map_or(Ok(()), sync_dir)
+            kept.parent().map_or(Ok(()), fs::sync_dir)
         });
         if let Err(error) = copied {
             remove(&kept)?;
@@ -130,7 +129,7 @@ pub(super) fn keep_file(path: &Path, reason: &str) -> Result<(), StorageError> {
         fs::rename(path, &kept).map_err(failed)?;
         tracing::error!(file = %path.display(), reason, kept_in = %kept.display(), "a file cannot be used; it is kept");
     }
-    path.parent().map_or(Ok(()), sync_dir).map_err(failed)
+    path.parent().map_or(Ok(()), fs::sync_dir).map_err(failed)
 }
 
 /// `<path>.<n>.damaged` with the lowest free n.

@@ -6,7 +6,7 @@ use std::path::Path;
 use highwater_host::fs;
 
 use super::old_format::refuse_old_format;
-use crate::checkpoint::{PARTITION_METADATA, sync_dir};
+use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::producer_state::snapshot_file;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchError, BatchHeader, verify_crc};
@@ -101,9 +101,9 @@ impl Listing {
                 }
             }
             // Renamed last, so that the next start can do all this again.
-            sync_dir(dir)
+            fs::sync_dir(dir)
                 .and_then(|()| fs::rename(&swap, &log))
-                .and_then(|()| sync_dir(dir))
+                .and_then(|()| fs::sync_dir(dir))
                 .map_err(|error| StorageError::io("rename", &swap, error))?;
             self.logs.insert(base_offset);
         }

@@ -8,7 +8,6 @@ use highwater_host::fs;
 use super::damage::keep_file;
 use super::listing::remove;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
-use crate::checkpoint::sync_dir;
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::producer_state::{
@@ -247,7 +246,8 @@ fn load_snapshot(
         if offset > replay.end_offset {
             // Of truncated batches. It must be gone for good before others take their offsets.
             remove(&path)?;
-            sync_dir(replay.dir).map_err(|error| StorageError::io("flush", replay.dir, error))?;
+            fs::sync_dir(replay.dir)
+                .map_err(|error| StorageError::io("flush", replay.dir, error))?;
             continue;
         }
         // One before the first segment may hold open transactions whose markers are gone.

@@ -4,6 +4,7 @@
 mod cleaner;
 mod contents;
 mod duplicates;
+mod letter_case;
 mod loading;
 mod names;
 mod sweeps;
@@ -213,6 +214,7 @@ impl LogManager {
         for log_dir in &self.dirs {
             let dir = log_dir.path().join(&name);
             if dir.is_dir() {
+                self.check_own_dir(topic_partition, &dir)?;
                 return self.open_log(log_dir, topic_partition, &dir, config, now_ms);
             }
         }
@@ -327,7 +329,8 @@ impl LogManager {
         let mut was_found = false;
         for log_dir in &self.dirs {
             let from = log_dir.path().join(&name);
-            if !from.is_dir() {
+            let is_open = log.as_ref().is_some_and(|log| *log.dir() == *from);
+            if !from.is_dir() || (!is_open && self.check_own_dir(topic_partition, &from).is_err()) {
                 continue;
             }
             was_found = true;

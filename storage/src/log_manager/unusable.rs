@@ -35,7 +35,9 @@ impl LogManager {
     pub fn lies_here(&self, topic_partition: &TopicPartition) -> bool {
         let name = topic_partition.to_string();
         self.find(topic_partition).is_some()
-            || (self.dirs.iter()).any(|log_dir| log_dir.path().join(&name).is_dir())
+            || (self.dirs.iter())
+                .map(|log_dir| log_dir.path().join(&name))
+                .any(|dir| dir.is_dir() && self.check_own_dir(topic_partition, &dir).is_ok())
     }
 
     /// Why a log of the partition must not be made: it may lie in a directory that cannot be used. `None` when it is in

@@ -71,10 +71,8 @@ fn what_was_just_written_is_resident_and_can_be_prefaulted() {
 #[test]
 fn reserving_space_does_not_change_the_length() {
     let (_dir, file) = new_file();
-    match file.reserve(1 << 20) {
-        Ok(()) => assert_eq!(file.file_len().expect("known"), 0),
-        Err(error) => assert_eq!(error.kind(), io::ErrorKind::Unsupported),
-    }
+    file.reserve(1 << 20).expect("reserved, or done without");
+    assert_eq!(file.file_len().expect("known"), 0);
 }
 
 #[test]

@@ -169,12 +169,9 @@ impl Segment {
 
     /// Reserves space on disk for `bytes` more behind the published end. A file system that cannot is no error.
     pub(crate) fn reserve_space(&self, bytes: u64) -> Result<(), StorageError> {
-        match self.log.reserve(u64::from(self.size()) + bytes) {
-            Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(()),
-            result => {
-                result.map_err(|error| StorageError::io("reserve space for", self.path(), error))
-            }
-        }
+        self.log
+            .reserve(u64::from(self.size()) + bytes)
+            .map_err(|error| StorageError::io("reserve space for", self.path(), error))
     }
 
     /// Removes what a failed append may have left behind the published end.

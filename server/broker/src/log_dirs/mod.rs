@@ -197,8 +197,7 @@ fn look_at(dir: &Path) -> Result<Option<MetaProperties>, LogDirError> {
 fn sync_name(dir: &Path) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
     let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let parent = highwater_host::fs::open(parent.unwrap_or(Path::new(".")));
-    match parent.and_then(|parent| highwater_host::fs::sync_all(&parent)) {
+    match highwater_host::fs::sync_dir(parent.unwrap_or(Path::new("."))) {
         // A mount point or another user's directory, which this node has not created.
         Err(error)
             if matches!(

@@ -317,9 +317,7 @@ impl LogFile {
     /// The folder may be as new as the file, so its own name is synced too.
     fn sync_dir(&self) -> Result<(), MetadataError> {
         for dir in self.path.ancestors().skip(1).take(2) {
-            fs::open(dir)
-                .and_then(|dir| fs::sync_all(&dir))
-                .map_err(|error| StorageError::io("flush", dir, error))?;
+            fs::sync_dir(dir).map_err(|error| StorageError::io("flush", dir, error))?;
         }
         Ok(())
     }

@@ -83,7 +83,8 @@ fn is_left_behind(path: &Path) -> io::Result<Option<File>> {
     if !metadata.is_dir() || metadata.uid() != rustix::process::geteuid().as_raw() {
         return Ok(None);
     }
-    let lock = File::open(path.join(LOCK_FILE))?;
+    // NFS grants an exclusive lock only to a writer.
+    let lock = File::options().write(true).open(path.join(LOCK_FILE))?;
     match lock.try_lock() {
         Ok(()) => {}
         Err(fs::TryLockError::WouldBlock) => return Ok(None),
@@ -115,7 +116,7 @@ mod tests {
         fs::create_dir_all(node.join("t-0")).expect("made");
         fs::write(node.join("t-0/log"), "records").expect("written");
         let of_node = File::create(node.join(".lock")).expect("made");
-        of_node.try_lock().expect("locked");
+        assert!(highwater_host::system::try_lock(&of_node).expect("asked"));
         let unknown = parent.path().join(format!("{PREFIX}unknown"));
         fs::create_dir(&unknown).expect("made");
         let elsewhere = parent.path().join("elsewhere");

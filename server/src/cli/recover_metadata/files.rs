@@ -8,6 +8,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use highwater_controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 use highwater_host::clock::now_ms;
+use highwater_host::fs::sync_dir;
 use highwater_metadata::{
     MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
 };
@@ -84,9 +85,9 @@ pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     if let Some(properties) = MetaProperties::read(dir)? {
         properties.write(&backup)?;
     }
-    sync(dir)?;
+    sync_dir(dir)?;
     fs::rename(metadata_dir(dir), metadata_dir(&backup))?;
-    sync(&backup)?;
+    sync_dir(&backup)?;
     Ok(Some(backup))
 }
 
@@ -97,11 +98,7 @@ pub(super) fn write(logs: &LogManager, metadata: &Metadata) -> anyhow::Result<()
     let time = metadata.timestamp_ms;
     let id = snapshot::write(&log.dir(), &metadata.image, &metadata.history, time, time)?;
     mark_rebuilt(&log.dir(), &id)?;
-    sync(&log.log_dir())?;
+    sync_dir(log.log_dir())?;
     // The partitions are as their broker left them.
     Ok(logs.leave_unchanged()?)
-}
-
-fn sync(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
 }

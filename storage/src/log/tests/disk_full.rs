@@ -172,11 +172,13 @@ fn reserved_space_is_there_when_the_disk_is_full() {
         .expect("created");
     append(&log, &batch(0, 3)).expect("appended");
     log.reserve_space(100_000).expect("reserved");
+    // The fallback for other systems keeps no space back; it only reports the full disk.
+    let can_reserve = std::env::var_os("HIGHWATER_PORTABLE").is_none_or(|value| value != "1");
     let filler = disk.0.path().join("filler");
     let _ = std::fs::write(&filler, vec![1; 2 << 20]);
     let before = log.size_in_bytes();
     let mut number = 3;
-    while log.size_in_bytes() < before + 95_000 {
+    while can_reserve && log.size_in_bytes() < before + 95_000 {
         append(&log, &batch(number, 50)).expect("there is space");
         number += 50;
     }

@@ -107,6 +107,7 @@ fn descriptors_in(dir: &Path) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn retention_and_lookups_by_time_keep_no_descriptor_until_the_next_sweep() {
     let fixture = Fixture::new(config(120));
     filled(&fixture, 1).close().expect("closed");
@@ -117,6 +118,7 @@ fn retention_and_lookups_by_time_keep_no_descriptor_until_the_next_sweep() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn whatever_opens_the_files_of_an_idle_log_they_are_closed_again() {
     let uses: [fn(&Log); 7] = [
         |log| assert!(log.enforce_retention(NOW_MS).is_ok()),

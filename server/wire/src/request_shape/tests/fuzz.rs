@@ -167,6 +167,10 @@ fn run_seed(seed: u64) {
 }
 
 #[test]
+#[cfg_attr(
+    not(target_os = "linux"),
+    ignore = "only Linux applies the limit to maps"
+)]
 fn the_walk_and_the_decoders_agree_within_a_memory_limit() {
     if std::env::var_os(IS_CHILD).is_some() {
         let limit = Some(MEMORY_LIMIT_BYTES);

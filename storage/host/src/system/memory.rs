@@ -1,0 +1,50 @@
+//! Pages, maps and the allocator.
+
+use std::ffi::{CStr, c_int};
+
+use rustix::mm::Advice;
+
+/// For jemalloc: few arenas, and memory goes back a second after its last use. A thread sees to that while the process is
+/// idle, but on macOS jemalloc has none and fails to start when it is asked for one.
+pub const ALLOCATOR_OPTIONS: &CStr = if cfg!(target_os = "linux") {
+    c"background_thread:true,narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0"
+} else {
+    c"narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0"
+};
+
+/// Bytes in a page of memory. Makes no system call.
+#[expect(unsafe_code)]
+pub fn page_size() -> usize {
+    // SAFETY: the call has no preconditions, and cannot fail for this name.
+    unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
+}
+
+/// The advice that reads in the pages of a map and waits for them, if the system has one.
+pub fn populate_advice() -> Option<Advice> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return Some(Advice::LinuxPopulateRead);
+    }
+    None
+}
+
+/// Whether a SIGBUS with this `si_code` comes from an access to a page that cannot be read. Async-signal-safe.
+pub fn is_access_fault(code: c_int) -> bool {
+    // macOS on ARM reports every SIGBUS as a fault of alignment.
+    matches!(code, libc::BUS_ADRERR | libc::BUS_OBJERR)
+        || (cfg!(target_os = "macos") && code == libc::BUS_ADRALN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_size_is_the_systems() {
+        let output = std::process::Command::new("getconf")
+            .arg("PAGESIZE")
+            .output();
+        let printed = output.expect("it runs").stdout;
+        assert_eq!(printed, format!("{}\n", page_size()).as_bytes());
+    }
+}

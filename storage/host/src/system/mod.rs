@@ -1,0 +1,17 @@
+//! What differs between operating systems. Each use of something that only Linux has comes with a fallback for other Unix
+//! systems. `HIGHWATER_PORTABLE=1` selects the fallbacks on Linux too, so that tests reach them without another build.
+
+mod files;
+mod flavor;
+mod lock;
+mod memory;
+mod process;
+mod process_stats;
+
+pub(crate) use files::{reserve, sync};
+pub use lock::{try_lock, unlock};
+pub use memory::{ALLOCATOR_OPTIONS, is_access_fault, page_size, populate_advice};
+#[cfg(feature = "tokio")]
+pub(crate) use process::set_socket_buffer;
+pub use process::{continue_when_parent_ends, raise_open_file_limit};
+pub use process_stats::ProcessStats;

@@ -524,6 +524,29 @@ fn stopping_cuts_off_what_does_not_end() {
 }
 
 #[test]
+fn an_ipv6_listener_may_have_the_port_of_the_ipv4_wildcard() {
+    let runtime = Runtime::new().unwrap();
+    let _guard = runtime.enter();
+    let on = |host: &str, port| ListenerConfig {
+        host: host.to_owned(),
+        port,
+        ..listener(host)
+    };
+    let bind =
+        |listeners: &[_]| SocketServer::bind(listeners, NetworkConfig::default(), Arc::default());
+    let has_ipv6 = std::net::TcpListener::bind("[::1]:0").is_ok();
+    // Another test may take the port between the two binds.
+    let is_bound = (0..5).any(|_| {
+        let alone = bind(&[on("0.0.0.0", 0)]).unwrap();
+        let port = alone.listeners()[0].local_address.port();
+        assert_eq!(TcpStream::connect(("::1", port)).is_ok(), has_ipv6);
+        drop(alone);
+        bind(&[on("0.0.0.0", port), on("::1", port)]).is_ok()
+    });
+    assert_eq!(is_bound, has_ipv6);
+}
+
+#[test]
 fn listeners_know_their_real_port_and_may_advertise_another_host() {
     let runtime = Runtime::new().unwrap();
     let _guard = runtime.enter();

@@ -4,6 +4,8 @@
 mod arguments;
 #[path = "cli/process.rs"]
 mod process;
+#[path = "cli/quiet.rs"]
+mod quiet;
 #[path = "cli/reconfiguring.rs"]
 mod reconfiguring;
 #[path = "cli/recovery.rs"]

@@ -6,12 +6,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_host::clock;
 use highwater_storage::TopicId;
 use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::Notify;
 
 use super::BoxFuture;
+use super::outage::Outage;
+use crate::log_at;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
 
@@ -135,7 +138,7 @@ impl AlterPartitionQueue {
 
     /// Sends what is queued, for ever; what fails is sent again. Ends when it is dropped.
     pub async fn run(&self, channel: Arc<dyn AlterPartitionChannel>) {
-        let mut failures: u64 = 0;
+        let mut outage = Outage::default();
         loop {
             let batch = std::mem::take(&mut *self.waiting.lock());
             if batch.is_empty() {
@@ -145,19 +148,23 @@ impl AlterPartitionQueue {
             let request = batch.values().map(Waiting::to_request).collect();
             match channel.alter_partitions(request).await {
                 Ok(answers) => {
-                    failures = 0;
+                    outage.end();
+                    let refused = answers
+                        .iter()
+                        .filter(|answer| answer.result.is_err())
+                        .count();
+                    tracing::info!(
+                        changed = answers.len() - refused,
+                        refused,
+                        "the controller answered changes of in-sync replicas"
+                    );
                     if self.on_answers(batch, answers) {
                         tokio::time::sleep(RETRY_BACKOFF).await;
                     }
                 }
                 Err(error) => {
-                    failures += 1;
-                    let partitions = batch.len();
-                    if failures == 1 {
-                        tracing::warn!(%error, partitions, "the controller does not answer a change of in-sync replicas, trying again");
-                    } else {
-                        tracing::debug!(%error, partitions, failures, "the controller does not answer a change of in-sync replicas");
-                    }
+                    let level = outage.on_failure(clock::now());
+                    log_at!(level, %error, partitions = batch.len(), "the controller does not answer a change of in-sync replicas, trying again");
                     self.put_back(batch.into_values());
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }

@@ -12,6 +12,7 @@ pub mod leader_endpoint;
 pub mod low_watermark_wait;
 pub mod metrics;
 pub mod offset_watch;
+pub mod outage;
 pub mod partition;
 pub mod read;
 pub mod replica_manager;

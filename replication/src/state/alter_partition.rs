@@ -60,6 +60,11 @@ pub enum ErrorAction {
 }
 
 impl AlterPartitionError {
+    /// Whether it only says that the controller's metadata is newer, as is usual while brokers start and stop.
+    pub(crate) fn is_overtaken(self) -> bool {
+        !matches!(self, Self::InvalidRequest | Self::Other(_))
+    }
+
     /// What a leader does about it.
     ///
     /// Rolling back is safe only where the controller says that the partition epoch of the

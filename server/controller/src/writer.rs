@@ -192,7 +192,7 @@ impl Writer {
                     reserve_due = clock::now() + RESERVE_PAUSE;
                 }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
-                    tracing::warn!("stopping without the agreement of the other controllers");
+                    tracing::info!("stopping without the agreement of the other controllers");
                     self.fail_in_flight(None);
                 }
             }

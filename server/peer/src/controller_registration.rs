@@ -4,7 +4,10 @@
 use std::time::Duration;
 
 use highwater_controller::ControllerHandle;
+use highwater_host::clock;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest as Registration;
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ControllerRegistrationRequest;
 use kafka_protocol::messages::controller_registration_request::{Feature, Listener};
@@ -27,6 +30,7 @@ pub async fn keep_registered(
     let request = request(&registration);
     let mut active = controller.active_controller();
     let mut backoff = FIRST_BACKOFF;
+    let mut outage = Outage::default();
     loop {
         let is_known = active.borrow_and_update().is_some();
         let is_due = is_known && !is_registered(&controller, &registration);
@@ -46,12 +50,14 @@ pub async fn keep_registered(
         };
         let Some(reason) = failure else {
             backoff = FIRST_BACKOFF;
+            outage.end();
             if active.changed().await.is_err() {
                 return;
             }
             continue;
         };
-        tracing::warn!(reason, "this controller is not registered yet");
+        let level = outage.on_failure(clock::now());
+        log_at!(level, reason, "this controller is not registered yet");
         tokio::time::sleep(backoff).await;
         backoff = (backoff * 2).min(MAX_BACKOFF);
     }

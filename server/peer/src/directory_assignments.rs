@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_controller::ControllerHandle;
+use highwater_host::clock;
 use highwater_replication::cluster::assign_dirs::DirectoryAssignment;
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::assign_replicas_to_dirs_request::{
@@ -45,7 +48,15 @@ pub async fn send_assignments(
     let mut epochs = controller.watch_broker_epoch();
     // The sender lives as long as the handle.
     let _ = epochs.wait_for(|epoch| epoch.0 >= 0).await;
-    while !report(&replicas.wanted_assignments(), controller, channel).await {
+    let mut outage = Outage::default();
+    while !report(
+        &replicas.wanted_assignments(),
+        controller,
+        channel,
+        &mut outage,
+    )
+    .await
+    {
         // A change or the time, whichever is first.
         let _ = timeout(RETRY_BACKOFF, replicas.context().places_changed()).await;
     }
@@ -56,13 +67,15 @@ async fn report(
     wanted: &[DirectoryAssignment],
     controller: &ControllerHandle,
     channel: &ControllerChannel,
+    outage: &mut Outage,
 ) -> bool {
     for assignments in wanted.chunks(MAX_ASSIGNMENTS) {
         let request = request(controller, assignments);
         let response = match channel.call(&request).await {
             Ok(response) => response,
             Err(error) => {
-                tracing::warn!(%error, "cannot send the directories of replicas to the controller, retrying");
+                let level = outage.on_failure(clock::now());
+                log_at!(level, %error, "cannot send the directories of replicas to the controller, retrying");
                 return false;
             }
         };

@@ -45,7 +45,7 @@ struct Arguments {
     #[arg(long, conflicts_with_all = FOR_MANY_SEEDS)]
     seed: Option<u64>,
     /// With --seed: what the story shows, such as `warn,simulation::faults=info` or `info,highwater_replication=debug`
-    #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS, default_value = "info,openraft=off")]
+    #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS, default_value = "info,openraft=off,highwater_replication::runtime::partition=debug")]
     log: Targets,
     /// With --seed: put the nodes' disks into this empty folder and keep them
     #[arg(long, requires = "seed", conflicts_with_all = FOR_MANY_SEEDS)]

@@ -245,7 +245,7 @@ impl Fetcher {
     fn fence(&self, answered: &Answered) {
         let topic_partition = answered.partition.topic_partition();
         let leader_epoch = answered.sent.leader_epoch;
-        tracing::info!(%topic_partition, leader = %self.leader, %leader_epoch, "the leader knows a newer leader epoch, waiting for the metadata");
+        tracing::debug!(%topic_partition, leader = %self.leader, %leader_epoch, "the leader knows a newer leader epoch, waiting for the metadata");
         self.update(answered, FollowerState::on_failed);
     }
 

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::task;
+use highwater_host::{clock, task};
 use highwater_storage::{BrokerEpoch, BrokerId, StorageError};
 
 use super::followed::{FollowedPartitions, key_of};
 use super::session::{FetchSession, Wanted};
+use crate::log_at;
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError,
 };
+use crate::runtime::outage::Outage;
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::FollowerState;
 
@@ -37,6 +39,7 @@ pub(super) struct Fetcher {
     pub(super) on_storage_error: StorageErrorHandler,
     /// Fetches in a row that had no answer.
     failures: u32,
+    outage: Outage,
 }
 
 /// How a fetch ended.
@@ -63,6 +66,7 @@ impl Fetcher {
             session: FetchSession::default(),
             on_storage_error,
             failures: 0,
+            outage: Outage::default(),
         }
     }
 
@@ -84,6 +88,7 @@ impl Fetcher {
             match self.fetch(request, additions).await {
                 Outcome::Answered(response) => {
                     self.failures = 0;
+                    self.outage.end();
                     self.session.on_response(response.session_id);
                     self.on_answers(response.partitions).await;
                 }
@@ -186,11 +191,8 @@ impl Fetcher {
             }
             error => {
                 self.session.on_no_response();
-                if self.failures == 1 {
-                    tracing::warn!(leader = %self.leader, %error, "a fetch has no answer");
-                } else {
-                    tracing::debug!(leader = %self.leader, %error, failures = self.failures, "a fetch has no answer");
-                }
+                let level = self.outage.on_failure(clock::now());
+                log_at!(level, leader = %self.leader, %error, failures = self.failures, "a fetch has no answer");
             }
         }
         let longest = self.context.settings().replica_fetch_backoff_ms.max(0);

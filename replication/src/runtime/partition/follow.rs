@@ -188,7 +188,13 @@ impl Partition {
             ..
         } = self.offsets();
         let topic_partition = &self.topic_partition;
-        tracing::info!(%topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
+        // After most changes of the leader only an epoch without records goes.
+        let level = if offset < log_end_offset {
+            tracing::Level::INFO
+        } else {
+            tracing::Level::DEBUG
+        };
+        crate::log_at!(level, %topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
         self.context.metrics().truncations.add(1);
         Ok(self.log.truncate_to(offset)?)
     }

@@ -344,10 +344,14 @@ impl Partition {
             let (partition_epoch, isr) = (leader.partition_epoch(), leader.isr().committed());
             match (outcome, error) {
                 (ProposalOutcome::Committed, _) => {
-                    tracing::info!(%topic_partition, %partition_epoch, ?isr, "in-sync replicas changed");
+                    tracing::debug!(%topic_partition, %partition_epoch, ?isr, "in-sync replicas changed");
                 }
                 (ProposalOutcome::Ignored, _) => {
                     tracing::debug!(%topic_partition, ?proposal, ?error, "ignoring a late answer about in-sync replicas");
+                }
+                (outcome, Some(error)) if error.is_overtaken() => {
+                    metrics.failed_isr_updates.add(1);
+                    tracing::debug!(%topic_partition, %error, ?outcome, ?proposal, "a change of in-sync replicas was overtaken by another change");
                 }
                 (outcome, Some(error)) => {
                     metrics.failed_isr_updates.add(1);
@@ -430,7 +434,7 @@ impl Partition {
         let (leader_epoch, partition_epoch) = (leader.leader_epoch(), leader.partition_epoch());
         match isr.candidate() {
             Some(candidate) => {
-                tracing::info!(%topic_partition, %candidate, isr = ?isr.committed(), %leader_epoch, %partition_epoch, high_watermark, "expanding the in-sync replicas");
+                tracing::debug!(%topic_partition, %candidate, isr = ?isr.committed(), %leader_epoch, %partition_epoch, high_watermark, "expanding the in-sync replicas");
             }
             None => {
                 let followers = leader.followers();

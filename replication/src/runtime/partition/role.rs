@@ -219,7 +219,7 @@ impl Partition {
                     let topic_partition = &self.topic_partition;
                     let (leader_epoch, isr) = (next.leader_epoch, &next.isr);
                     let log_end_offset = offsets.log_end_offset;
-                    tracing::info!(%topic_partition, %leader_epoch, log_end_offset, high_watermark = offsets.high_watermark, ?isr, was_leader, "leading");
+                    tracing::debug!(%topic_partition, %leader_epoch, log_end_offset, high_watermark = offsets.high_watermark, ?isr, was_leader, "leading");
                 }
                 if let Some((epoch, offset)) = effects.epoch_start
                     && let Err(error) = self.log.assign_epoch_start(epoch, offset)
@@ -247,10 +247,10 @@ impl Partition {
                     let high_watermark = offsets.high_watermark;
                     match leader {
                         Some(leader) => {
-                            tracing::info!(%topic_partition, %leader_epoch, %leader, log_end_offset, high_watermark, was_leader, "following");
+                            tracing::debug!(%topic_partition, %leader_epoch, %leader, log_end_offset, high_watermark, was_leader, "following");
                         }
                         None => {
-                            tracing::warn!(%topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader, "nobody leads: waiting for a replica that has all committed records");
+                            tracing::debug!(%topic_partition, %leader_epoch, isr = ?next.isr, log_end_offset, high_watermark, was_leader, "nobody leads: waiting for a replica that has all committed records");
                         }
                     }
                 }

@@ -9,7 +9,7 @@ use highwater_host::clock;
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
-use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
+use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState, LifecycleEnded};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
@@ -17,6 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 use uuid::Uuid;
 
+use super::leadership_log;
 use super::start_error::StartError;
 use super::wiring::BrokerRegistration;
 use crate::node::Broker;
@@ -124,6 +125,10 @@ impl Membership {
             replicas.context().places_changed().await;
             tell_directories(replicas, controller, channel).await;
         });
+        // One session for the controller to miss a broker, and one for that broker to come back.
+        let patience = 2 * session_timeout(config);
+        self.tasks
+            .spawn(leadership_log::run(broker.controller.clone(), patience));
         self.lifecycle.until_running().await
     }
 
@@ -136,15 +141,19 @@ impl Membership {
         let let_go = self
             .lifecycle
             .controlled_shutdown(CONTROLLED_SHUTDOWN_TIMEOUT);
-        let was_let_go = tokio::select! {
-            was_let_go = let_go => was_let_go,
-            () = no_controller(broker) => false,
+        let has_session = || *self.lifecycle.session_end().borrow() > Some(clock::now());
+        let (was_let_go, has_controller) = tokio::select! {
+            was_let_go = let_go => (was_let_go, has_session()),
+            () = no_controller(broker) => (false, false),
         };
-        match was_let_go {
-            true => tracing::info!("other brokers lead what this one led"),
-            false => tracing::warn!(
-                "stopping although no controller has moved away what this broker leads"
-            ),
+        if was_let_go {
+            tracing::info!("other brokers lead what this one led");
+        } else if has_controller {
+            tracing::warn!("stopping although no controller has moved away what this broker leads");
+        } else {
+            tracing::info!(
+                "no controller answers, as when the whole cluster stops: nothing is handed over"
+            );
         }
     }
 
@@ -216,7 +225,8 @@ async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
         let end = session_end.borrow_and_update().unwrap_or(now);
         broker.replicas.context().set_session_end(end);
         let is_expired = end <= now;
-        if is_expired != was_expired {
+        // A controlled shutdown ends with being fenced.
+        if is_expired != was_expired && *lifecycle.state().borrow() == BrokerState::Running {
             was_expired = is_expired;
             match is_expired {
                 true => tracing::warn!(

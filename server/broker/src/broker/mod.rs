@@ -1,6 +1,7 @@
 //! Starts the parts of a node in order and stops them in reverse.
 
 mod background;
+mod leadership_log;
 mod membership;
 mod metadata_source;
 mod pages;

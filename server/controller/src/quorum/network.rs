@@ -11,6 +11,8 @@ use highwater_config::QuorumVoter;
 use highwater_host::clock;
 use highwater_host::clock::now_ms;
 use highwater_host::net::{self, Stream};
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
@@ -60,19 +62,25 @@ impl QuorumNetwork {
 
 /// Which controllers answer, so that the log reports it once when it changes. None is known at first.
 #[derive(Clone, Default)]
-pub(super) struct Reachable(Arc<Mutex<BTreeMap<u64, bool>>>);
+pub(super) struct Reachable(Arc<Mutex<BTreeMap<u64, Outage>>>);
 
 impl Reachable {
+    /// Only leaders and candidates ask, so a failure says nothing about the time long after it.
+    const FORGET_AFTER: Duration = Duration::from_secs(10);
+
     fn note(&self, target: u64, failure: Option<&io::Error>) {
-        let is_reachable = failure.is_none();
-        if self.0.lock().insert(target, is_reachable) == Some(is_reachable) {
-            return;
-        }
-        match failure {
-            None => tracing::info!(controller = target, "controller answers"),
-            Some(error) => {
-                tracing::warn!(controller = target, %error, "controller does not answer")
-            }
+        let mut outages = self.0.lock();
+        let is_new = !outages.contains_key(&target);
+        let outage = outages.entry(target).or_default();
+        if let Some(error) = failure {
+            let now = clock::now();
+            outage.expire(Self::FORGET_AFTER, now);
+            let level = outage.on_failure(now);
+            drop(outages);
+            log_at!(level, controller = target, %error, "controller does not answer");
+        } else if outage.end() || is_new {
+            drop(outages);
+            tracing::info!(controller = target, "controller answers");
         }
     }
 }

@@ -108,7 +108,7 @@ impl Shard {
         let count = groups.groups().count();
         if count > 0 {
             let partition = self.partition;
-            tracing::info!(
+            tracing::debug!(
                 partition,
                 groups = count,
                 "loaded groups of an offsets partition"

@@ -9,6 +9,8 @@ use highwater_controller::ControllerHandle;
 use highwater_host::clock;
 use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, encode_reports};
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
 use kafka_protocol::ResponseError;
@@ -59,6 +61,8 @@ enum Outcome {
     Heartbeat(HeartbeatAnswer),
     /// The controller knows this run of the broker no more.
     Stale(Arc<str>),
+    /// A refusal that waiting does not cure.
+    Refused(Arc<str>),
     Failed(Arc<str>),
 }
 
@@ -217,6 +221,7 @@ impl BrokerLifecycle {
         controller: ControllerHandle,
     ) {
         let mut offset = controller.publisher().published_offset();
+        let mut outage = Outage::default();
         let mut in_flight: Option<BoxFuture<'static, Outcome>> = None;
         loop {
             let published = *offset.borrow_and_update();
@@ -270,7 +275,7 @@ impl BrokerLifecycle {
             tokio::select! {
                 outcome = outcome => {
                     in_flight = None;
-                    self.on_outcome(outcome, &controller);
+                    self.on_outcome(outcome, &controller, &mut outage);
                 }
                 () = due => {}
                 () = self.wake.notified() => {}
@@ -280,7 +285,10 @@ impl BrokerLifecycle {
         }
     }
 
-    fn on_outcome(&self, outcome: Outcome, controller: &ControllerHandle) {
+    fn on_outcome(&self, outcome: Outcome, controller: &ControllerHandle, outage: &mut Outage) {
+        if !matches!(outcome, Outcome::Failed(_)) {
+            outage.end();
+        }
         match outcome {
             Outcome::Registered(broker_epoch) => {
                 tracing::info!(broker_epoch, "registered with the controller");
@@ -299,6 +307,16 @@ impl BrokerLifecycle {
                 self.update(Lifecycle::on_stale_epoch);
             }
             Outcome::Failed(reason) => {
+                let level = outage.on_failure(clock::now());
+                log_at!(
+                    level,
+                    reason = &*reason,
+                    "a registration or heartbeat failed"
+                );
+                *self.refusal.lock() = reason;
+                self.update(Lifecycle::on_failure);
+            }
+            Outcome::Refused(reason) => {
                 tracing::warn!(reason = &*reason, "a registration or heartbeat failed");
                 *self.refusal.lock() = reason;
                 self.update(Lifecycle::on_failure);
@@ -314,10 +332,22 @@ fn refused(api: &str, error_code: i16) -> Arc<str> {
     format!("{api} was refused: {error}").into()
 }
 
+fn failed(reason: Arc<str>, error_code: i16) -> Outcome {
+    match ResponseError::try_from_code(error_code) {
+        // After a restart the session of the last run may not be over yet.
+        Some(ResponseError::DuplicateBrokerRegistration) => Outcome::Failed(reason),
+        Some(error) if error.is_retriable() => Outcome::Failed(reason),
+        _ => Outcome::Refused(reason),
+    }
+}
+
 fn registered(response: Result<BrokerRegistrationResponse, ChannelError>) -> Outcome {
     match response {
         Ok(response) if response.error_code == 0 => Outcome::Registered(response.broker_epoch),
-        Ok(response) => Outcome::Failed(refused("the registration", response.error_code)),
+        Ok(response) => failed(
+            refused("the registration", response.error_code),
+            response.error_code,
+        ),
         Err(error) => Outcome::Failed(error.to_string().into()),
     }
 }
@@ -333,7 +363,7 @@ fn answered(response: Result<BrokerHeartbeatResponse, ChannelError>) -> Outcome 
             let reason = refused("the heartbeat", response.error_code);
             match response.error_code == ResponseError::StaleBrokerEpoch.code() {
                 true => Outcome::Stale(reason),
-                false => Outcome::Failed(reason),
+                false => failed(reason, response.error_code),
             }
         }
         Err(error) => Outcome::Failed(error.to_string().into()),

@@ -220,7 +220,9 @@ impl World {
         let logs = self.logs.clone();
         // A line that nobody has time for is left out.
         let on_log = move |line: &str| drop(logs.try_send((node, line.to_owned())));
-        let log = ["--log", "info", "--log-format", "json"];
+        // The narrator reads the lines about single partitions.
+        let filter = "info,highwater_replication::runtime::partition=debug";
+        let log = ["--log", filter, "--log-format", "json"];
         let started = Node::start(&plan, &self.cluster_id, &log, on_log, &self.node_events)?;
         nodes.running.insert(node, started);
         drop(nodes);

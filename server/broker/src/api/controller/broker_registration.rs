@@ -8,6 +8,7 @@ use highwater_replication::cluster::records::{Endpoint, FeatureRange};
 use highwater_replication::cluster::registration::{self, register_broker};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use tokio::sync::oneshot;
 
@@ -31,7 +32,10 @@ pub(super) async fn handle(
         }
         Err((error, text)) => {
             ctx.count_error(error);
-            tracing::info!(broker_id = id.0, ?error, reason = text.as_deref(), peer = %ctx.peer, "refused to register a broker");
+            // Brokers ask around until one controller is active.
+            if error != ResponseError::NotController {
+                tracing::info!(broker_id = id.0, ?error, reason = text.as_deref(), peer = %ctx.peer, "refused to register a broker");
+            }
             BrokerRegistrationResponse::default()
                 .with_broker_epoch(-1)
                 .with_error_code(error.code())

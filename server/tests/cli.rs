@@ -2,6 +2,8 @@
 
 #[path = "cli/arguments.rs"]
 mod arguments;
+#[path = "cli/directories.rs"]
+mod directories;
 #[path = "cli/process.rs"]
 mod process;
 #[path = "cli/quiet.rs"]

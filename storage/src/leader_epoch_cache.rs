@@ -68,15 +68,28 @@ impl LeaderEpochCache {
 
     fn write(&mut self, durability: Durability) -> Result<(), StorageError> {
         self.file_is_stale = true;
-        let entries: Vec<_> = self
-            .entries
-            .iter()
-            .map(|entry| (entry.epoch, entry.start_offset))
-            .collect();
-        write_leader_epochs(&self.partition_dir, &entries, durability)?;
+        self.write_in(&self.partition_dir, durability)?;
         self.file_is_stale = false;
         self.file_is_unsynced = durability == Durability::Cached;
         Ok(())
+    }
+
+    fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
+        let entries = self
+            .entries
+            .iter()
+            .map(|entry| (entry.epoch, entry.start_offset));
+        write_leader_epochs(dir, &Vec::from_iter(entries), durability)
+    }
+
+    /// Writes the file into a directory that the log is about to move to.
+    pub(crate) fn write_copy(&self, dir: &Path) -> Result<(), StorageError> {
+        self.write_in(dir, Durability::Synced)
+    }
+
+    /// The log continues in the directory that has the [copy](Self::write_copy).
+    pub(crate) fn on_moved(&mut self, partition_dir: &Path) {
+        self.partition_dir = partition_dir.to_owned();
     }
 
     /// Whether `epoch` starting at `start_offset` would change anything.

@@ -143,6 +143,33 @@ impl LogDir {
         Ok(())
     }
 
+    /// Forces the names of the partitions' directories to disk now.
+    pub(crate) fn sync_names(&self) -> Result<(), StorageError> {
+        self.note_change();
+        self.sync_if_changed()
+            .map_err(|error| StorageError::io("flush", &self.path, error.into_source()))
+    }
+
+    /// Takes partitions out of all checkpoints.
+    pub(crate) fn forget(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
+        [
+            &self.log_start_offsets,
+            &self.recovery_points,
+            &self.cleaner_offsets,
+            &self.high_watermarks,
+        ]
+        .into_iter()
+        .try_for_each(|checkpoint| checkpoint.remove_all(partitions))
+    }
+
+    /// For logs that are gone. Entries that stay, as on a full disk, go when a log of that name comes here again.
+    pub(crate) fn forget_or_warn(&self, partitions: &[TopicPartition]) {
+        if let Err(error) = self.forget(partitions) {
+            tracing::warn!(%error, "cannot take partitions out of the checkpoints");
+            self.note_error(&error);
+        }
+    }
+
     /// From now on `listener` is told of logs that fail; only the first one is.
     pub(crate) fn watch_failures(&self, listener: FailureListener) {
         let _ = self.failure_listener.set(listener);

@@ -78,6 +78,7 @@ broker_config! {
     max_connections_per_ip: i32 = "max.connections.per.ip",
 
     num_recovery_threads_per_data_dir: i32 = "num.recovery.threads.per.data.dir",
+    log_dir_failure_timeout_ms: i64 = "log.dir.failure.timeout.ms",
     log_initial_task_delay_ms: i64 = "log.initial.task.delay.ms",
     log_retention_check_interval_ms: i64 = "log.retention.check.interval.ms",
     log_flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms",
@@ -113,6 +114,7 @@ broker_config! {
     socket_connection_setup_timeout_ms: i64 = "socket.connection.setup.timeout.ms",
     leader_replication_throttled_rate: i64 = "leader.replication.throttled.rate",
     follower_replication_throttled_rate: i64 = "follower.replication.throttled.rate",
+    replica_alter_log_dirs_io_max_bytes_per_second: i64 = "replica.alter.log.dirs.io.max.bytes.per.second",
     replication_quota_window_num: i32 = "replication.quota.window.num",
     replication_quota_window_size_seconds: i32 = "replication.quota.window.size.seconds",
     replica_high_watermark_checkpoint_interval_ms: i64 = "replica.high.watermark.checkpoint.interval.ms",
@@ -144,6 +146,7 @@ broker_config! {
     unclean_leader_election_interval_ms: i64 = "unclean.leader.election.interval.ms",
     unclean_recovery_timeout_ms: i64 = "unclean.recovery.timeout.ms",
 
+    metadata_log_dir: Option<String> = "metadata.log.dir",
     metadata_log_segment_bytes: i32 = "metadata.log.segment.bytes",
     metadata_log_segment_ms: i64 = "metadata.log.segment.ms",
     metadata_log_max_record_bytes_between_snapshots: i64 = "metadata.log.max.record.bytes.between.snapshots",
@@ -181,7 +184,6 @@ impl BrokerConfig {
         let quorum = QuorumConfig::from_layers(layers)?;
         check_times(layers)?;
         let log_dirs = log_dirs(layers)?;
-        check_metadata_log_dir(layers, &log_dirs)?;
         let derived = Derived {
             listeners: listeners(layers, &quorum)?,
             quorum,
@@ -308,20 +310,6 @@ fn log_dirs(layers: &Layers<'_>) -> Result<Vec<PathBuf>, ConfigError> {
         ));
     }
     Ok(dirs.into_iter().map(PathBuf::from).collect())
-}
-
-/// The metadata log is in the first data directory; another place is not served yet.
-fn check_metadata_log_dir(layers: &Layers<'_>, log_dirs: &[PathBuf]) -> Result<(), ConfigError> {
-    const KEY: &str = "metadata.log.dir";
-    match layers
-        .get::<Option<String>>(KEY)?
-        .filter(|dir| !dir.is_empty())
-    {
-        Some(dir) if log_dirs.first() != Some(&PathBuf::from(&dir)) => Err(
-            ConfigError::not_supported(KEY, &dir, "the metadata log lies in the first of log.dirs"),
-        ),
-        _ => Ok(()),
-    }
 }
 
 fn connection_overrides(layers: &Layers<'_>) -> Result<BTreeMap<IpAddr, i32>, ConfigError> {

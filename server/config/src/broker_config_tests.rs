@@ -25,7 +25,7 @@ fn the_defaults_are_those_of_a_single_node_on_loopback() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 16] = [
+    const READ_BY_HAND: [&str; 15] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -39,7 +39,6 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "log.dir",
         "log.dirs",
         "max.connections.per.ip.overrides",
-        "metadata.log.dir",
         "process.roles",
         "security.inter.broker.protocol",
     ];
@@ -231,7 +230,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 13] = [
+    const FOLLOWED_BY_A_PART: [&str; 14] = [
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
         "listener.security.protocol.map",
@@ -245,6 +244,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "num.recovery.threads.per.data.dir",
         "num.replica.fetchers",
         "producer.id.expiration.ms",
+        "replica.alter.log.dirs.io.max.bytes.per.second",
     ];
     let synonyms: Vec<&str> = highwater_storage::TOPIC_CONFIG_KEYS
         .iter()
@@ -286,14 +286,13 @@ fn the_configuration_that_apache_kafka_ships_is_taken_as_it_is() {
 }
 
 #[test]
-fn the_metadata_log_lies_in_the_first_data_directory() {
-    let dirs = ("log.dirs", "/a,/b");
-    assert!(config(&[dirs, ("metadata.log.dir", "/a")]).is_ok());
-    let error = config(&[dirs, ("metadata.log.dir", "/b")]).expect_err("another place");
-    assert!(
-        error.contains("the metadata log lies in the first of log.dirs"),
-        "{error}"
-    );
+fn the_metadata_log_may_be_in_any_directory() {
+    for (value, dir, dir_count) in [("", "/a", 2), ("/b/", "/b", 2), ("/m", "/m", 3)] {
+        let config = config(&[("log.dirs", "/a,/b"), ("metadata.log.dir", value)]);
+        let settings = config.expect("valid").log_manager();
+        assert!(settings.is_metadata_dir(dir.as_ref()), "{value}");
+        assert_eq!(settings.all_dirs().len(), dir_count, "{value}");
+    }
 }
 
 #[test]

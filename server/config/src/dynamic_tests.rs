@@ -97,7 +97,7 @@ fn changes_are_judged_as_kafka_judges_them() {
     assert!(validate(all, "min.insync.replicas", "0").is_err());
     let rate = "leader.replication.throttled.rate";
     assert_eq!(validate(DynamicScope::Broker, rate, "5"), Ok(()));
-    let unsupported = "replica.alter.log.dirs.io.max.bytes.per.second";
+    let unsupported = "cordoned.log.dirs";
     let set = validate(DynamicScope::Broker, unsupported, "5");
     assert!(set.is_err_and(|error| error.contains("not supported yet")));
     let taken_away = config.validate(

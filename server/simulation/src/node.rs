@@ -63,7 +63,7 @@ impl Node {
     ) -> Self {
         let mut node = Self {
             plan,
-            disk: Disk::new(PathBuf::from(format!("node{}", plan.id)), rng()),
+            disk: Disk::new(plan.disk_root(), rng()),
             settings: common,
             network,
             observer,
@@ -80,7 +80,7 @@ impl Node {
     }
 
     pub(crate) fn log_dirs(&self) -> impl Iterator<Item = PathBuf> {
-        (0..self.plan.log_dirs).map(|index| self.disk.root().join(format!("data{index}")))
+        (0..self.plan.log_dirs).map(|index| self.plan.log_dir(index))
     }
 
     pub(crate) fn start(self: &Arc<Self>) {

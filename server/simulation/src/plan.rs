@@ -1,6 +1,7 @@
 //! The shape of a seed's cluster.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 use fastrand::Rng;
 
@@ -26,6 +27,17 @@ pub(crate) struct NodePlan {
 pub(crate) struct Plan {
     pub(crate) seed: u64,
     pub(crate) nodes: Vec<NodePlan>,
+}
+
+impl NodePlan {
+    /// Relative to the working directory.
+    pub(crate) fn disk_root(self) -> PathBuf {
+        format!("node{}", self.id).into()
+    }
+
+    pub(crate) fn log_dir(self, index: usize) -> PathBuf {
+        self.disk_root().join(format!("data{index}"))
+    }
 }
 
 impl Plan {

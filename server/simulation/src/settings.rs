@@ -47,6 +47,10 @@ const CHOICES: &[(&str, &[i64])] = &[
     ("log.cleaner.backoff.ms", &[1000, 3000]),
     ("log.cleaner.dedupe.buffer.size", &[1 << 20]),
     ("log.cleaner.io.max.bytes.per.second", &[2000, 1 << 30]),
+    (
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+        &[3000, 1 << 30],
+    ),
     ("group.min.session.timeout.ms", &[1000]),
     ("offsets.topic.num.partitions", &[2]),
     ("offsets.topic.replication.factor", &[3]),

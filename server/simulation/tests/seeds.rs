@@ -39,6 +39,7 @@ fn no_seed_breaks_an_invariant() {
         "produce",
         "commit offset",
         "reassign",
+        "move replica",
         "power cut",
         "full disk",
         "emptied disk",

@@ -8,7 +8,7 @@ use highwater_host::fs;
 use super::file::{Durability, counted_lines, read_text, write_atomically};
 use crate::errors::StorageError;
 
-const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 
 /// Reads epochs and their start offsets, in the order they are written. No file means none.
 pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>, StorageError> {

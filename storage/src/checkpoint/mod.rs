@@ -10,7 +10,9 @@ mod partition_metadata;
 
 pub(crate) use clean_shutdown::CleanShutdownMark;
 pub(crate) use file::Durability;
-pub(crate) use leader_epochs::{read_leader_epochs, sync_leader_epochs, write_leader_epochs};
+pub(crate) use leader_epochs::{
+    LEADER_EPOCH_CHECKPOINT, read_leader_epochs, sync_leader_epochs, write_leader_epochs,
+};
 pub use meta_properties::MetaProperties;
 pub(crate) use offset_checkpoint::{
     CLEANER_OFFSET_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT, OffsetCheckpoint,

@@ -50,22 +50,6 @@ impl OffsetCheckpoint {
         })
     }
 
-    /// Whether the disk returns all checkpoints of a log directory, damaged or not.
-    pub(crate) fn check_readable(dir: &Path) -> Result<(), StorageError> {
-        let names = [
-            RECOVERY_POINT_CHECKPOINT,
-            REPLICATION_OFFSET_CHECKPOINT,
-            LOG_START_OFFSET_CHECKPOINT,
-            CLEANER_OFFSET_CHECKPOINT,
-        ];
-        names
-            .into_iter()
-            .try_for_each(|name| match read_text(&dir.join(name)) {
-                Ok(_) | Err(StorageError::Corrupt { .. }) => Ok(()),
-                Err(error) => Err(error),
-            })
-    }
-
     /// The partition's offset in the file.
     pub(crate) fn get(&self, topic_partition: &TopicPartition) -> Option<i64> {
         self.offsets.lock().get(topic_partition).copied()
@@ -112,11 +96,21 @@ impl OffsetCheckpoint {
 
     /// Takes a partition out of the file.
     pub(crate) fn remove(&self, topic_partition: &TopicPartition) -> Result<(), StorageError> {
-        if self.get(topic_partition).is_none() {
+        self.remove_all(std::slice::from_ref(topic_partition))
+    }
+
+    /// Takes partitions out of the file, with one write.
+    pub(crate) fn remove_all(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
+        if partitions
+            .iter()
+            .all(|partition| self.get(partition).is_none())
+        {
             return Ok(());
         }
         self.change(|known| {
-            known.remove(topic_partition);
+            for partition in partitions {
+                known.remove(partition);
+            }
         })
     }
 
@@ -247,6 +241,5 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::create_dir(dir.path().join(LOG_START_OFFSET_CHECKPOINT)).expect("created");
         assert!(OffsetCheckpoint::open(dir.path(), LOG_START_OFFSET_CHECKPOINT).is_err());
-        assert!(OffsetCheckpoint::check_readable(dir.path()).is_err());
     }
 }

@@ -227,7 +227,7 @@ impl Log {
         }
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
-            self.log_dir.note_error(error);
+            self.location().log_dir.note_error(error);
             writer.tail_is_dirty = active.truncate_unpublished().is_err();
         })
     }

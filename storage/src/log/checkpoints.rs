@@ -13,10 +13,12 @@ impl Log {
         // In memory first, or a periodic checkpoint could write the old value again.
         self.recovery_point.fetch_min(end_offset, Ordering::AcqRel);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
-        self.log_dir
+        self.location()
+            .log_dir
             .recovery_points
             .lower(&self.topic_partition, end_offset)?;
-        self.log_dir
+        self.location()
+            .log_dir
             .high_watermarks
             .lower(&self.topic_partition, end_offset)
     }
@@ -24,7 +26,7 @@ impl Log {
     /// Flushes below `offset` and makes the checkpointed recovery point at least that. Needs the rewriting lock.
     pub(super) fn checkpoint_flushed_below(&self, offset: i64) -> Result<(), StorageError> {
         self.flush_below(offset)?;
-        let checkpoint = &self.log_dir.recovery_points;
+        let checkpoint = &self.location().log_dir.recovery_points;
         if checkpoint.get(&self.topic_partition) >= Some(offset) {
             return Ok(());
         }
@@ -34,20 +36,26 @@ impl Log {
     /// Writes the current log start offset to its checkpoint.
     pub(super) fn checkpoint_log_start_offset(&self) -> Result<(), StorageError> {
         let mut result = Ok(());
-        self.log_dir.log_start_offsets.change(|offsets| {
-            // The entry of a deleted log would apply to the next one of its name.
-            result = self.check_open();
-            if result.is_ok() {
-                offsets.insert(self.topic_partition.clone(), self.log_start_offset());
-            }
-        })?;
+        self.location()
+            .log_dir
+            .log_start_offsets
+            .change(|offsets| {
+                // The entry of a deleted log would apply to the next one of its name.
+                result = self.check_open();
+                if result.is_ok() {
+                    offsets.insert(self.topic_partition.clone(), self.log_start_offset());
+                }
+            })?;
         result
     }
 
     /// Drops a cleaner checkpoint beyond the start of the active segment, which compaction never reaches. The log has
     /// lost records since it was written, and it is not known from which offset on.
     pub(super) fn check_cleaner_checkpoint(&self) {
-        let (topic_partition, checkpoint) = (&self.topic_partition, &self.log_dir.cleaner_offsets);
+        let (topic_partition, checkpoint) = (
+            &self.topic_partition,
+            &self.location().log_dir.cleaner_offsets,
+        );
         if let Some(offset) = checkpoint.get(topic_partition)
             && self
                 .active_segment()

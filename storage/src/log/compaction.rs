@@ -38,7 +38,12 @@ impl Log {
         let segments = self.segments.load_full();
         let first_uncleanable_offset = self.first_uncleanable_offset(&segments, &config, now_ms)?;
         let log_start_offset = self.log_start_offset();
-        let first_dirty_offset = match self.log_dir.cleaner_offsets.get(&self.topic_partition) {
+        let first_dirty_offset = match self
+            .location()
+            .log_dir
+            .cleaner_offsets
+            .get(&self.topic_partition)
+        {
             // Of an earlier life of the log, or before its start: everything counts as dirty.
             Some(offset) if offset >= log_start_offset && offset <= self.log_end_offset() => offset,
             _ => log_start_offset,
@@ -150,7 +155,8 @@ impl Log {
         // Tombstones may have filled the map before the dirty part; they are gone now.
         let end_offset = end_offset.max(dirty.first_dirty_offset);
         let _rewriting = self.lock_unless_truncated(dirty.truncations)?;
-        self.log_dir
+        self.location()
+            .log_dir
             .cleaner_offsets
             .set(&self.topic_partition, end_offset)?;
         tracing::info!(
@@ -247,7 +253,7 @@ impl Pass<'_> {
             ..self.config.clone()
         };
         let new = Segment::create_with_suffix(
-            &self.log.dir,
+            &self.log.location().dir,
             first.base_offset(),
             CLEANED_SUFFIX,
             &config,
@@ -261,7 +267,12 @@ impl Pass<'_> {
         if result.is_err() && self.log.failure().is_none() {
             for kind in LOG_FIRST {
                 let name = file_name(first.base_offset(), kind);
-                let _ = fs::remove_file(self.log.dir.join(format!("{name}{CLEANED_SUFFIX}")));
+                let _ = fs::remove_file(
+                    self.log
+                        .location()
+                        .dir
+                        .join(format!("{name}{CLEANED_SUFFIX}")),
+                );
             }
         }
         result
@@ -301,6 +312,7 @@ impl Pass<'_> {
         }
         // After an error the new files go, and the old ones are as they were.
         self.log
+            .location()
             .log_dir
             .disk()
             .sync(new)

@@ -84,7 +84,7 @@ impl Log {
         if self.is_topic_id_synced.load(Ordering::Acquire) || self.topic_id().is_none() {
             return Ok(());
         }
-        let path = self.dir.join(PARTITION_METADATA);
+        let path = self.location().dir.join(PARTITION_METADATA);
         let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
         self.on_synced(&path, unless_absent(sync()))?;
         self.is_topic_id_synced.store(true, Ordering::Release);
@@ -93,14 +93,26 @@ impl Log {
 
     /// Forces a segment to disk.
     pub(super) fn sync(&self, segment: &Segment) -> Result<(), StorageError> {
-        self.on_synced(&segment.path(), self.log_dir.disk().sync(segment))
+        self.on_synced(
+            &segment.path(),
+            self.location().log_dir.disk().sync(segment),
+        )
     }
 
     /// Forces the names in the partition's directory to disk, and its own name and topic id if they are new.
     pub(super) fn sync_dir(&self) -> Result<(), StorageError> {
         self.sync_topic_id()?;
-        self.on_synced(&self.dir, self.log_dir.disk().sync_dir(&self.dir))?;
-        self.on_synced(self.log_dir.path(), self.log_dir.sync_if_changed())
+        self.on_synced(
+            &self.location().dir,
+            self.location()
+                .log_dir
+                .disk()
+                .sync_dir(&self.location().dir),
+        )?;
+        self.on_synced(
+            self.location().log_dir.path(),
+            self.location().log_dir.sync_if_changed(),
+        )
     }
 
     /// If the system tried to sync and failed, nobody knows what is on disk and no later success would tell: the log
@@ -121,7 +133,7 @@ impl Log {
                 error
             }
         };
-        self.log_dir.note_error(&error);
+        self.location().log_dir.note_error(&error);
         Err(error)
     }
 

@@ -54,10 +54,7 @@ impl Listing {
                 listing.swapped_logs.insert(base_offset);
             } else if let Some(base_offset) = base_offset_of(name, ".txnindex.swap") {
                 listing.swapped_txn_indexes.insert(base_offset);
-            } else if [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"]
-                .iter()
-                .any(|suffix| name.ends_with(suffix))
-            {
+            } else if is_temporary(name) {
                 listing.leftovers.push(name.to_owned());
             }
         }
@@ -183,6 +180,13 @@ fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
         position += header.size_in_bytes() as u64;
     }
     Ok(last_offset)
+}
+
+/// Whether a file is on its way into the log or out of it.
+pub(super) fn is_temporary(name: &str) -> bool {
+    [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"]
+        .iter()
+        .any(|suffix| name.ends_with(suffix))
 }
 
 /// Removes a file, if it exists.

@@ -13,6 +13,7 @@ mod compaction_types;
 mod damage;
 mod epoch_check;
 mod flush;
+mod future;
 mod holes;
 mod listing;
 mod lookup;
@@ -21,6 +22,7 @@ pub(crate) mod open;
 mod producers;
 mod read;
 mod recovery;
+mod relocate;
 mod retention;
 mod roll;
 mod roll_clock;
@@ -36,6 +38,7 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
+pub(crate) use future::FutureLog;
 pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
 use roll_clock::RollClock;
@@ -62,8 +65,8 @@ const NO_UNSTABLE_OFFSET: i64 = i64::MAX;
 #[derive(Debug)]
 pub struct Log {
     topic_partition: TopicPartition,
-    log_dir: Arc<LogDir>,
-    dir: Arc<Path>,
+    /// Changes only while the rewriting, flushing and writer locks are all held.
+    location: ArcSwap<Location>,
     topic_id: Mutex<Option<TopicId>>,
     is_topic_id_synced: AtomicBool,
     config: ArcSwap<LogConfig>,
@@ -87,6 +90,13 @@ pub struct Log {
     /// One flush at a time; those who wait find their work done.
     flushing: Mutex<()>,
     writer: Mutex<Writer>,
+}
+
+/// Where a log's files are.
+#[derive(Debug)]
+pub(crate) struct Location {
+    pub(crate) log_dir: Arc<LogDir>,
+    dir: Arc<Path>,
 }
 
 /// What only the holder of the rewriting lock may use.
@@ -119,14 +129,18 @@ impl Log {
         &self.topic_partition
     }
 
+    pub(crate) fn location(&self) -> Arc<Location> {
+        self.location.load_full()
+    }
+
     /// The partition's directory.
     pub fn dir(&self) -> PathBuf {
-        self.dir.to_path_buf()
+        self.location().dir.to_path_buf()
     }
 
     /// The log directory (one of `log.dirs`) the partition's directory lies in.
     pub fn log_dir(&self) -> PathBuf {
-        self.log_dir.path().to_owned()
+        self.location().log_dir.path().to_owned()
     }
 
     /// The id of the partition's topic, if it has been told.
@@ -153,7 +167,7 @@ impl Log {
                     0 => Durability::Cached,
                     _ => Durability::Synced,
                 };
-                write_partition_metadata(&self.dir, topic_id, durability)?;
+                write_partition_metadata(&self.location().dir, topic_id, durability)?;
                 *known = Some(topic_id);
                 Ok(())
             }
@@ -280,7 +294,7 @@ impl Log {
             .load()
             .active()
             .cloned()
-            .ok_or_else(|| StorageError::corrupt(&self.dir, "no segment"))
+            .ok_or_else(|| StorageError::corrupt(&self.location().dir, "no segment"))
     }
 
     /// Why the log is offline, if it is: forcing it to disk failed, so that what was appended may be lost, or it was
@@ -296,11 +310,11 @@ impl Log {
         let text = reason.to_string();
         if self.failure.set(reason).is_ok() {
             tracing::error!(%topic_partition, error = text, recovery_point = self.recovery_point(), "the log is offline until a restart");
-            self.log_dir.on_log_failure(topic_partition);
+            self.location().log_dir.on_log_failure(topic_partition);
         }
     }
 
-    fn check_open(&self) -> Result<(), StorageError> {
+    pub(crate) fn check_open(&self) -> Result<(), StorageError> {
         if self.is_closed.load(Ordering::Acquire) {
             Err(StorageError::Closed(self.topic_partition.clone()))
         } else {

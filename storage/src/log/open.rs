@@ -16,7 +16,7 @@ use super::listing::{Listing, remove};
 use super::producers::{Replay, aborted};
 use super::recovery::{Tail, Trust, recover_segment};
 use super::roll_clock::RollClock;
-use super::{Log, NO_UNSTABLE_OFFSET, Writer};
+use super::{Location, Log, NO_UNSTABLE_OFFSET, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::StorageError;
 use crate::index::AbortedTxn;
@@ -313,8 +313,10 @@ impl OpenLog {
         };
         let log = Log {
             topic_partition: self.topic_partition,
-            log_dir: self.log_dir,
-            dir,
+            location: ArcSwap::from_pointee(Location {
+                log_dir: self.log_dir,
+                dir,
+            }),
             topic_id: Mutex::new(topic_id),
             is_topic_id_synced: AtomicBool::new(false),
             config: ArcSwap::from_pointee(self.config),

@@ -84,7 +84,12 @@ impl Log {
             .update_map_end_offset(self.log_end_offset());
         if writer.producers.is_snapshot_due() {
             let offset = writer.producers.map_end_offset();
-            snapshot_file::write_snapshot(&self.dir, offset, &writer.producers.snapshot(), sync)?;
+            snapshot_file::write_snapshot(
+                &self.location().dir,
+                offset,
+                &writer.producers.snapshot(),
+                sync,
+            )?;
             writer.producers.on_snapshot_taken();
         }
         Ok(())
@@ -92,7 +97,7 @@ impl Log {
 
     /// Unlinks the snapshots for whose offset `is_obsolete` holds.
     pub(super) fn remove_snapshots(&self, is_obsolete: impl Fn(i64) -> bool) {
-        match snapshot_file::list_snapshots(&self.dir) {
+        match snapshot_file::list_snapshots(&self.location().dir) {
             Ok(snapshots) => {
                 for (_, path) in snapshots
                     .into_iter()

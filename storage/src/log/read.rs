@@ -59,7 +59,7 @@ impl Log {
         let records = Bytes::copy_from_slice(&read.records);
         check_intact(&read.records).map_err(|error| {
             self.fail_if_unreadable();
-            StorageError::io("read", &*self.dir, error)
+            StorageError::io("read", &*self.location().dir, error)
         })?;
         Ok(LogRead { records, ..read })
     }

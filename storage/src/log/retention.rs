@@ -21,13 +21,13 @@ impl Log {
         let start = self.log_start_offset();
         let saved = self.checkpoint_log_start_offset();
         if let Err(error) = &saved {
-            self.log_dir.note_error(error);
+            self.location().log_dir.note_error(error);
         }
-        if self.log_dir.is_full() {
+        if self.location().log_dir.is_full() {
             // Room is wanted now: for the checkpoint, and for whoever deleted the records to make some.
             let config = self.config.load_full();
             self.delete_segments(&config, 0, 0, |_, end_offset| end_offset <= start)?;
-            self.log_dir.unlink_deleted(i64::MAX);
+            self.location().log_dir.unlink_deleted(i64::MAX);
             self.checkpoint_log_start_offset()?;
         } else {
             saved?;
@@ -182,7 +182,8 @@ impl Log {
         delay_ms: i64,
     ) -> Result<(), StorageError> {
         for segment in segments {
-            self.log_dir
+            self.location()
+                .log_dir
                 .unlink_later(segment.rename_to_deleted()?, delay_ms);
         }
         Ok(())

@@ -79,7 +79,7 @@ impl Log {
     ) -> Result<Segment, StorageError> {
         let config = self.config.load_full();
         Segment::rename_files(
-            &self.dir,
+            &self.location().dir,
             base_offset,
             LOG_LAST,
             CLEANED_SUFFIX,
@@ -88,9 +88,15 @@ impl Log {
         self.sync_dir()?;
         self.discard(group, config.file_delete_delay_ms)?;
         self.sync_dir()?;
-        Segment::rename_files(&self.dir, base_offset, LOG_FIRST, SWAP_SUFFIX, "")?;
+        Segment::rename_files(
+            &self.location().dir,
+            base_offset,
+            LOG_FIRST,
+            SWAP_SUFFIX,
+            "",
+        )?;
         self.sync_dir()?;
-        Segment::open(&self.dir, base_offset, &config)
+        Segment::open(&self.location().dir, base_offset, &config)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keeps what compaction reads and writes below a rate, and ends it when the broker stops.
+//! Keeps the I/O of compaction or of moves below a rate, and ends it when the broker stops.
 
 #![allow(
     clippy::disallowed_methods,
@@ -44,6 +44,10 @@ impl Throttle {
             }),
             changed: Condvar::new(),
         }
+    }
+
+    pub(crate) fn rate(&self) -> f64 {
+        self.state.lock().bytes_per_second
     }
 
     /// Changes the limit, also for what is being waited for.

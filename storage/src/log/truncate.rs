@@ -58,7 +58,7 @@ impl Log {
     fn truncate_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         let Some(last) = segments.as_slice().get(segments.floor(offset)) else {
-            return Err(StorageError::corrupt(&*self.dir, "no segment"));
+            return Err(StorageError::corrupt(&*self.location().dir, "no segment"));
         };
         let size = last.size();
         let (end, new_end) = truncation_point(last, offset).map_err(|error| match error {
@@ -68,7 +68,8 @@ impl Log {
         last.write_pending()?;
         self.lower_checkpoints(new_end)?;
         // This segment becomes the active one, and all of that counts as dirty.
-        self.log_dir
+        self.location()
+            .log_dir
             .cleaner_offsets
             .lower(&self.topic_partition, last.base_offset())?;
         let copy = (end < size)
@@ -86,7 +87,10 @@ impl Log {
     /// Copies the segment's first `end` bytes to a temporary file.
     fn copy_prefix(&self, segment: &Segment, end: u32) -> Result<PathBuf, StorageError> {
         let name = file_name(segment.base_offset(), LOG_SUFFIX);
-        let temporary = self.dir.join(format!("{name}{TEMPORARY_SUFFIX}"));
+        let temporary = self
+            .location()
+            .dir
+            .join(format!("{name}{TEMPORARY_SUFFIX}"));
         let copy = || -> io::Result<()> {
             let to = fs::create(&temporary)?;
             let copied = fs::copy(&fs::open(segment.path())?, &to, u64::from(end))?;
@@ -160,7 +164,7 @@ impl Log {
         old.retire()?;
         fs::rename(copy, old.path())
             .map_err(|error| StorageError::io("truncate", old.path(), error))?;
-        let new = Segment::open(&self.dir, old.base_offset(), &self.config.load())?;
+        let new = Segment::open(&self.location().dir, old.base_offset(), &self.config.load())?;
         new.txn_index
             .replace(&txns)
             .map_err(|error| StorageError::io("write", new.txn_index.path(), error))?;
@@ -170,7 +174,7 @@ impl Log {
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
         let now_ms = writer.unflushed_since_ms.unwrap_or(0);
         let replay = Replay {
-            dir: &self.dir,
+            dir: &self.location().dir,
             may_have_snapshots: true,
             latest_snapshot: end_offset,
             log_start_offset: self.log_start_offset(),
@@ -196,8 +200,11 @@ impl Log {
         tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
         rewrites.truncations += 1;
         let config = self.config.load_full();
-        Segment::create_with_suffix(&self.dir, offset, TEMPORARY_SUFFIX, &config)?;
-        self.log_dir.cleaner_offsets.remove(&self.topic_partition)?;
+        Segment::create_with_suffix(&self.location().dir, offset, TEMPORARY_SUFFIX, &config)?;
+        self.location()
+            .log_dir
+            .cleaner_offsets
+            .remove(&self.topic_partition)?;
         // Whichever old segments a crash leaves, they do not end before the recovery point.
         self.lower_checkpoints(offset.min(self.log_start_offset()))?;
         let replace = || {
@@ -205,9 +212,15 @@ impl Log {
             self.discard(old.as_slice().iter().rev(), config.file_delete_delay_ms)?;
             self.remove_snapshots(|_| true);
             self.sync_dir()?;
-            Segment::rename_files(&self.dir, offset, LOG_FIRST, TEMPORARY_SUFFIX, "")?;
+            Segment::rename_files(
+                &self.location().dir,
+                offset,
+                LOG_FIRST,
+                TEMPORARY_SUFFIX,
+                "",
+            )?;
             self.sync_dir()?;
-            Segment::open(&self.dir, offset, &config)
+            Segment::open(&self.location().dir, offset, &config)
         };
         let new = Arc::new(replace().inspect_err(|error| self.set_failed(error.clone()))?);
         self.segments.store(Arc::new(SegmentList::new(vec![new])));

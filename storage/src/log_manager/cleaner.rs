@@ -23,7 +23,10 @@ impl LogManager {
         }
         let mut dirtiest = None;
         for log in self.logs() {
-            if self.uncleanable.lock().contains(log.topic_partition()) {
+            // A move would have to copy the compacted segments again.
+            if self.is_moving(log.topic_partition())
+                || self.uncleanable.lock().contains(log.topic_partition())
+            {
                 continue;
             }
             match log.dirty_range(now_ms) {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::errors::StorageError;
 
+use super::folders::{check_link, is_folder};
 use super::names::{DirName, parse_dir_name};
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 
@@ -12,7 +13,9 @@ use super::{CLUSTER_METADATA_TOPIC, LogManager};
 const SNAPSHOT_SUFFIX: &str = ".checkpoint";
 const LOG_SUFFIX: &str = ".log";
 /// What a controller syncs. After a power cut it may have all the metadata, and the segments none.
-const QUORUM_LOG: &str = "quorum-log";
+pub const QUORUM_LOG: &str = "quorum-log";
+/// The size of a [`QUORUM_LOG`] without any record.
+pub const QUORUM_LOG_HEADER_BYTES: u64 = 12;
 
 impl LogManager {
     /// Whether there is a metadata log with anything in it, a snapshot of one, or a controller's log of them.
@@ -42,8 +45,7 @@ impl LogManager {
         is_wanted: impl Fn(&DirName) -> bool,
     ) -> Result<Option<PathBuf>, StorageError> {
         for log_dir in &self.dirs {
-            let listed = find_in(log_dir.path(), suffixes, &is_wanted);
-            let found = listed.map_err(|error| StorageError::io("list", log_dir.path(), error))?;
+            let found = find_in(log_dir.path(), suffixes, &is_wanted)?;
             if found.is_some() {
                 return Ok(found);
             }
@@ -56,17 +58,23 @@ fn find_in(
     log_dir: &Path,
     suffixes: &[&str],
     is_wanted: impl Fn(&DirName) -> bool,
-) -> io::Result<Option<PathBuf>> {
-    for entry in highwater_host::fs::read_dir(log_dir)? {
-        let entry = entry?;
+) -> Result<Option<PathBuf>, StorageError> {
+    let failed = |error| StorageError::io("list", log_dir, error);
+    for entry in highwater_host::fs::read_dir(log_dir).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
         let name = entry.file_name();
         let is_wanted = name
             .to_str()
             .map(parse_dir_name)
             .as_ref()
             .is_some_and(&is_wanted);
-        if is_wanted && entry.file_type()?.is_dir() && is_filled(&entry.path(), suffixes)? {
-            return Ok(Some(entry.path()));
+        if !is_wanted || !is_folder(&entry).map_err(failed)? {
+            continue;
+        }
+        let dir = entry.path();
+        check_link(&dir)?;
+        if is_filled(&dir, suffixes).map_err(|error| StorageError::io("list", &dir, error))? {
+            return Ok(Some(dir));
         }
     }
     Ok(None)
@@ -77,7 +85,12 @@ fn is_filled(dir: &Path, suffixes: &[&str]) -> io::Result<bool> {
         let entry = entry?;
         let name = entry.file_name();
         let is_kind = |suffix: &&str| name.as_encoded_bytes().ends_with(suffix.as_bytes());
-        if suffixes.iter().any(is_kind) && entry.metadata()?.len() > 0 {
+        let empty_len = if name == QUORUM_LOG {
+            QUORUM_LOG_HEADER_BYTES
+        } else {
+            0
+        };
+        if suffixes.iter().any(is_kind) && entry.path().metadata()?.len() > empty_len {
             return Ok(true);
         }
     }

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use highwater_host::fs;
-
-use super::names::{Fate, unique_dir_name};
-use super::{LogManager, forget_checkpoints};
+use super::LogManager;
+use super::folders::rename_away;
+use super::names::Fate;
 use crate::errors::StorageError;
 use crate::log::Log;
 
@@ -28,16 +27,8 @@ impl LogManager {
             return Ok(());
         };
         aside.abandon();
-        let from = aside.dir();
-        let to = aside
-            .log_dir()
-            .join(unique_dir_name(topic_partition, Fate::Stray));
-        fs::rename(&from, &to).map_err(|error| StorageError::io("rename", &from, error))?;
-        let place = aside.log_dir();
-        let log_dir = self.dirs.iter().find(|dir| *dir.path() == *place);
-        log_dir.map_or(Ok(()), |log_dir| {
-            log_dir.note_change();
-            forget_checkpoints(log_dir, topic_partition)
-        })
+        let log_dir = &aside.location().log_dir;
+        rename_away(log_dir, &aside.dir(), topic_partition, Fate::Stray, 0)?;
+        log_dir.forget(std::slice::from_ref(topic_partition))
     }
 }

@@ -1,11 +1,13 @@
 //! Finding all logs at start and opening them on a few threads.
 
 use std::collections::hash_map::Entry;
+use std::fs::DirEntry;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::folders::{is_folder, is_same_dir};
 use super::names::{DirName, parse_dir_name};
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 use crate::errors::StorageError;
@@ -27,7 +29,7 @@ impl LogManager {
         now_ms: i64,
     ) -> Vec<Arc<Log>> {
         let found: Vec<_> = self
-            .dirs
+            .data_dirs()
             .iter()
             .flat_map(|log_dir| {
                 self.find_logs(log_dir)
@@ -41,9 +43,10 @@ impl LogManager {
             }
             return Vec::new();
         }
-        let threads = (self.settings.load().recovery_threads_per_dir.max(1) * self.dirs.len())
-            .min(found.len())
-            .max(1);
+        let threads = (self.settings.load().recovery_threads_per_dir.max(1)
+            * self.data_dirs().len())
+        .min(found.len())
+        .max(1);
         let next = AtomicUsize::new(0);
         let work = || {
             let mut opened = Vec::new();
@@ -102,7 +105,7 @@ impl LogManager {
         };
         let mut found = Vec::new();
         for entry in entries.flatten() {
-            if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            if !is_folder(&entry).unwrap_or(false) || self.leads_to_other_log_dir(&entry) {
                 continue;
             }
             let name = entry.file_name();
@@ -113,12 +116,29 @@ impl LogManager {
                     }
                 }
                 Some(DirName::Deleted) => log_dir.unlink_later(vec![entry.path()], 0),
+                Some(DirName::Future(_) | DirName::Moved(_)) => {}
                 Some(DirName::Other) | None => {
                     tracing::warn!(dir = %entry.path().display(), "not a partition's directory, ignoring it");
                 }
             }
         }
         found
+    }
+
+    /// Whether `entry` holds another directory of this node, or is only a link to its namesake in one.
+    fn leads_to_other_log_dir(&self, entry: &DirEntry) -> bool {
+        let (path, is_link) = (
+            entry.path(),
+            entry.file_type().is_ok_and(|kind| kind.is_symlink()),
+        );
+        let has_target = |log_dir: &Arc<LogDir>| {
+            let namesake = log_dir.path().join(entry.file_name());
+            !namesake.is_symlink() && is_same_dir(&namesake, &path)
+        };
+        self.dirs
+            .iter()
+            .any(|log_dir| log_dir.path().starts_with(&path))
+            || (is_link && self.data_dirs().iter().any(has_target))
     }
 
     fn put_offline(&self, topic_partition: &TopicPartition, error: StorageError) {

@@ -3,9 +3,13 @@
 
 mod cleaner;
 mod contents;
+mod deletion;
 mod duplicates;
+mod folders;
 mod letter_case;
 mod loading;
+mod move_folders;
+mod moves;
 mod names;
 mod sweeps;
 mod types;
@@ -18,10 +22,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
+use folders::{MoveFolder, is_present};
+pub use folders::{check_link, is_same_dir};
 use highwater_host::fs;
-use names::{Fate, unique_dir_name};
+use moves::Moves;
 use parking_lot::{Mutex, RwLock};
-pub use types::{LogDirStatus, LogManagerSettings, UnusableLogDir};
+pub use types::{
+    FutureReplica, LogDirStatus, LogManagerSettings, MoveError, MoveStep, UnusableLogDir,
+};
 
 pub use crate::checkpoint::MetaProperties;
 use crate::errors::StorageError;
@@ -36,7 +45,10 @@ use crate::types::{CLUSTER_METADATA_TOPIC, TopicId, TopicPartition};
 #[derive(Debug)]
 pub struct LogManager {
     settings: ArcSwap<LogManagerSettings>,
+    /// Those of `log.dirs`, and then `metadata.log.dir` if it is not one of them.
     dirs: Vec<Arc<LogDir>>,
+    data_dir_count: usize,
+    moves: Moves,
     /// Those of `log.dirs` that are not among `dirs`.
     unusable: Vec<UnusableLogDir>,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
@@ -44,7 +56,7 @@ pub struct LogManager {
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
     cleaner_throttle: Throttle,
-    /// One log is made or deleted at a time.
+    /// One log is made, deleted or relocated at a time.
     changing: Mutex<()>,
     /// Where the next new log goes.
     next_dir: AtomicUsize,
@@ -57,17 +69,53 @@ impl LogManager {
     /// # Errors
     /// [`StorageError::DirectoryInUse`] when another broker has one of them; else when one cannot be used.
     pub fn open(settings: LogManagerSettings) -> Result<Self, StorageError> {
-        let mut dirs = Vec::with_capacity(settings.log_dirs.len());
+        Self::open_with(settings, false)
+    }
+
+    /// As [`LogManager::open`], but a directory whose disk fails becomes one of the
+    /// [unusable](LogManager::unusable_dirs) ones.
+    ///
+    /// # Errors
+    /// As there, for the directory of the metadata log, and if none of `log.dirs` is left.
+    pub fn open_usable(settings: LogManagerSettings) -> Result<Self, StorageError> {
+        Self::open_with(settings, true)
+    }
+
+    fn open_with(settings: LogManagerSettings, skips_failed: bool) -> Result<Self, StorageError> {
+        let (mut dirs, mut unusable, mut move_folders) = (Vec::new(), Vec::new(), Vec::new());
         for path in &settings.log_dirs {
-            dirs.push(Arc::new(LogDir::open(path)?));
+            let opened = LogDir::open(path).map(Arc::new).and_then(|log_dir| {
+                move_folders.extend(MoveFolder::list(&log_dir)?);
+                dirs.push(log_dir);
+                Ok(())
+            });
+            if let Err(error) = opened {
+                if !skips_failed
+                    || !error.is_disk_failure()
+                    || settings.is_needed(path, unusable.len())
+                {
+                    return Err(error);
+                }
+                let (path, reason) = (path.clone(), error.to_string());
+                unusable.push(UnusableLogDir { path, reason });
+            }
         }
-        Ok(Self::over(settings, dirs))
+        let separate = settings
+            .separate_metadata_dir()
+            .map(LogDir::open)
+            .transpose()?;
+        let mut manager = Self::over(settings, dirs).without(unusable);
+        manager.dirs.extend(separate.map(Arc::new));
+        manager.recover_moves(move_folders)?;
+        Ok(manager)
     }
 
     fn over(settings: LogManagerSettings, dirs: Vec<Arc<LogDir>>) -> Self {
         Self {
             cleaner_throttle: Throttle::new(settings.cleaner_io_max_bytes_per_second),
+            moves: Moves::new(settings.move_bytes_per_second),
             settings: ArcSwap::from_pointee(settings),
+            data_dir_count: dirs.len(),
             dirs,
             unusable: Vec::new(),
             logs: RwLock::default(),
@@ -81,12 +129,18 @@ impl LogManager {
     /// Puts other settings into effect, from the next sweep, compaction or loading on. The directories stay.
     pub fn reconfigure(&self, settings: LogManagerSettings) {
         self.set_cleaner_io_max_bytes_per_second(settings.cleaner_io_max_bytes_per_second);
+        self.moves.throttle.set_rate(settings.move_bytes_per_second);
         self.settings.store(Arc::new(settings));
     }
 
-    /// The log directories. What `meta.properties` says of each is read with [`MetaProperties::read`].
+    /// The directories for the logs of topics.
+    fn data_dirs(&self) -> &[Arc<LogDir>] {
+        &self.dirs[..self.data_dir_count]
+    }
+
+    /// The usable ones of `log.dirs`. What `meta.properties` says of each is read with [`MetaProperties::read`].
     pub fn log_dirs(&self) -> Vec<LogDirStatus> {
-        self.dirs
+        self.data_dirs()
             .iter()
             .map(|log_dir| {
                 let mark = log_dir.valid_clean_mark();
@@ -150,6 +204,7 @@ impl LogManager {
             now_ms,
         }
         .open()
+        .or_else(|error| check_link(dir).and(Err(error)))
     }
 
     /// The partition's log, if it is here and online.
@@ -204,6 +259,14 @@ impl LogManager {
         Ok(log)
     }
 
+    /// The directories in which a partition's log may be.
+    fn dirs_for(&self, topic_partition: &TopicPartition) -> &[Arc<LogDir>] {
+        match *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
+            true => &self.dirs,
+            false => self.data_dirs(),
+        }
+    }
+
     fn create_or_open(
         &self,
         topic_partition: &TopicPartition,
@@ -211,9 +274,10 @@ impl LogManager {
         now_ms: i64,
     ) -> Result<Log, StorageError> {
         let name = topic_partition.to_string();
-        for log_dir in &self.dirs {
+        let preferred = self.moves.preferred_dirs.lock().remove(topic_partition);
+        for log_dir in self.dirs_for(topic_partition) {
             let dir = log_dir.path().join(&name);
-            if dir.is_dir() {
+            if is_present(&dir) {
                 self.check_own_dir(topic_partition, &dir)?;
                 return self.open_log(log_dir, topic_partition, &dir, config, now_ms);
             }
@@ -221,8 +285,15 @@ impl LogManager {
         // Where the turn is, or where there is space and a disk that works.
         let first = self.next_dir.fetch_add(1, Ordering::Relaxed);
         let mut error = StorageError::UnknownPartition(topic_partition.clone());
-        for turn in 0..self.dirs.len() {
-            let log_dir = &self.dirs[first.wrapping_add(turn) % self.dirs.len()];
+        let dirs = self.data_dirs();
+        let candidates: Vec<_> = if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
+            let is_wanted = |dir: &&Arc<LogDir>| self.settings.load().is_metadata_dir(dir.path());
+            self.dirs.iter().filter(is_wanted).collect()
+        } else {
+            let in_turn = (0..dirs.len()).map(|turn| &dirs[first.wrapping_add(turn) % dirs.len()]);
+            preferred.iter().chain(in_turn).collect()
+        };
+        for log_dir in candidates {
             match self.create_in(log_dir, topic_partition, config.clone(), now_ms) {
                 Ok(log) => return Ok(log),
                 Err(failed) => {
@@ -243,7 +314,7 @@ impl LogManager {
     ) -> Result<Log, StorageError> {
         let dir = log_dir.path().join(topic_partition.to_string());
         // A new partition must not begin where an old one of the same name did.
-        forget_checkpoints(log_dir, topic_partition)?;
+        log_dir.forget(std::slice::from_ref(topic_partition))?;
         log_dir.high_watermarks.lower(topic_partition, 0)?;
         fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;
         log_dir.note_change();
@@ -282,95 +353,6 @@ impl LogManager {
         all.map(|(topic_partition, error)| (topic_partition.clone(), error.clone()))
             .collect()
     }
-
-    /// Ends the log and renames its directory away; the files go in [`LogManager::delete_renamed`]. Works for an
-    /// offline partition too.
-    ///
-    /// # Errors
-    /// When the partition is not here, or its directory cannot be renamed.
-    pub fn delete(
-        &self,
-        topic_partition: &TopicPartition,
-        now_ms: i64,
-    ) -> Result<(), StorageError> {
-        self.take_away(topic_partition, now_ms, Fate::Deleted)
-    }
-
-    /// Closes the log and renames its directory to `….<unique>-stray`, as Apache Kafka does with a
-    /// log that belongs to no partition of this broker. Nothing is ever deleted there.
-    ///
-    /// # Errors
-    /// As [`LogManager::delete`].
-    pub fn set_aside(
-        &self,
-        topic_partition: &TopicPartition,
-        now_ms: i64,
-    ) -> Result<(), StorageError> {
-        self.take_away(topic_partition, now_ms, Fate::Stray)
-    }
-
-    fn take_away(
-        &self,
-        topic_partition: &TopicPartition,
-        now_ms: i64,
-        fate: Fate,
-    ) -> Result<(), StorageError> {
-        let _changing = self.changing.lock();
-        let log = self.logs.write().remove(topic_partition);
-        let delay_ms = log
-            .as_ref()
-            .map_or(0, |log| log.config().file_delete_delay_ms);
-        if let Some(log) = &log {
-            log.abandon();
-        }
-        self.uncleanable.lock().remove(topic_partition);
-        let was_offline = self.offline.lock().remove(topic_partition).is_some();
-        let name = topic_partition.to_string();
-        let mut was_found = false;
-        for log_dir in &self.dirs {
-            let from = log_dir.path().join(&name);
-            let is_open = log.as_ref().is_some_and(|log| *log.dir() == *from);
-            if !from.is_dir() || (!is_open && self.check_own_dir(topic_partition, &from).is_err()) {
-                continue;
-            }
-            was_found = true;
-            let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
-            fs::rename(&from, &to).map_err(|error| StorageError::io("rename", &from, error))?;
-            log_dir.note_change();
-            if fate == Fate::Deleted {
-                log_dir.unlink_later(vec![to], delay_ms);
-            }
-            // On a full disk the entries go when a partition of this name is made again.
-            if let Err(error) = forget_checkpoints(log_dir, topic_partition) {
-                tracing::warn!(%topic_partition, %error, "cannot take a deleted partition out of the checkpoints");
-                log_dir.note_error(&error);
-            }
-            if log_dir.is_full() {
-                log_dir.unlink_deleted(now_ms);
-            }
-        }
-        if log.is_none() && !was_offline && !was_found {
-            return Err(StorageError::UnknownPartition(topic_partition.clone()));
-        }
-        tracing::info!(%topic_partition, now_ms, ?fate, "took the log away");
-        Ok(())
-    }
-}
-
-/// Takes a partition out of the checkpoints of its directory.
-fn forget_checkpoints(
-    log_dir: &LogDir,
-    topic_partition: &TopicPartition,
-) -> Result<(), StorageError> {
-    for checkpoint in [
-        &log_dir.log_start_offsets,
-        &log_dir.recovery_points,
-        &log_dir.cleaner_offsets,
-        &log_dir.high_watermarks,
-    ] {
-        checkpoint.remove(topic_partition)?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -6,6 +6,8 @@ use crate::types::TopicPartition;
 
 /// The longest name most file systems take.
 const MAX_NAME_BYTES: usize = 255;
+const FUTURE: &str = "future";
+const MOVED: &str = "moved";
 
 /// What a directory's name says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,38 +16,46 @@ pub(super) enum DirName {
     Partition(TopicPartition),
     /// One that was deleted and waits to be removed: `topic-0.<32 hex digits>-delete`.
     Deleted,
+    /// The copy of a partition that is being moved here: `topic-0.<32 hex digits>-future`.
+    Future(TopicPartition),
+    /// What a partition left when it moved into the copy with these digits: `topic-0.<32 hex digits>-moved`.
+    Moved(TopicPartition),
     /// Anything else.
     Other,
 }
 
 /// Reads a directory's name.
 pub(super) fn parse_dir_name(name: &str) -> DirName {
-    if let Some((_, unique)) = name
-        .strip_suffix("-delete")
-        .and_then(|name| name.rsplit_once('.'))
-    {
-        return if unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            DirName::Deleted
-        } else {
-            DirName::Other
-        };
-    }
-    let partition = name.rsplit_once('-').and_then(|(topic, partition)| {
-        let is_number =
-            !partition.is_empty() && partition.bytes().all(|byte| byte.is_ascii_digit());
-        let number = partition.parse().ok().filter(|_| is_number)?;
-        (!topic.is_empty()).then(|| TopicPartition::new(topic, number))
-    });
-    partition.map_or(DirName::Other, DirName::Partition)
+    let with_suffix = || {
+        let (rest, suffix) = name.rsplit_once('-')?;
+        let (partition, unique) = rest.rsplit_once('.')?;
+        let is_unique = unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit());
+        match is_unique.then_some(suffix)? {
+            "delete" => Some(DirName::Deleted),
+            FUTURE => parse_partition(partition).map(DirName::Future),
+            MOVED => parse_partition(partition).map(DirName::Moved),
+            _ => None,
+        }
+    };
+    let plain = parse_partition(name).map(DirName::Partition);
+    plain.or_else(with_suffix).unwrap_or(DirName::Other)
 }
 
-/// The partition that a directory had which waits to be removed.
-pub(super) fn deleted_partition(name: &str) -> Option<TopicPartition> {
-    let (former_name, _) = name.strip_suffix("-delete")?.rsplit_once('.')?;
-    match parse_dir_name(former_name) {
-        DirName::Partition(partition) => Some(partition),
-        DirName::Deleted | DirName::Other => None,
-    }
+fn parse_partition(name: &str) -> Option<TopicPartition> {
+    let (topic, partition) = name.rsplit_once('-')?;
+    let is_number = partition.bytes().all(|byte| byte.is_ascii_digit());
+    let number = partition.parse().ok().filter(|_| is_number)?;
+    (!topic.is_empty()).then(|| TopicPartition::new(topic, number))
+}
+
+/// A new name for a copy of a partition; `None` if it would be too long.
+pub(super) fn future_dir_name(topic_partition: &TopicPartition) -> Option<String> {
+    let name = format!("{topic_partition}.{}-{FUTURE}", random::uuid().simple());
+    (name.len() <= MAX_NAME_BYTES).then_some(name)
+}
+
+pub(super) fn moved_dir_name(future_dir_name: &str) -> String {
+    format!("{}{MOVED}", future_dir_name.trim_end_matches(FUTURE))
 }
 
 /// Why a partition's directory is taken away.

@@ -1,6 +1,7 @@
 //! What the server has done from time to time, and at the end.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 
 use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
@@ -79,6 +80,7 @@ impl LogManager {
         offset_of: fn(&Log) -> Option<i64>,
     ) -> Result<(), StorageError> {
         checkpoint.change(|offsets| {
+            let futures = self.futures_in(log_dir);
             let mut current = BTreeMap::new();
             for log in self.logs() {
                 if log.log_dir() == log_dir.path() {
@@ -91,7 +93,10 @@ impl LogManager {
             // A log that could not be opened needs its entry when it comes back.
             offsets.retain(|topic_partition, _| {
                 let dir = log_dir.path().join(topic_partition.to_string());
-                !matches!(dir.try_exists(), Ok(false))
+                let is_gone = dir
+                    .symlink_metadata()
+                    .is_err_and(|error| error.kind() == ErrorKind::NotFound);
+                !is_gone || futures.contains(topic_partition)
             });
             offsets.append(&mut current);
         })

@@ -1,4 +1,6 @@
 mod checkpoints;
+mod links;
+mod moves;
 mod reconfiguring;
 
 use super::*;
@@ -132,17 +134,33 @@ fn the_log_of_the_quorum_counts_as_metadata() {
     let dir = tempfile::tempdir().expect("a directory");
     let logs = open(&[dir.path()]);
     let metadata = create(&logs, &tp("__cluster_metadata", 0));
-    std::fs::write(metadata.dir().join("quorum-log"), "x").expect("written");
-    assert!(logs.has_metadata().expect("listed"));
+    for (bytes, counts) in [
+        (QUORUM_LOG_HEADER_BYTES, false),
+        (QUORUM_LOG_HEADER_BYTES + 1, true),
+    ] {
+        std::fs::write(metadata.dir().join(QUORUM_LOG), vec![1; bytes as usize]).expect("written");
+        assert_eq!(logs.has_metadata().expect("listed"), counts);
+    }
 }
 
 #[test]
 fn a_directory_with_an_unreadable_checkpoint_is_unusable() {
     let dir = tempfile::tempdir().expect("a directory");
     std::fs::write(dir.path().join("cleaner-offset-checkpoint"), [0xff]).expect("written");
-    LogManager::check_usable(dir.path()).expect("only damaged");
+    let first = tempfile::tempdir().expect("a directory");
+    let unusable = |dirs: [&Path; 2]| {
+        let settings = LogManagerSettings {
+            log_dirs: dirs.map(Path::to_owned).into(),
+            ..LogManagerSettings::default()
+        };
+        LogManager::open_usable(settings)
+            .map(|logs| logs.unusable_dirs().len())
+            .ok()
+    };
+    assert_eq!(unusable([first.path(), dir.path()]), Some(0));
     std::fs::create_dir(dir.path().join("log-start-offset-checkpoint")).expect("created");
-    LogManager::check_usable(dir.path()).expect_err("unreadable");
+    assert_eq!(unusable([first.path(), dir.path()]), Some(1));
+    assert_eq!(unusable([dir.path(), first.path()]), None);
 }
 
 #[test]

@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 use std::ffi::OsStr;
 
-use super::names::deleted_partition;
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 use crate::errors::StorageError;
 use crate::log::check_complete;
@@ -24,6 +23,8 @@ impl LogManager {
             {
                 let mut flushed = Vec::from_iter(log_dir.recovery_points.all());
                 flushed.retain(|(partition, offset)| *offset > 0 && self.find(partition).is_none());
+                let futures = self.futures_in(log_dir);
+                flushed.retain(|(partition, _)| !futures.contains(partition));
                 for part in flushed.chunks(flushed.len().div_ceil(threads).max(1)) {
                     let part = part.to_vec();
                     scope.spawn(highwater_host::inherit(move || verify(log_dir, &part)));
@@ -44,17 +45,9 @@ impl LogManager {
             .flatten()
             .map(|entry| entry.file_name())
             .collect();
-        // A deletion renames the folder first, and a crash may have come before the checkpoints.
-        let has_crashed = self.dirs.iter().any(|dir| dir.clean_mark().is_none());
-        let names = listed
-            .iter()
-            .filter(|_| has_crashed)
-            .filter_map(|name| name.to_str());
-        let deleted: HashSet<_> = names.filter_map(deleted_partition).collect();
         let dirs = self.dirs.iter();
         dirs.flat_map(|log_dir| log_dir.recovery_points.all().into_keys())
             .filter(|named| !listed.contains(OsStr::new(&named.to_string())))
-            .filter(|named| !deleted.contains(named))
             .filter(|named| &*named.topic != CLUSTER_METADATA_TOPIC && !self.lies_here(named))
             .collect()
     }
@@ -119,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_whose_deletion_was_interrupted_is_not_missing() {
+    fn an_earlier_deletion_does_not_hide_that_a_log_is_missing() {
         let dir = tempfile::tempdir().expect("a directory");
         let checkpoint = dir.path().join("recovery-point-offset-checkpoint");
         std::fs::write(checkpoint, "0\n2\na.b 0 5\na.b 1 5\n").expect("written");
@@ -129,6 +122,9 @@ mod tests {
             ..LogManagerSettings::default()
         };
         let logs = LogManager::open(settings).expect("opened");
-        assert_eq!(logs.missing_logs(), [TopicPartition::new("a.b", 1)]);
+        assert_eq!(
+            logs.missing_logs(),
+            [0, 1].map(|index| TopicPartition::new("a.b", index))
+        );
     }
 }

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use super::folders::is_present;
 use super::{LogManager, UnusableLogDir};
-use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
+use crate::checkpoint::CleanShutdownMark;
 use crate::errors::StorageError;
 use crate::log_dir;
 use crate::types::TopicPartition;
@@ -12,17 +13,16 @@ impl LogManager {
     /// Whether a log directory could be opened: without locking it.
     ///
     /// # Errors
-    /// When it cannot be written to, or what the last stop left cannot be read.
+    /// When it cannot be written to, or the mark of the last stop cannot be read.
     pub fn check_usable(log_dir: &Path) -> Result<(), StorageError> {
         log_dir::open_lock_file(log_dir)?;
-        OffsetCheckpoint::check_readable(log_dir)?;
         CleanShutdownMark::read(log_dir).map(drop)
     }
 
     /// Takes note of directories that belong to the broker and could not be used.
     #[must_use]
     pub fn without(mut self, unusable: Vec<UnusableLogDir>) -> Self {
-        self.unusable = unusable;
+        self.unusable.extend(unusable);
         self
     }
 
@@ -35,9 +35,9 @@ impl LogManager {
     pub fn lies_here(&self, topic_partition: &TopicPartition) -> bool {
         let name = topic_partition.to_string();
         self.find(topic_partition).is_some()
-            || (self.dirs.iter())
+            || (self.dirs_for(topic_partition).iter())
                 .map(|log_dir| log_dir.path().join(&name))
-                .any(|dir| dir.is_dir() && self.check_own_dir(topic_partition, &dir).is_ok())
+                .any(|dir| is_present(&dir) && self.check_own_dir(topic_partition, &dir).is_ok())
     }
 
     /// Why a log of the partition must not be made: it may lie in a directory that cannot be used. `None` when it is in

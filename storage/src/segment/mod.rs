@@ -4,6 +4,7 @@ mod file_names;
 mod index_builder;
 pub(crate) mod list;
 mod max_timestamp;
+mod reopen;
 pub(crate) mod scan;
 
 use std::io::{self, IoSlice};

@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 36] = [
+const APIS: [(&str, &str, Option<&str>); 37] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -162,6 +162,7 @@ const APIS: [(&str, &str, Option<&str>); 36] = [
     ("OffsetForLeaderEpoch(23)", "2 to 4", None),
     ("DescribeConfigs(32)", "1 to 4", None),
     ("AlterConfigs(33)", "0 to 2", None),
+    ("AlterReplicaLogDirs(34)", "1 to 2", None),
     ("DescribeLogDirs(35)", "1 to 5", Some("1 to 4")),
     ("CreatePartitions(37)", "0 to 3", None),
     ("DeleteGroups(42)", "0 to 3", Some("0 to 2")),

@@ -27,6 +27,7 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
         ApiKey::DescribeConfigs => settings::describe_configs(version, on),
         ApiKey::AlterConfigs => settings::alter_configs(on),
         ApiKey::IncrementalAlterConfigs => settings::incremental_alter_configs(on),
+        ApiKey::AlterReplicaLogDirs => others::alter_replica_log_dirs(on),
         ApiKey::DescribeLogDirs => others::describe_log_dirs(on),
         ApiKey::CreatePartitions => topics::create_partitions(version, on),
         ApiKey::DeleteGroups => others::delete_groups(),

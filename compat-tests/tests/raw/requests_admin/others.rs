@@ -2,6 +2,29 @@
 
 use super::*;
 
+pub(super) fn alter_replica_log_dirs(on: &Subject) -> Vec<Variant> {
+    use kafka_protocol::messages::alter_replica_log_dirs_request::{
+        AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+    };
+    let request = |name: &str, partitions: Vec<i32>| {
+        let topic = AlterReplicaLogDirTopic::default()
+            .with_name(topic_name(name))
+            .with_partitions(partitions);
+        let dir = AlterReplicaLogDir::default()
+            .with_path(s("/no/such/directory"))
+            .with_topics(vec![topic]);
+        RequestKind::AlterReplicaLogDirs(AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]))
+    };
+    vec![
+        ("no partitions", request(&on.topic, vec![])),
+        ("unknown directory", request(&on.topic, vec![0])),
+        ("a partition twice", request(&on.topic, vec![0, 0])),
+        ("unknown topic", request(UNKNOWN, vec![0])),
+        ("longest name", request(&"a".repeat(213), vec![0])),
+        ("too long a name", request(&"a".repeat(214), vec![0])),
+    ]
+}
+
 pub(super) fn describe_log_dirs(on: &Subject) -> Vec<Variant> {
     use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
     let request = |topics: Option<Vec<(&str, Vec<i32>)>>| {

@@ -61,6 +61,10 @@ impl ReplicaManager {
                     is_only_directory: ids.len() == 1,
                 };
                 let directory = wanted_directory(partition, self.local_broker(), place);
+                // Also an only replica: while the metadata name a directory that is here, no election helps it.
+                let is_moved_away =
+                    place.lies_in.is_none() && self.moved_away.lock().contains(&(topic.id, index));
+                let directory = directory.or(is_moved_away.then_some(LOST_DIRECTORY));
                 wanted.extend(directory.map(|directory| DirectoryAssignment {
                     directory,
                     topic_id: topic.id,
@@ -93,12 +97,19 @@ impl ReplicaManager {
         ids.get(&partition.log().log_dir()).copied()
     }
 
-    /// Whether the metadata name one of our directories for the replica of `partition`, or need not.
-    pub(super) fn is_place_known(&self, partition: &PartitionImage) -> bool {
+    /// Whether the metadata name the directory of our `replica` of `partition`, or need not.
+    pub(super) fn is_place_known(&self, partition: &PartitionImage, replica: &Replica) -> bool {
         let known = partition.directory_of(self.local_broker());
         self.directory_ids.get().is_none_or(|ids| {
             let need_not = ids.len() == 1 && is_unassigned(known);
-            need_not || ids.values().any(|id| *id == known)
+            need_not
+                || match replica {
+                    // It may have moved on while the controller was told of an earlier place.
+                    Replica::Online(online) => ids.get(&online.log().log_dir()) == Some(&known),
+                    Replica::Elsewhere | Replica::Offline { .. } => {
+                        ids.len() == 1 && ids.values().any(|id| *id == known)
+                    }
+                }
         })
     }
 
@@ -119,6 +130,17 @@ impl ReplicaManager {
         let ids = self.directory_ids.get();
         let is_directory_gone =
             !is_unassigned(known) && ids.is_some_and(|ids| ids.values().all(|id| *id != known));
+        if !is_directory_gone
+            && !is_unassigned(known)
+            && self.logs.has_moved(topic_partition, topic_id)
+        {
+            self.moved_away.lock().insert(key);
+            return Err(StorageError::Offline {
+                topic_partition: topic_partition.clone(),
+                reason: "it has moved to a log directory that is not there".to_owned(),
+            });
+        }
+        self.moved_away.lock().remove(&key);
         if is_directory_gone {
             self.missing.lock().insert(key);
             if let Some(error) = self.logs.may_be_unusable(topic_partition) {
@@ -238,6 +260,8 @@ impl ReplicaManager {
     pub(super) fn retire_failed(&self, partition: &Partition) {
         self.unfollow(partition.topic_id(), partition.topic_partition().partition);
         partition.resign();
+        self.failed
+            .add(partition.topic_id(), partition.topic_partition().partition);
         self.context.on_places_changed();
     }
 }

@@ -13,36 +13,38 @@ use crate::runtime::partition::{FetcherChange, Leadership, Partition};
 use crate::runtime::topic_settings::TopicSettings;
 
 impl ReplicaManager {
-    /// The topic is gone, and with it our replicas.
-    pub(super) fn delete_topic(&self, topic: &TopicImage, now_ms: i64) {
+    /// The topic is gone, and with it our replicas. Returns the logs to delete.
+    pub(super) fn give_up_topic(&self, topic: &TopicImage) -> Vec<TopicPartition> {
         self.leaderless.on_deleted(topic.id);
         let gone = self.hosted.write().remove(&topic.name, topic.id);
-        for (index, replica) in (0..).zip(gone.iter().flat_map(|gone| &gone.replicas)) {
-            self.give_up(topic, index, replica, now_ms);
-        }
+        let replicas = (0..).zip(gone.iter().flat_map(|gone| &gone.replicas));
+        replicas
+            .filter_map(|(index, replica)| self.give_up(topic, index, replica))
+            .collect()
     }
 
-    /// A replica is taken from this broker: its log goes, also one that could not be opened.
-    fn give_up(&self, topic: &TopicImage, index: i32, replica: &Replica, now_ms: i64) {
+    /// A replica is taken from this broker. Returns the log to delete, also one that could not be opened.
+    fn give_up(&self, topic: &TopicImage, index: i32, replica: &Replica) -> Option<TopicPartition> {
         self.missing.lock().remove(&(topic.id, index));
+        self.moved_away.lock().remove(&(topic.id, index));
         match replica {
-            Replica::Elsewhere => {}
+            Replica::Elsewhere => None,
             Replica::Online(partition) => {
                 self.unfollow(topic.id, index);
                 partition.resign();
-                self.delete_log(partition.topic_partition(), now_ms);
+                Some(partition.topic_partition().clone())
             }
             Replica::Offline { .. } => {
                 let topic_partition = TopicPartition::new(Arc::clone(&topic.name), index);
-                if self.logs.lies_here(&topic_partition) {
-                    self.delete_log(&topic_partition, now_ms);
-                }
+                self.logs
+                    .lies_here(&topic_partition)
+                    .then_some(topic_partition)
             }
         }
     }
 
-    pub(super) fn delete_log(&self, topic_partition: &TopicPartition, now_ms: i64) {
-        if let Err(error) = self.logs.delete(topic_partition, now_ms) {
+    pub(super) fn delete_logs(&self, partitions: &[TopicPartition], now_ms: i64) {
+        for (topic_partition, error) in self.logs.delete_all(partitions, now_ms) {
             tracing::error!(%topic_partition, %error, "cannot delete the log");
         }
     }
@@ -70,6 +72,7 @@ impl ReplicaManager {
             .resize(topic.partitions.len(), Replica::Elsewhere);
         let settings = self.topic_settings(image, &topic.name);
         let mut is_place_unknown = false;
+        let mut given_up = Vec::new();
         for index in partitions {
             let at = usize::try_from(*index).ok();
             let slot = at.and_then(|at| hosted.replicas.get_mut(at));
@@ -77,14 +80,15 @@ impl ReplicaManager {
                 continue;
             };
             if partition.replicas.contains(&self.local_broker()) {
-                is_place_unknown |= !self.is_place_known(partition);
+                is_place_unknown |= !self.is_place_known(partition, slot);
                 let leadership = Leadership::from(&**partition);
                 self.take_role(topic, *index, slot, leadership, &settings, now_ms);
             } else {
                 let gone = std::mem::replace(slot, Replica::Elsewhere);
-                self.give_up(topic, *index, &gone, now_ms);
+                given_up.extend(self.give_up(topic, *index, &gone));
             }
         }
+        self.delete_logs(&given_up, now_ms);
         self.hosted.write().insert(hosted);
         self.leaderless
             .on_hosted(self.local_broker(), topic, partitions.iter().copied());

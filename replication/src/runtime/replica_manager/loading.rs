@@ -32,6 +32,7 @@ impl ReplicaManager {
         for second in duplicates {
             self.settle(image, &second);
         }
+        let mut deleted = Vec::new();
         for log in self.logs.logs() {
             let topic_partition = log.topic_partition();
             if self.belongs_here(image, &log) {
@@ -42,7 +43,7 @@ impl ReplicaManager {
                 }
                 tracing::error!(%topic_partition, "the records have no topic id and may be those of a deleted topic, setting its log aside");
             } else if self.belongs_here(stored, &log) {
-                self.delete_log(topic_partition, now_ms);
+                deleted.push(topic_partition.clone());
                 continue;
             } else {
                 tracing::error!(%topic_partition, "the metadata assigns no such partition to this broker, setting its log aside");
@@ -51,10 +52,13 @@ impl ReplicaManager {
                 tracing::error!(%topic_partition, %error, "cannot set the log aside");
             }
         }
+        self.delete_logs(&deleted, now_ms);
+        self.logs.resume_moves();
         for topic in image.topics() {
             let all = (0..).take(topic.partitions.len()).collect();
             self.host(image, topic, &all, now_ms);
         }
+        self.clean_up_moves();
     }
 
     /// Whether the image assigns the partition of a log to this broker.

@@ -1,10 +1,12 @@
 //! The partitions that this broker hosts, kept as the cluster's metadata says.
 
 mod directories;
+mod failure_reports;
 mod hosted;
 mod hosting;
 mod leaderless;
 mod loading;
+mod moves;
 mod peers;
 mod replicating;
 
@@ -22,6 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use self::failure_reports::FailedLogs;
 use self::hosted::Hosted;
 use self::leaderless::Leaderless;
 use super::context::ReplicaContext;
@@ -52,8 +55,12 @@ pub struct ReplicaManager {
     directory_ids: OnceLock<BTreeMap<PathBuf, Uuid>>,
     /// Replicas whose logs this broker once had and has no more.
     missing: Mutex<BTreeSet<(TopicId, i32)>>,
+    /// Replicas that moved to a directory which is gone, and that the metadata still place in their old one.
+    moved_away: Mutex<BTreeSet<(TopicId, i32)>>,
     /// A log was created for a partition that has other replicas.
     created: Notify,
+    move_started: Notify,
+    failed: FailedLogs,
     leaderless: Leaderless,
 }
 
@@ -71,7 +78,10 @@ impl ReplicaManager {
             tasks: Mutex::default(),
             directory_ids: OnceLock::new(),
             missing: Mutex::default(),
+            moved_away: Mutex::default(),
             created: Notify::new(),
+            move_started: Notify::new(),
+            failed: FailedLogs::default(),
             leaderless: Leaderless::default(),
         }
     }
@@ -80,9 +90,11 @@ impl ReplicaManager {
     pub fn apply(&self, image: &Arc<ClusterImage>, delta: &ClusterDelta, now_ms: i64) {
         let _changes = self.changes.lock();
         self.context.set_image(Arc::clone(image));
-        for topic in &delta.deleted_topics {
-            self.delete_topic(topic, now_ms);
-        }
+        let deleted = delta
+            .deleted_topics
+            .iter()
+            .flat_map(|topic| self.give_up_topic(topic));
+        self.delete_logs(&Vec::from_iter(deleted), now_ms);
         // Before the partitions: a leader that heard of a smaller ISR first, and then of a higher
         // min.insync.replicas, would commit in between what eligible leader replicas do not have.
         for resource in &delta.changed_configs {
@@ -95,6 +107,7 @@ impl ReplicaManager {
                 self.host(image, topic, partitions, now_ms);
             }
         }
+        self.clean_up_moves();
         if !delta.changed_brokers.is_empty() {
             for partition in self.partitions() {
                 partition.on_brokers_changed();

@@ -38,4 +38,5 @@ borrowed_from! {
     GroupCoordinator => groups;
     ProducerIdManager => producer_ids;
     ReplicaManager => replicas;
+    Arc<ReplicaManager> => replicas;
 }

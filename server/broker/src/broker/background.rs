@@ -78,6 +78,7 @@ impl Background {
                 }
             },
         );
+        background.move_replicas(replicas);
         let flush_interval =
             millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         background.every("flush", flush_interval, flush_interval, {
@@ -136,6 +137,17 @@ impl Background {
         });
     }
 
+    /// Moves replicas between log directories: those that the last run left, and then whenever there are new ones.
+    fn move_replicas(&mut self, replicas: &Arc<ReplicaManager>) {
+        let (waiting, working) = (Arc::clone(replicas), Arc::clone(replicas));
+        let started = move || {
+            let replicas = Arc::clone(&waiting);
+            async move { replicas.move_started().await }
+        };
+        let work = move || working.run_moves();
+        self.every_and_on("moves", Duration::ZERO, YEAR, started, work);
+    }
+
     /// Runs `work` first after `first`, then every `interval`; a run that takes longer delays the next.
     fn every(
         &mut self,
@@ -182,6 +194,7 @@ impl Background {
     pub(super) async fn stop(mut self) {
         self.stop.send_replace(true);
         self.logs.stop_cleaner();
+        self.logs.stop_moves();
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(STOP_TIMEOUT, all_ended).await.is_err() {
             tracing::warn!("periodic work is still running, stopping without it");

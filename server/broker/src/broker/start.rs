@@ -22,7 +22,6 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, LogManager, StorageError};
-use uuid::Uuid;
 
 use super::background::Background;
 use super::membership::{Membership, MembershipParts};
@@ -112,6 +111,7 @@ impl RunningBroker {
             manager,
             cluster_id,
             directory_ids,
+            metadata_directory_id,
             ..
         } = log_dirs;
         let logs = Arc::new(manager);
@@ -125,8 +125,7 @@ impl RunningBroker {
         logs.reconfigure(current.log_manager());
 
         let own = own_voter(id, server.listeners());
-        // The metadata log is in the first of them.
-        let directory_id = directory_ids.first().map_or_else(Uuid::nil, |id| id.0);
+        let directory_id = metadata_directory_id.0;
         let metadata = MetadataSource::start(replica, &current, own, directory_id)?;
         let controller = metadata.handle().clone();
         let log_dirs = logs.log_dirs().into_iter().map(|dir| dir.path);
@@ -237,10 +236,18 @@ impl RunningBroker {
         self.server.listeners()
     }
 
-    /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, or its
-    /// controller can write none.
+    /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, its
+    /// controller can write none, or it cannot report a failed log.
     pub async fn until_failed(&self) -> Arc<str> {
-        self.metadata.until_failed().await
+        let timeout_ms = self.broker.config.current().log_dir_failure_timeout_ms;
+        let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
+        tokio::select! {
+            reason = self.metadata.until_failed() => reason,
+            partition = self.broker.replicas.until_failure_is_unreported(timeout) => format!(
+                "the log of {partition} has failed, and no controller could be told within {timeout_ms} ms \
+                 (log.dir.failure.timeout.ms): stopping, so that another broker can take over"
+            ).into(),
+        }
     }
 
     /// Hands over what this broker leads, stops accepting, answers what is parked, stops the controller, writes

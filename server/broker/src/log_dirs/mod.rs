@@ -3,12 +3,17 @@
 //! There is no separate format step. A directory without anything in it becomes one of this node in this cluster;
 //! `meta.properties` is what Apache Kafka's `kafka-storage format` writes.
 
+mod separate;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
+use highwater_metadata::metadata_topic_partition;
+use highwater_storage::log_manager::{check_link, is_same_dir};
 use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,
 };
+pub use separate::read_log_directory_ids;
 
 /// Why the data directories cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -78,10 +83,22 @@ pub enum LogDirError {
         /// The id of both.
         id: TopicId,
     },
+    /// No metadata was found, and a directory cannot be used: new metadata would be older than what may be there.
+    #[error("{0}")]
+    MayHoldMetadata(String),
+    /// The metadata log is in another directory than `metadata.log.dir`.
+    #[error("the metadata log is at {found}, but metadata.log.dir is {expected}: move it there, or change the setting",
+        found = found.display(), expected = expected.display())]
+    MisplacedMetadata {
+        /// The log.
+        found: PathBuf,
+        /// `metadata.log.dir`.
+        expected: PathBuf,
+    },
     /// There are records, but nothing that says which topics they are of.
     #[error(
         "{partition} holds records, but __cluster_metadata-0, the log that tells the topics, is missing or empty in all \
-         of log.dirs: put it back, or name its directory in log.dirs too; to begin anew, use an empty directory",
+         of log.dirs: put it back, or name its directory as metadata.log.dir; to begin anew, use an empty directory",
         partition = partition.display()
     )]
     MetadataLost {
@@ -113,48 +130,57 @@ pub struct LogDirs {
     pub cluster_id: String,
     /// `directory.id` of each, in the order of `log.dirs`.
     pub directory_ids: Vec<TopicId>,
+    /// `directory.id` of `metadata.log.dir`, which may be one of them.
+    pub metadata_directory_id: TopicId,
     /// Directories that were empty and have got their identity now.
     pub formatted: Vec<PathBuf>,
 }
 
 /// Takes the directories for node `node_id`. `cluster_id` is the one asked for, if any; else that of the directories
-/// counts, and a random one if there is none. A disk that fails costs its directory only (KIP-112), unless it is the first,
-/// where the metadata is.
+/// counts, and a random one if there is none. A disk that fails costs its directory only (KIP-112), unless it has
+/// the metadata or is the last.
 ///
 /// # Errors
-/// When the first directory cannot be used, or one is in use or belongs to someone else.
+/// When such a directory cannot be used, or one is in use or belongs to someone else.
 pub fn open(
     mut settings: LogManagerSettings,
     node_id: i32,
     cluster_id: Option<&str>,
 ) -> Result<LogDirs, LogDirError> {
-    let mut found = Vec::with_capacity(settings.log_dirs.len());
+    let all = settings.all_dirs();
+    let mut found: Vec<(PathBuf, Option<MetaProperties>)> = Vec::with_capacity(all.len());
     let mut unusable = Vec::new();
-    let mut last_failure = None;
-    for path in std::mem::take(&mut settings.log_dirs) {
-        match look_at(&path) {
+    for path in all.iter().cloned() {
+        let is_node_known = found.iter().any(|(_, properties)| properties.is_some());
+        let is_expected = |entry: &Path| {
+            let is_moved_here = is_node_known && settings.is_metadata_dir(&path);
+            all.iter().any(|other| other.starts_with(entry))
+                || (*entry == metadata_folder(&path) && (is_moved_here || is_empty_dir(entry)))
+        };
+        match look_at(&path, &is_expected) {
             Ok(properties) => found.push((path, properties)),
-            // The metadata is in the first one.
-            Err(error) if error.is_of_the_disk() && !found.is_empty() => {
-                tracing::error!(dir = %path.display(), %error, "starting without a log directory, its replicas are offline");
+            Err(error) if error.is_of_the_disk() && !settings.is_needed(&path, unusable.len()) => {
                 let reason = error.to_string();
                 unusable.push(UnusableLogDir { path, reason });
-                last_failure = Some(error);
             }
             Err(error) => return Err(error),
         }
     }
-    settings.log_dirs = found.iter().map(|(path, _)| path.clone()).collect();
-    let manager = LogManager::open(settings)?;
-    if let Some(error) = last_failure
-        && !manager.has_metadata()?
-    {
-        // New metadata would be older than what is there.
-        return Err(error);
+    settings
+        .log_dirs
+        .retain(|path| unusable.iter().all(|dir| dir.path != *path));
+    refuse_misplaced_metadata(&settings)?;
+    let manager = LogManager::open_usable(settings.clone())?.without(unusable);
+    for UnusableLogDir { path, reason } in manager.unusable_dirs() {
+        if !manager.has_metadata()? {
+            return Err(LogDirError::MayHoldMetadata(reason.clone()));
+        }
+        tracing::error!(dir = %path.display(), error = %reason, "starting without a log directory, its replicas are offline");
+        found.retain(|(other, _)| other != path);
     }
-    let manager = manager.without(unusable);
     let cluster_id = agree(&found, node_id, cluster_id)?;
     let mut directory_ids = Vec::with_capacity(found.len());
+    let mut metadata_directory_id = TopicId(uuid::Uuid::nil());
     let mut formatted = Vec::new();
     for (path, properties) in found {
         let properties = match properties {
@@ -167,28 +193,66 @@ pub fn open(
                 };
                 sync_name(&path).map_err(|source| self::unusable(&path, source))?;
                 properties.write(&path)?;
-                formatted.push(path);
+                formatted.push(path.clone());
                 properties
             }
         };
-        directory_ids.push(properties.directory_id);
+        if settings.is_metadata_dir(&path) {
+            metadata_directory_id = properties.directory_id;
+        }
+        match settings.log_dirs.contains(&path) {
+            true => directory_ids.push(properties.directory_id),
+            false => separate::write_log_directory_ids(&path, &directory_ids)?,
+        }
     }
     Ok(LogDirs {
         manager,
         cluster_id,
         directory_ids,
+        metadata_directory_id,
         formatted,
     })
 }
 
+fn metadata_folder(dir: &Path) -> PathBuf {
+    dir.join(metadata_topic_partition().to_string())
+}
+
+fn is_empty_dir(dir: &Path) -> bool {
+    highwater_host::fs::read_dir(dir).is_ok_and(|mut entries| {
+        entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found"))
+    })
+}
+
+fn refuse_misplaced_metadata(settings: &LogManagerSettings) -> Result<(), LogDirError> {
+    let Some(expected) = settings.metadata_log_dir.clone() else {
+        return Ok(());
+    };
+    let others = settings
+        .log_dirs
+        .iter()
+        .filter(|dir| !is_same_dir(dir, &expected));
+    match others
+        .map(|dir| metadata_folder(dir))
+        .find(|folder| folder.symlink_metadata().is_ok())
+    {
+        Some(found) => Err(LogDirError::MisplacedMetadata { found, expected }),
+        None => Ok(()),
+    }
+}
+
 /// Makes the directory if need be and reads whose it is; `None` when it has no identity yet.
-fn look_at(dir: &Path) -> Result<Option<MetaProperties>, LogDirError> {
+fn look_at(
+    dir: &Path,
+    is_expected: &dyn Fn(&Path) -> bool,
+) -> Result<Option<MetaProperties>, LogDirError> {
+    metadata_folder(dir).ancestors().try_for_each(check_link)?;
     let is_missing = |above: &&Path| above.file_name().is_some() && !above.exists();
     let missing: Vec<_> = dir.ancestors().skip(1).take_while(is_missing).collect();
     highwater_host::fs::create_dir_all(dir)
         .and_then(|()| missing.into_iter().try_for_each(sync_name))
         .map_err(|source| unusable(dir, source))?;
-    refuse_foreign_files(dir)?;
+    refuse_foreign_files(dir, is_expected)?;
     LogManager::check_usable(dir)?;
     Ok(MetaProperties::read(dir)?)
 }
@@ -241,8 +305,11 @@ fn unusable(path: &Path, source: io::Error) -> LogDirError {
 const HALF_WRITTEN: &str = "meta.properties.tmp";
 
 /// A directory without `meta.properties` must be empty, but for what a file system, a lock or an interrupted format puts
-/// there.
-fn refuse_foreign_files(dir: &Path) -> Result<(), LogDirError> {
+/// there, and what `is_expected`.
+fn refuse_foreign_files(
+    dir: &Path,
+    is_expected: &dyn Fn(&Path) -> bool,
+) -> Result<(), LogDirError> {
     let mut example = None;
     for entry in highwater_host::fs::read_dir(dir).map_err(|source| unusable(dir, source))? {
         let name = entry.map_err(|source| unusable(dir, source))?.file_name();
@@ -250,7 +317,11 @@ fn refuse_foreign_files(dir: &Path) -> Result<(), LogDirError> {
         if name == "meta.properties" {
             return Ok(());
         }
-        if !name.starts_with('.') && name != "lost+found" && name != HALF_WRITTEN {
+        if !name.starts_with('.')
+            && name != "lost+found"
+            && name != HALF_WRITTEN
+            && !is_expected(&dir.join(&*name))
+        {
             example = Some(name.into_owned());
         }
     }

@@ -74,11 +74,11 @@ fn a_directory_with_other_files_is_refused_and_a_fresh_mount_is_not() {
     let dir = tempfile::tempdir().expect("a directory");
     fs::create_dir(dir.path().join("lost+found")).expect("made");
     fs::write(dir.path().join(".lock"), "").expect("written");
-    refuse_foreign_files(dir.path()).expect("a fresh mount");
+    refuse_foreign_files(dir.path(), &|_| false).expect("a fresh mount");
     fs::write(dir.path().join("meta.properties.tmp"), "version=").expect("written");
-    refuse_foreign_files(dir.path()).expect("an interrupted format");
+    refuse_foreign_files(dir.path(), &|_| false).expect("an interrupted format");
     fs::write(dir.path().join("letter.txt"), "").expect("written");
-    let error = refuse_foreign_files(dir.path())
+    let error = refuse_foreign_files(dir.path(), &|_| false)
         .expect_err("a letter")
         .to_string();
     assert!(
@@ -86,7 +86,7 @@ fn a_directory_with_other_files_is_refused_and_a_fresh_mount_is_not() {
         "{error}"
     );
     fs::write(dir.path().join("meta.properties"), "").expect("written");
-    refuse_foreign_files(dir.path()).expect("a data directory");
+    refuse_foreign_files(dir.path(), &|_| false).expect("a data directory");
 }
 
 fn open_dirs(log_dirs: Vec<PathBuf>) -> Result<LogDirs, LogDirError> {

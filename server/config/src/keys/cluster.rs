@@ -82,7 +82,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("initial.broker.registration.timeout.ms", Int, Some("60000"))
         .doc("How long a broker tries to register at start."),
     ConfigKey::new("metadata.log.dir", Text, None)
-        .doc("Directory of the metadata log. Only the first of `log.dirs` so far."),
+        .doc("Directory of the metadata log; the first of `log.dirs` when absent."),
     ConfigKey::new("metadata.log.segment.bytes", Int, Some("1073741824"))
         .at_least(8388608)
         .doc("Size at which a segment of the metadata log is closed."),

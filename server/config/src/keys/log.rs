@@ -9,6 +9,9 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("log.dir", List, Some("/tmp/kafka-logs"))
         .default_here("./highwater-data")
         .doc("Directory that holds the data; used when `log.dirs` is absent."),
+    ConfigKey::new("log.dir.failure.timeout.ms", Long, Some("30000"))
+        .at_least(1)
+        .doc("A broker stops if it cannot report a failed log to the controller for this long."),
     ConfigKey::new("log.segment.bytes", Int, Some("1073741824"))
         .at_least(1048576)
         .cluster_wide()

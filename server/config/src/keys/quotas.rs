@@ -28,4 +28,13 @@ pub(super) const KEYS: &[ConfigKey] = &[
     .cluster_wide()
     .internal()
     .doc("Bytes a second that a throttled follower fetches."),
+    ConfigKey::new(
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+        Long,
+        Some("9223372036854775807"),
+    )
+    .at_least(0)
+    .cluster_wide()
+    .internal()
+    .doc("Bytes a second that a broker copies between its log directories."),
 ];

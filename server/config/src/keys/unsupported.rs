@@ -47,7 +47,6 @@ table! {
     }
     LOG {
         "cordoned.log.dirs": List = "", per_broker() => "Data directories that get no new partitions.";
-        "log.dir.failure.timeout.ms": Long = "30000", at_least(1) => "How long a broker may fail to report a broken directory before it stops.";
         "num.replica.alter.log.dirs.threads": Int => "Threads that move replicas between directories.";
         "log.local.retention.bytes": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Size kept locally of a partition with remote storage; -2 takes `log.retention.bytes`.";
         "log.local.retention.ms": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Time records stay local with remote storage; -2 takes `log.retention.ms`.";
@@ -171,7 +170,6 @@ table! {
         "controller.quota.window.num": Int = "11", at_least(1) => "Samples kept for the quota on controller changes.";
         "controller.quota.window.size.seconds": Int = "1", at_least(1) => "Length of one sample for the quota on controller changes.";
         "client.quota.callback.class": Class, refused_unless_default() => "Class that decides on client quotas.";
-        "replica.alter.log.dirs.io.max.bytes.per.second": Long = "9223372036854775807", at_least(0).cluster_wide().internal() => "Bytes a second for moves between directories.";
     }
     REMOTE {
         "remote.log.storage.system.enable": Boolean = "false", refused_unless_default() => "Whether closed segments move to remote storage.";

@@ -186,12 +186,18 @@ impl BrokerConfig {
     pub fn log_manager(&self) -> LogManagerSettings {
         LogManagerSettings {
             log_dirs: self.log_dirs.clone(),
+            metadata_log_dir: self
+                .metadata_log_dir
+                .as_ref()
+                .filter(|dir| !dir.is_empty())
+                .map(Into::into),
             recovery_threads_per_dir: positive(self.num_recovery_threads_per_data_dir),
             producer_id_expiration_ms: i64::from(self.producer_id_expiration_ms),
             cleaner_enabled: self.log_cleaner_enable,
             cleaner_dedupe_buffer_bytes: usize::try_from(self.log_cleaner_dedupe_buffer_size)
                 .unwrap_or(usize::MAX),
             cleaner_io_max_bytes_per_second: self.log_cleaner_io_max_bytes_per_second,
+            move_bytes_per_second: self.replica_alter_log_dirs_io_max_bytes_per_second as f64,
         }
     }
 }

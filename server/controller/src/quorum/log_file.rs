@@ -15,7 +15,7 @@ use highwater_storage::StorageError;
 /// Begins the file: its kind, and the version of the format.
 const MAGIC: &[u8; 8] = b"hwquorum";
 const VERSION: u32 = 1;
-const HEADER_BYTES: u64 = 12;
+const HEADER_BYTES: u64 = highwater_storage::log_manager::QUORUM_LOG_HEADER_BYTES;
 /// Length, checksum and durable position before each record's content.
 const FRAME_BYTES: usize = 16;
 /// The longest record; a longer claim is no record.
@@ -23,7 +23,7 @@ const MAX_RECORD_BYTES: usize = 256 << 20;
 /// Space is reserved in steps of this size.
 const RESERVE_STEP_BYTES: u64 = 64 << 10;
 
-pub(super) const LOG_FILE: &str = "quorum-log";
+pub(super) const LOG_FILE: &str = highwater_storage::log_manager::QUORUM_LOG;
 
 /// Where a record is in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

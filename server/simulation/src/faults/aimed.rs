@@ -4,6 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
+use highwater_storage::log_manager::QUORUM_LOG;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -21,7 +22,7 @@ use crate::admin::{change_metadata, with_controller};
 use crate::exposure::Loss;
 use crate::plan::{ip, one_of};
 
-/// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch and a deletion.
+/// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch, a deletion and a move.
 const LOG_FILES: &[&str] = &[
     ".log.cleaned",
     ".swap",
@@ -32,9 +33,8 @@ const LOG_FILES: &[&str] = &[
     ".snapshot",
     "leader-epoch",
     "-delete",
+    "-future",
 ];
-/// Written for a vote or an entry.
-const QUORUM_LOG: &str = "quorum-log";
 const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
 const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);

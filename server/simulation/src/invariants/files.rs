@@ -89,9 +89,27 @@ pub(super) fn topic_id(dir: &Path) -> Option<TopicId> {
 
 /// The directories that may hold a partition of this topic. A log directory that was away can bring a second one.
 pub(super) fn find(log_dirs: &[PathBuf], name: &TopicPartition, id: TopicId) -> Vec<PathBuf> {
+    let is_of_topic =
+        |dir: &PathBuf| topic_id(dir).map_or_else(|| dir.is_dir(), |found| found == id);
     let dirs = log_dirs.iter().map(|dir| dir.join(name.to_string()));
-    dirs.filter(|dir| topic_id(dir).map_or_else(|| dir.is_dir(), |found| found == id))
-        .collect()
+    let mut found: Vec<_> = dirs.filter(is_of_topic).collect();
+    if found.is_empty() {
+        found.extend(complete_copy(log_dirs, name).filter(is_of_topic));
+    }
+    found
+}
+
+/// Between the two renames of a move, the log is the copy that has the id of a `-moved` directory.
+fn complete_copy(log_dirs: &[PathBuf], name: &TopicPartition) -> Option<PathBuf> {
+    let all = log_dirs.iter().flat_map(|dir| names(dir));
+    all.filter(|found| found.starts_with(&format!("{name}.")))
+        .find_map(|found| {
+            let copy = format!("{}-future", found.strip_suffix("-moved")?);
+            log_dirs
+                .iter()
+                .map(|dir| dir.join(&copy))
+                .find(|dir| dir.is_dir())
+        })
 }
 
 /// Whether none of the log directories is away.

@@ -1,6 +1,6 @@
 //! Takes the samples of one replica, inside its node's process.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use highwater_replication::runtime::partition::{Partition, PartitionView};
@@ -20,7 +20,6 @@ type Fingerprint = ([i64; 4], u64, Option<i64>, Arc<PartitionView>);
 
 pub(super) struct Sampler {
     partition: Weak<Partition>,
-    dir: PathBuf,
     fingerprint: Option<Fingerprint>,
     last: Option<ReplicaSample>,
     /// Whether the derived state is still to be asked.
@@ -31,7 +30,6 @@ impl Sampler {
     pub(super) fn new(partition: &Arc<Partition>) -> Self {
         Self {
             partition: Arc::downgrade(partition),
-            dir: partition.log().dir(),
             fingerprint: None,
             last: None,
             is_asking_due: false,
@@ -100,7 +98,7 @@ impl Sampler {
             .last
             .as_ref()
             .filter(|last| rewrites(&last.status) == rewrites(&status));
-        let Some(contents) = self.read(&status, known)? else {
+        let Some(contents) = Self::read(&log.dir(), &status, known)? else {
             return Ok(None);
         };
         let sample = ReplicaSample {
@@ -119,7 +117,11 @@ impl Sampler {
     }
 
     /// Reads the bytes that are not `known` yet.
-    fn read(&self, status: &LogStatus, known: Option<&ReplicaSample>) -> Verdict<Option<Contents>> {
+    fn read(
+        dir: &Path,
+        status: &LogStatus,
+        known: Option<&ReplicaSample>,
+    ) -> Verdict<Option<Contents>> {
         let mut batches = match known {
             Some(last) if last.status.segments == status.segments => {
                 Arc::clone(&last.contents.batches)
@@ -138,7 +140,7 @@ impl Sampler {
             } else {
                 0
             };
-            let Some(bytes) = files::read_range(&self.dir, base_offset, position..size) else {
+            let Some(bytes) = files::read_range(dir, base_offset, position..size) else {
                 return Ok(None);
             };
             let (new, is_whole) = Batch::parse_all(&bytes);

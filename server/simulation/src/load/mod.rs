@@ -12,6 +12,7 @@ mod context;
 mod fetch_session;
 mod finish;
 mod member;
+mod moves;
 mod offsets;
 mod operator;
 mod producer;
@@ -50,6 +51,7 @@ impl Load {
         let mut clients = JoinSet::new();
         clients.spawn(admin.run());
         clients.spawn(offsets::run(Arc::clone(&context)));
+        clients.spawn(moves::run(Arc::clone(&context), plan.nodes.clone()));
         for number in 1..=rng.u32(2..=3) {
             clients.spawn(Producer::new(&context, format!("producer-{number}")).run());
         }

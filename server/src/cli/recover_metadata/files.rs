@@ -12,6 +12,7 @@ use highwater_host::fs::sync_dir;
 use highwater_metadata::{
     MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
 };
+use highwater_storage::log_manager::check_link;
 use highwater_storage::{Log, LogManager, LogManagerSettings, MetaProperties, StorageError};
 
 use super::plan::Metadata;
@@ -39,6 +40,7 @@ fn open_log(logs: &LogManager) -> Result<Arc<Log>, StorageError> {
 
 /// The metadata in `dir`; `None` when it has none. Works on a temporary copy, since opening a log repairs it.
 pub(super) fn read(dir: &Path, cluster_id: &str) -> anyhow::Result<Option<Metadata>> {
+    check_link(&metadata_dir(dir))?;
     let entries = match fs::read_dir(metadata_dir(dir)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         entries => entries?,
@@ -74,7 +76,8 @@ pub(super) fn read(dir: &Path, cluster_id: &str) -> anyhow::Result<Option<Metada
 
 /// Moves the metadata of `dir`, if any, into a new subdirectory that can serve as `--from`, and returns that.
 pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
-    if !metadata_dir(dir).try_exists()? {
+    let link_target = metadata_dir(dir).read_link().ok();
+    if link_target.is_none() && !metadata_dir(dir).try_exists()? {
         return Ok(None);
     }
     let mut names = (1..u32::MAX).map(|number| dir.join(format!("metadata-backup.{number}")));
@@ -86,7 +89,15 @@ pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
         properties.write(&backup)?;
     }
     sync_dir(dir)?;
-    fs::rename(metadata_dir(dir), metadata_dir(&backup))?;
+    match link_target {
+        // The link goes one level down.
+        Some(target) if target.is_relative() => {
+            std::os::unix::fs::symlink(Path::new("..").join(target), metadata_dir(&backup))?;
+            sync_dir(&backup)?;
+            fs::remove_file(metadata_dir(dir))?;
+        }
+        _ => fs::rename(metadata_dir(dir), metadata_dir(&backup))?,
+    }
     sync_dir(&backup)?;
     Ok(Some(backup))
 }

@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use highwater_broker::log_dirs;
 use highwater_storage::log_manager::is_in_use;
-use highwater_storage::{BrokerId, MetaProperties};
+use highwater_storage::{BrokerId, MetaProperties, TopicId};
 
 use self::plan::Metadata;
 use super::{failed, in_full, print};
@@ -24,7 +24,7 @@ use super::{failed, in_full, print};
     highwater recover-metadata --from copy-of-1 --lost-data 2,3 /var/lib/highwater   (on each machine)"
 )]
 pub(super) struct RecoverArguments {
-    /// The first of log.dirs of each node, controllers and brokers; an empty one needs its node.id, as in 2=data/2
+    /// The metadata.log.dir, or else the first of log.dirs, of each node, controllers and brokers; an empty one needs its node.id, as in 2=data/2
     #[arg(value_name = "[ID=]DIR", required = true)]
     dirs: Vec<String>,
 
@@ -36,6 +36,10 @@ pub(super) struct RecoverArguments {
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     lost_data: Vec<i32>,
 
+    /// Brokers that still have their partitions although DIR, a metadata.log.dir of its own, was emptied
+    #[arg(long, value_name = "ID,...", value_delimiter = ',')]
+    kept_data: Vec<i32>,
+
     /// Show the copies and the choice; change nothing
     #[arg(long)]
     dry_run: bool,
@@ -45,7 +49,8 @@ pub(super) struct RecoverArguments {
 struct Node {
     id: i32,
     dir: PathBuf,
-    properties: Option<MetaProperties>,
+    /// Its own id, and those of the log directories if it holds only metadata. None if it is empty.
+    directory_ids: Vec<TopicId>,
     metadata: anyhow::Result<Option<Metadata>>,
 }
 
@@ -83,10 +88,12 @@ impl Node {
             }
             None => Ok(None),
         };
+        let mut directory_ids = log_dirs::read_log_directory_ids(dir)?;
+        directory_ids.extend(properties.map(|found| found.directory_id));
         Ok(Self {
             id,
             dir: dir.to_owned(),
-            properties,
+            directory_ids,
             metadata,
         })
     }
@@ -101,9 +108,9 @@ impl Node {
             .image
             .broker(BrokerId(self.id))
             .is_some_and(|broker| {
-                self.properties.as_ref().is_none_or(|found| {
-                    !broker.log_dirs.is_empty() && !broker.log_dirs.contains(&found.directory_id.0)
-                })
+                let is_known =
+                    |id: &TopicId| broker.log_dirs.is_empty() || broker.log_dirs.contains(&id.0);
+                !self.directory_ids.iter().any(is_known)
             })
     }
 
@@ -138,7 +145,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
     for node in &nodes {
         ensure!(
             ids.insert(node.id),
-            "node {} is named twice: give only the first of its log.dirs",
+            "node {} is named twice: give only the directory with its metadata log",
             node.id
         );
         print(&node.describe());
@@ -169,10 +176,17 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
         );
         lost_data.insert(*id);
     }
+    for id in &arguments.kept_data {
+        ensure!(ids.contains(id), "--kept-data: no DIR belongs to node {id}");
+        ensure!(
+            !lost_data.contains(id),
+            "broker {id} is in both --lost-data and --kept-data"
+        );
+    }
     lost_data.extend(
         nodes
             .iter()
-            .filter(|node| node.was_emptied(source))
+            .filter(|node| node.was_emptied(source) && !arguments.kept_data.contains(&node.id))
             .map(|node| node.id),
     );
     if !lost_data.is_empty() {

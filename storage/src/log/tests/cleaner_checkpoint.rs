@@ -13,14 +13,16 @@ fn fill(log: &Log, count: u8) {
 }
 
 fn checkpoint(log: &Log) -> i64 {
-    log.log_dir
+    log.location()
+        .log_dir
         .cleaner_offsets
         .get(log.topic_partition())
         .unwrap_or(0)
 }
 
 fn set_checkpoint(log: &Log, offset: i64) {
-    log.log_dir
+    log.location()
+        .log_dir
         .cleaner_offsets
         .set(log.topic_partition(), offset)
         .expect("written");

@@ -70,7 +70,7 @@ fn write(log: &Log) {
                     log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS)
                         .expect("compacted");
                 }
-                log.log_dir.unlink_deleted(i64::MAX);
+                log.location().log_dir.unlink_deleted(i64::MAX);
             }
             _ => {}
         }

@@ -328,3 +328,56 @@ fn a_log_that_cannot_be_opened_is_not_reported_as_gone() {
     std::fs::create_dir_all(unreadable).expect("created");
     assert!(reports().is_empty());
 }
+
+#[test]
+fn a_moved_log_is_not_made_anew_while_the_metadata_name_its_old_directory() {
+    let id = TopicId(Uuid::from_u128(77));
+    let [a, b] = [101, 102].map(Uuid::from_u128);
+    let disks = Disks(tempfile::tempdir().expect("a directory"));
+    disks.put("a", id, 3);
+    let replicas = disks.start(&["a", "b"], placed(id, a, &[B1]));
+    replicas
+        .move_replica(&TopicPartition::new(TOPIC, 0), &disks.path("b"))
+        .expect("started");
+    replicas.run_moves();
+    assert_eq!(replicas.wanted_assignments()[0].directory, b);
+    drop(replicas);
+    let only_replica = PartitionRecord {
+        replicas: vec![1],
+        directories: vec![a],
+        ..placed(id, a, &[B1])
+    };
+    let last_eligible = PartitionRecord {
+        eligible_leader_replicas: Some(vec![1]),
+        ..placed(id, a, &[])
+    };
+    for record in [only_replica, last_eligible] {
+        let replicas = disks.start(&["a"], record);
+        assert_eq!(replicas.offline_count(), 1);
+        assert_eq!(replicas.wanted_assignments()[0].directory, LOST_DIRECTORY);
+    }
+    for known in [a, b] {
+        let replicas = disks.start(&["a", "b"], placed(id, known, &[B1]));
+        let partition = replicas.partition(TOPIC, 0).expect("hosted");
+        assert_eq!(partition.log().log_end_offset(), 3);
+        assert_eq!(disks.has("a", |name| name.ends_with("-moved")), known == a);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_log_is_overdue_only_while_the_controller_does_not_know() {
+    let cluster = Cluster::start();
+    cluster.name_directories();
+    cluster.create_topic(&ALL);
+    let (replicas, timeout) = (cluster.replicas(B1), std::time::Duration::from_secs(30));
+    let is_overdue_within = async |time| {
+        let overdue = replicas.until_failure_is_unreported(timeout);
+        tokio::time::timeout(time, overdue).await.is_ok()
+    };
+    let error = highwater_storage::StorageError::corrupt("t-0", "a test");
+    cluster.partition(B1).log().set_failed(error);
+    assert!(!is_overdue_within(timeout / 2).await);
+    assert!(is_overdue_within(timeout).await);
+    assert_eq!(cluster.tell_directories(B1), 1);
+    assert!(!is_overdue_within(timeout).await);
+}

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_storage::Log;
+use highwater_storage::log_manager::FutureReplica;
+use highwater_storage::{Log, TopicPartition};
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_log_dirs_response::{
@@ -34,8 +35,7 @@ pub(super) fn handle(
         }
         asked
     });
-    let is_asked = |log: &Log| {
-        let partition = log.topic_partition();
+    let is_asked = |partition: &TopicPartition| {
         let in_request = |asked: &HashMap<&str, HashSet<i32>>| {
             asked
                 .get(&*partition.topic)
@@ -44,16 +44,31 @@ pub(super) fn handle(
         *partition.topic != *CLUSTER_METADATA_TOPIC && asked.as_ref().is_none_or(in_request)
     };
     let manager = replicas.logs();
-    let logs = manager.logs();
+    // In this order and once, so that a move that ends meanwhile is seen as running or as done.
+    let futures = manager.future_replicas();
+    let logs = Vec::from_iter(manager.logs().into_iter().map(|log| (log.log_dir(), log)));
     let results = manager.log_dirs().into_iter().map(|dir| {
         let mut topics: BTreeMap<Arc<str>, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-        let here = || logs.iter().filter(|log| log.log_dir() == dir.path);
-        for log in here().filter(|log| is_asked(log) && log.failure().is_none()) {
+        let here = || {
+            logs.iter()
+                .filter(|(log_dir, _)| *log_dir == dir.path)
+                .map(|(_, log)| log)
+        };
+        for log in here().filter(|log| is_asked(log.topic_partition()) && log.failure().is_none()) {
             let partition = log.topic_partition();
             topics
                 .entry(partition.topic.clone())
                 .or_default()
                 .push(partition_size(log));
+        }
+        for future in &futures {
+            let partition = &future.topic_partition;
+            if future.log_dir == dir.path && is_asked(partition) {
+                topics
+                    .entry(partition.topic.clone())
+                    .or_default()
+                    .push(future_size(future));
+            }
         }
         let mut result = DescribeLogDirsResult::default()
             .with_log_dir(StrBytes::from_string(absolute(&dir.path)))
@@ -87,17 +102,26 @@ fn absolute(path: &std::path::Path) -> String {
 }
 
 fn partition_size(log: &Log) -> DescribeLogDirsPartition {
-    // No replica lags behind a future one: there are none.
     DescribeLogDirsPartition::default()
         .with_partition_index(log.topic_partition().partition)
         .with_partition_size(i64::try_from(log.size_in_bytes()).unwrap_or(i64::MAX))
         .with_offset_lag((log.high_watermark() - log.log_end_offset()).max(0))
 }
 
+fn future_size(future: &FutureReplica) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition::default()
+        .with_partition_index(future.topic_partition.partition)
+        .with_partition_size(i64::try_from(future.size_bytes).unwrap_or(i64::MAX))
+        .with_offset_lag(future.offset_lag)
+        .with_is_future_key(true)
+}
+
 fn topic(
     (name, mut partitions): (Arc<str>, Vec<DescribeLogDirsPartition>),
 ) -> DescribeLogDirsTopic {
     partitions.sort_by_key(|partition| partition.partition_index);
+    // A copy that has just become the log.
+    partitions.dedup_by_key(|partition| partition.partition_index);
     DescribeLogDirsTopic::default()
         .with_name(TopicName(StrBytes::from_string(name.to_string())))
         .with_partitions(partitions)

@@ -1,6 +1,7 @@
 //! Administration of the cluster: brokers, leaders, reassignments, features and the quorum.
 
 mod alter_partition_reassignments;
+mod alter_replica_log_dirs;
 mod describe_cluster;
 mod describe_log_dirs;
 mod describe_quorum;
@@ -15,6 +16,7 @@ use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
+        async AlterReplicaLogDirs(AlterReplicaLogDirsRequest) => alter_replica_log_dirs::handle;
         sync DescribeLogDirs(DescribeLogDirsRequest) => describe_log_dirs::handle;
     }
     on Both {

@@ -50,9 +50,8 @@ pub(super) fn format(
     let version = levels::initial_version().map_err(anyhow::Error::msg)?;
 
     let settings = config.log_manager();
-    let metadata_dir = settings.log_dirs.first().cloned();
     let mut is_done = true;
-    for dir in &settings.log_dirs {
+    for dir in &settings.all_dirs() {
         match MetaProperties::read(dir) {
             Ok(Some(found)) => check_formatted(arguments, config.node_id, dir, &found)?,
             // Opening decides whether the node can do without a directory that cannot be read.
@@ -66,7 +65,11 @@ pub(super) fn format(
         )?);
     }
 
-    let dirs = log_dirs::open(settings, config.node_id, Some(&arguments.cluster_id))?;
+    let dirs = log_dirs::open(
+        settings.clone(),
+        config.node_id,
+        Some(&arguments.cluster_id),
+    )?;
     if wanted != version {
         writeln!(
             io::stderr(),
@@ -82,7 +85,7 @@ pub(super) fn format(
     }
     writeln!(out, "Bootstrap metadata: {}", levels::bootstrap_metadata())?;
     for dir in &dirs.formatted {
-        let kind = match Some(dir) == metadata_dir.as_ref() {
+        let kind = match settings.is_metadata_dir(dir) {
             true if arguments.standalone => "dynamic metadata voter",
             true => "metadata",
             false => "data",

@@ -60,7 +60,7 @@ impl ConfigFile {
 pub(super) fn run(command: StorageCommand, out: &mut dyn Write) -> anyhow::Result<ExitCode> {
     match command {
         StorageCommand::Info(file) => {
-            return Ok(info::info(file.load()?.log_manager().log_dirs, out)?);
+            return Ok(info::info(file.load()?.log_manager().all_dirs(), out)?);
         }
         StorageCommand::Format { file, arguments } => {
             format::format(&arguments, &*file.load()?, out)?

@@ -97,7 +97,7 @@ impl Run {
     }
 
     fn check_checkpoints(&self) {
-        let (dir, partition) = (&self.log.log_dir, self.log.topic_partition());
+        let (dir, partition) = (&self.log.location().log_dir, self.log.topic_partition());
         assert!(self.log.recovery_point() <= self.log.log_end_offset());
         assert!(dir.recovery_points.get(partition) <= Some(self.log.recovery_point()));
         assert!(dir.log_start_offsets.get(partition) <= Some(self.start_offset));

@@ -1,0 +1,97 @@
+//! AlterReplicaLogDirs: moves replicas between the log directories of this broker.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use highwater_host::task;
+use highwater_network::RequestContext;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::TopicPartition;
+use highwater_storage::log_manager::MoveError;
+use highwater_wire::{CloseReason, Reply};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
+};
+use kafka_protocol::messages::{
+    AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName,
+};
+
+/// Answers once the moves have begun; DescribeLogDirs shows their progress.
+pub(super) async fn handle(
+    replicas: &Arc<ReplicaManager>,
+    ctx: RequestContext,
+    request: AlterReplicaLogDirsRequest,
+) -> Reply {
+    let replicas = Arc::clone(replicas);
+    match task::spawn_blocking(move || start_all(&replicas, &request)).await {
+        Ok(response) => ctx.encode(&response).into(),
+        Err(error) => {
+            tracing::error!(%error, "starting to move replicas failed");
+            Reply::Close(CloseReason::Internal)
+        }
+    }
+}
+
+fn start_all(
+    replicas: &ReplicaManager,
+    request: &AlterReplicaLogDirsRequest,
+) -> AlterReplicaLogDirsResponse {
+    // Of a partition that is named twice, the last directory counts.
+    let mut wanted: BTreeMap<&TopicName, BTreeMap<i32, &str>> = BTreeMap::new();
+    for dir in &request.dirs {
+        for topic in dir
+            .topics
+            .iter()
+            .filter(|topic| !topic.partitions.is_empty())
+        {
+            let moves = topic
+                .partitions
+                .iter()
+                .map(|index| (*index, dir.path.as_str()));
+            wanted.entry(&topic.name).or_default().extend(moves);
+        }
+    }
+    let topics = wanted.into_iter().map(|(name, moves)| {
+        let topic: Arc<str> = name.as_str().into();
+        let partitions = moves.into_iter().map(|(index, log_dir)| {
+            let started = start(
+                replicas,
+                &TopicPartition::new(Arc::clone(&topic), index),
+                log_dir,
+            );
+            AlterReplicaLogDirPartitionResult::default()
+                .with_partition_index(index)
+                .with_error_code(started.err().map_or(0, |error| error.code()))
+        });
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(name.clone())
+            .with_partitions(partitions.collect())
+    });
+    AlterReplicaLogDirsResponse::default().with_results(topics.collect())
+}
+
+fn start(
+    replicas: &ReplicaManager,
+    topic_partition: &TopicPartition,
+    log_dir: &str,
+) -> Result<(), ResponseError> {
+    let exists = || {
+        let image = replicas.context().image();
+        let topic = image.topic(&topic_partition.topic);
+        topic.is_some_and(|topic| topic.partition(topic_partition.partition).is_some())
+    };
+    let started = replicas.move_replica(topic_partition, Path::new(log_dir));
+    started.map_err(|error| match error {
+        MoveError::NameTooLong => ResponseError::InvalidTopicException,
+        MoveError::UnknownLogDir => ResponseError::LogDirNotFound,
+        MoveError::NoLog if exists() => ResponseError::ReplicaNotAvailable,
+        MoveError::NoLog => ResponseError::UnknownTopicOrPartition,
+        MoveError::UnusableLogDir(_) | MoveError::Storage(_) => {
+            // The response has no room for the reason.
+            tracing::warn!(%topic_partition, log_dir, %error, "cannot move the replica");
+            ResponseError::KafkaStorageError
+        }
+    })
+}

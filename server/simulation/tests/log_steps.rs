@@ -1,0 +1,207 @@
+//! A crash, a power cut or an error at every disk call of a move between log directories, and of a deletion.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, mpsc};
+
+use highwater_storage::log_manager::MoveStep;
+use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_storage::{
+    AppendOrigin, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, TopicId, TopicPartition,
+};
+use simulation_machine::disk::{Disk, Operation};
+use simulation_machine::network::{Interface, Network};
+use simulation_machine::{Machine, Process, rng};
+
+const ID: TopicId = TopicId(uuid::Uuid::from_u128(77));
+const RECORDS: i64 = 5;
+
+fn name() -> TopicPartition {
+    TopicPartition::new("t", 0)
+}
+
+fn config() -> LogConfig {
+    LogConfig {
+        segment_bytes: 250,
+        ..LogConfig::default()
+    }
+}
+
+/// Runs `work` in a process that has loaded the logs and missed none. `None` if the process crashed.
+fn with_logs<T: Send + 'static>(
+    disk: &Disk,
+    work: impl FnOnce(&LogManager, &Disk) -> T + Send + 'static,
+) -> Option<T> {
+    let network = Interface::new(&Network::start(1), [10, 0, 0, 1].into());
+    let (own, (sender, result)) = (disk.clone(), mpsc::channel());
+    let main = move || {
+        let _entered = highwater_host::enter(Arc::new(Machine {
+            disk: own.clone(),
+            network,
+        }));
+        let settings = LogManagerSettings {
+            log_dirs: ["a", "b"].map(|dir| own.root().join(dir)).into(),
+            ..LogManagerSettings::default()
+        };
+        let logs = LogManager::open(settings).expect("opened");
+        assert_eq!(logs.missing_logs(), []);
+        assert!(logs.load_logs(&|_| config(), 0).is_empty(), "two logs");
+        sender.send(work(&logs, &own)).expect("sent");
+    };
+    Process::spawn("node", main).wait();
+    disk.release();
+    disk.clear_faults();
+    result.try_recv().ok()
+}
+
+/// Runs `test` on a disk with a flushed log of two segments in `a`.
+fn on_disk(seed: u64, test: impl FnOnce(&Disk) -> bool + 'static) -> bool {
+    // Logs share locks of the whole process, and a simulated thread cannot wait for another simulation.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock();
+    let dir = tempfile::tempdir_in("/dev/shm").expect("a directory");
+    let root = dir.path().join("disk");
+    simulation_machine::run(seed, move || {
+        let disk = Disk::new(root, rng());
+        let filled = with_logs(&disk, |logs, _| {
+            let log = logs
+                .get_or_create(&name(), Some(ID), config(), 0)
+                .expect("created");
+            for number in 0..RECORDS {
+                let mut batch = RecordBatchBuilder::new();
+                batch.append(0, None, Some(format!("<{number}>").as_bytes()));
+                let batch = batch.build().expect("a batch");
+                log.append_as_leader(&batch, LeaderEpoch(number as i32), AppendOrigin::Client, 0)
+                    .expect("appended");
+            }
+            log.set_high_watermark(RECORDS);
+            log.increment_log_start_offset(1).expect("deleted");
+            logs.close(1).expect("closed");
+        });
+        assert!(filled.is_some());
+        disk.sync_everything();
+        test(&disk)
+    })
+}
+
+/// Whether the log is in `b` afterwards.
+fn move_to_b(logs: &LogManager, disk: &Disk) -> bool {
+    let target = disk.root().join("b");
+    logs.resume_moves();
+    logs.move_log(&name(), &target).expect("started");
+    while logs.run_move() != MoveStep::Idle {}
+    logs.clean_up_moves(&|name| logs.get(name).is_some());
+    logs.delete_renamed(i64::MAX);
+    logs.get(&name()).is_some_and(|log| log.log_dir() == target)
+}
+
+fn assert_whole(logs: &LogManager) {
+    let log = logs.get(&name()).expect("online");
+    let offsets = [
+        log.log_start_offset(),
+        log.high_watermark(),
+        log.recovery_point(),
+        log.log_end_offset(),
+    ];
+    assert_eq!(
+        (offsets, log.topic_id()),
+        ([1, RECORDS, RECORDS, RECORDS], Some(ID))
+    );
+    for offset in 1..RECORDS {
+        let read = log.read(offset, 1, RECORDS, true).expect("read");
+        assert!(String::from_utf8_lossy(&read.records).contains(&format!("<{offset}>")));
+        assert_eq!(
+            log.epoch_for_offset(offset),
+            Some(LeaderEpoch(offset as i32))
+        );
+    }
+}
+
+fn folder_count(dir: &Path) -> usize {
+    let entries = std::fs::read_dir(dir).expect("listed");
+    entries
+        .flatten()
+        .filter(|entry| entry.path().is_dir())
+        .count()
+}
+
+fn assert_move_can_be_finished(disk: &Disk) {
+    let finished = with_logs(disk, |logs, disk| {
+        assert_whole(logs);
+        assert!(move_to_b(logs, disk));
+        assert_whole(logs);
+        ["a", "b"].map(|dir| folder_count(&disk.root().join(dir)))
+    });
+    assert_eq!(finished, Some([0, 1]));
+}
+
+/// Crashes in the first disk call of `work`, then in the second, and so on. Returns how many calls it makes.
+fn crash_at_each_step(work: fn(&LogManager, &Disk), check: fn(&Disk)) -> u32 {
+    let survives = |step: u32, variant: u32| {
+        on_disk((step * 3 + variant).into(), move |disk| {
+            let ended = with_logs(disk, move |logs, disk| {
+                disk.crash_after_change_of("", step);
+                work(logs, disk);
+            });
+            if variant == 1 {
+                // What the next start concludes from the page cache must survive a power cut too.
+                assert!(with_logs(disk, |_, _| ()).is_some());
+            }
+            if variant > 0 {
+                disk.cut_power();
+            }
+            check(disk);
+            ended.is_some()
+        })
+    };
+    let is_beyond_last =
+        |step: &u32| (0..3).filter(|variant| survives(*step, *variant)).count() == 3;
+    (0..200).find(is_beyond_last).expect("it ends")
+}
+
+#[test]
+fn a_crash_at_any_step_of_a_move_leaves_one_whole_log() {
+    let steps = crash_at_each_step(
+        |logs, disk| assert!(move_to_b(logs, disk)),
+        assert_move_can_be_finished,
+    );
+    assert!(steps > 30, "{steps}");
+}
+
+#[test]
+fn an_error_at_any_step_of_a_move_leaves_one_whole_log() {
+    for operation in [Operation::Write, Operation::Sync, Operation::Rename] {
+        let is_moved = |&step: &u32| {
+            on_disk(step.into(), move |disk| {
+                let is_moved = with_logs(disk, move |logs, disk| {
+                    disk.fail_next(operation, step);
+                    let is_moved = move_to_b(logs, disk);
+                    // Only a rename that cannot be synced takes the log offline.
+                    if operation != Operation::Sync || logs.get(&name()).is_some() {
+                        assert_whole(logs);
+                    }
+                    is_moved
+                });
+                disk.cut_power();
+                assert_move_can_be_finished(disk);
+                is_moved.expect("no crash")
+            })
+        };
+        assert!((0..100).find(is_moved) > Some(3), "{operation:?}");
+    }
+}
+
+#[test]
+fn a_crash_at_any_step_of_a_deletion_is_not_taken_for_a_lost_log() {
+    let steps = crash_at_each_step(
+        |logs, _| logs.delete(&name(), 0).expect("deleted"),
+        |disk| {
+            assert_eq!(
+                with_logs(disk, |logs, _| logs.missing_logs()),
+                Some(Vec::new())
+            )
+        },
+    );
+    assert!(steps > 5, "{steps}");
+}

@@ -1,0 +1,251 @@
+//! The copy of a log that grows in another log directory until the log [moves](super::relocate) there.
+//!
+//! The published bytes of a segment never change, and truncation and compaction create new segments. So a copy is
+//! valid for as long as its very segment is in the log, and only has to be extended.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+
+use highwater_host::fs;
+
+use super::listing::{is_temporary, remove};
+use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
+use crate::errors::StorageError;
+use crate::mapped_file::prefault;
+use crate::record_batch::BatchHeader;
+use crate::segment::list::SegmentList;
+use crate::segment::{LOG_SUFFIX, Segment, base_offset_of, file_name};
+
+/// What a `-future` directory holds so far.
+#[derive(Debug)]
+pub(crate) struct FutureLog {
+    dir: PathBuf,
+    segments: BTreeMap<i64, SegmentCopy>,
+    /// Indexes, snapshots and the like, with their lengths when they were copied; `None` if outdated.
+    other_files: BTreeMap<String, Option<u64>>,
+    /// How often the log had been truncated at the last [`Self::sync`].
+    truncations: u64,
+}
+
+#[derive(Debug)]
+struct SegmentCopy {
+    of: Weak<Segment>,
+    size: u32,
+    is_synced: bool,
+    /// Position and offset after the last batch that is copied whole.
+    next_batch: (u32, i64),
+}
+
+impl FutureLog {
+    /// `dir` must exist and be empty.
+    pub(crate) fn new(dir: PathBuf) -> Self {
+        Self {
+            dir,
+            segments: BTreeMap::new(),
+            other_files: BTreeMap::new(),
+            truncations: 0,
+        }
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    pub(super) fn truncations(&self) -> u64 {
+        self.truncations
+    }
+
+    pub(crate) fn size_in_bytes(&self) -> u64 {
+        self.segments
+            .values()
+            .map(|copy| u64::from(copy.size))
+            .sum()
+    }
+
+    pub(crate) fn end_offset(&self) -> Option<i64> {
+        Some(self.segments.last_key_value()?.1.next_batch.1)
+    }
+
+    /// How much of `segments` is not copied yet.
+    pub(super) fn missing_bytes(&self, segments: &SegmentList) -> u64 {
+        let valid = self.segments.values().filter(|copy| copy.is_in(segments));
+        segments.size_in_bytes() - valid.map(|copy| u64::from(copy.size)).sum::<u64>()
+    }
+
+    /// Drops what the log no longer has, and copies up to `max_bytes` that are missing. Returns how many.
+    pub(super) fn extend(
+        &mut self,
+        segments: &SegmentList,
+        max_bytes: u64,
+    ) -> Result<u64, StorageError> {
+        let outdated = self
+            .segments
+            .iter()
+            .filter(|(_, copy)| !copy.is_in(segments));
+        for base_offset in Vec::from_iter(outdated.map(|(base_offset, _)| *base_offset)) {
+            remove(&segment_path(&self.dir, base_offset))?;
+            self.segments.remove(&base_offset);
+        }
+        let mut copied = 0;
+        for segment in segments.as_slice() {
+            if copied == max_bytes {
+                break;
+            }
+            let base_offset = segment.base_offset();
+            if !self.segments.contains_key(&base_offset) {
+                self.begin(segment)?;
+            }
+            if let Some(copy) = self.segments.get_mut(&base_offset)
+                && copy.size < segment.size()
+            {
+                let bytes = u64::from(segment.size() - copy.size).min(max_bytes - copied);
+                let path = segment_path(&self.dir, base_offset);
+                segment.look_briefly(|| copy.extend(segment, &path, bytes as u32))?;
+                copied += bytes;
+            }
+        }
+        Ok(copied)
+    }
+
+    fn begin(&mut self, segment: &Arc<Segment>) -> Result<(), StorageError> {
+        let base_offset = segment.base_offset();
+        let path = segment_path(&self.dir, base_offset);
+        fs::create(&path).map_err(|error| StorageError::io("create", &path, error))?;
+        // They may be those of a segment that this one has replaced.
+        let its_files = file_name(base_offset, ".")..file_name(base_offset, "/");
+        for (_, len) in self.other_files.range_mut(its_files) {
+            *len = None;
+        }
+        // Retiring the segment would read them while appends wait.
+        segment.load_indexes();
+        let copy = SegmentCopy {
+            of: Arc::downgrade(segment),
+            size: 0,
+            is_synced: false,
+            next_batch: (0, base_offset),
+        };
+        self.segments.insert(base_offset, copy);
+        Ok(())
+    }
+
+    /// Copies the other files of the log in `from`, except for its leader epochs, and forces everything to disk.
+    pub(super) fn sync(&mut self, from: &Path, truncations: u64) -> Result<(), StorageError> {
+        if std::mem::replace(&mut self.truncations, truncations) != truncations {
+            self.other_files.values_mut().for_each(|len| *len = None);
+        }
+        for (base_offset, copy) in self.segments.iter_mut().filter(|(_, copy)| !copy.is_synced) {
+            let path = segment_path(&self.dir, *base_offset);
+            sync_segment(&segment_path(from, *base_offset), &path)
+                .map_err(|error| StorageError::io("flush", &path, error))?;
+            copy.is_synced = true;
+        }
+        let present = self.copy_other_files(from)?;
+        for name in self
+            .other_files
+            .keys()
+            .filter(|name| !present.contains(*name))
+        {
+            remove(&self.dir.join(name))?;
+        }
+        self.other_files.retain(|name, _| present.contains(name));
+        fs::sync_dir(&self.dir).map_err(|error| StorageError::io("flush", &self.dir, error))
+    }
+
+    /// Returns the names of all of them, also of those that had not changed.
+    fn copy_other_files(&mut self, from: &Path) -> Result<BTreeSet<String>, StorageError> {
+        let failed = |error| StorageError::io("list", from, error);
+        let mut present = BTreeSet::new();
+        for entry in fs::read_dir(from).map_err(failed)? {
+            let Ok(name) = entry.map_err(failed)?.file_name().into_string() else {
+                continue;
+            };
+            if is_temporary(&name)
+                || name == LEADER_EPOCH_CHECKPOINT
+                || base_offset_of(&name, LOG_SUFFIX).is_some()
+            {
+                continue;
+            }
+            let known = self.other_files.get(&name).copied().flatten();
+            let (source, copy) = (from.join(&name), self.dir.join(&name));
+            if let Some(len) = copy_if_changed(&source, &copy, known)
+                .map_err(|error| StorageError::io("copy to", &copy, error))?
+            {
+                self.other_files.insert(name.clone(), Some(len));
+                present.insert(name);
+            }
+        }
+        Ok(present)
+    }
+}
+
+impl SegmentCopy {
+    fn is_in(&self, segments: &SegmentList) -> bool {
+        self.of.upgrade().is_some_and(|of| segments.contains(&of))
+    }
+
+    fn extend(&mut self, segment: &Segment, path: &Path, bytes: u32) -> Result<(), StorageError> {
+        let source = segment.slice(0, self.size + bytes)?;
+        let new = &source[self.size as usize..];
+        prefault(new).map_err(|error| StorageError::io("read", segment.path(), error))?;
+        open_for_writing(path)
+            .and_then(|file| fs::write_all_at(&file, new, self.size.into()))
+            .map_err(|error| StorageError::io("write", path, error))?;
+        // Only for the lag. Damaged bytes are copied as they are.
+        while let rest = &source[self.next_batch.0 as usize..]
+            && let Ok(header) = BatchHeader::parse(rest)
+            && header.size_in_bytes() <= rest.len()
+        {
+            self.next_batch = (
+                self.next_batch.0 + header.size_in_bytes() as u32,
+                header.next_offset(),
+            );
+        }
+        self.size += bytes;
+        self.is_synced = false;
+        segment.check_readable()
+    }
+}
+
+fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
+    dir.join(file_name(base_offset, LOG_SUFFIX))
+}
+
+fn open_for_writing(path: &Path) -> io::Result<File> {
+    fs::open_with(path, File::options().write(true))
+}
+
+/// Retention or compaction may remove a file of the log at any time.
+fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
+    let file = open_for_writing(copy)?;
+    // Retention goes by it where records have no usable timestamp.
+    if let Some(modified) = unless_gone(fs::modified(source))? {
+        fs::set_modified(&file, modified)?;
+    }
+    fs::sync_all(&file)
+}
+
+/// The length of the copy; `None` if there is no such file.
+fn copy_if_changed(source: &Path, copy: &Path, known: Option<u64>) -> io::Result<Option<u64>> {
+    let found = unless_gone(source.metadata())?.filter(std::fs::Metadata::is_file);
+    let len = match found.map(|found| found.len()) {
+        Some(len) if Some(len) != known => len,
+        unchanged_or_gone => return Ok(unchanged_or_gone),
+    };
+    let Some(from) = unless_gone(fs::open(source))? else {
+        return Ok(None);
+    };
+    let to = fs::create(copy)?;
+    let copied = fs::copy(&from, &to, len)?;
+    fs::sync_data(&to)?;
+    Ok(Some(copied))
+}

@@ -1,0 +1,144 @@
+//! Moving an open log to another log directory. It stays the same `Log`: appends wait for the last step, reads do not.
+//!
+//! 1. The copy `TOPIC-N.ID-future` and its entries in the target's checkpoints are completed and forced to disk.
+//! 2. The log's directory is renamed to `TOPIC-N.ID-moved`. From here on a start finishes the move.
+//! 3. The copy is renamed to `TOPIC-N`.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use highwater_host::fs;
+use parking_lot::RwLockUpgradableReadGuard;
+
+use super::future::FutureLog;
+use super::{Location, Log, Writer};
+use crate::errors::StorageError;
+use crate::log_dir::LogDir;
+use crate::segment::Segment;
+use crate::segment::list::SegmentList;
+
+impl Log {
+    /// Copies up to `max_bytes` to `future` and returns how many. Fewer mean that it has caught up, and is on disk.
+    pub(crate) fn copy_to(
+        &self,
+        future: &mut FutureLog,
+        max_bytes: u64,
+    ) -> Result<u64, StorageError> {
+        self.check_open()?;
+        let truncations = self.rewriting.lock().truncations;
+        let copied = future.extend(&self.segments.load_full(), max_bytes)?;
+        if copied < max_bytes {
+            future.sync(&self.location().dir, truncations)?;
+        }
+        Ok(copied)
+    }
+
+    /// Continues in `future`, which is in `target`, and leaves the old files in `moved`. Returns `false` if more than
+    /// `max_bytes` would have to be copied first, or the log was truncated since the copy caught up.
+    ///
+    /// After an error the log is where it was, or it is offline.
+    pub(crate) fn relocate(
+        &self,
+        future: &mut FutureLog,
+        target: &Arc<LogDir>,
+        moved: &Path,
+        max_bytes: u64,
+    ) -> Result<bool, StorageError> {
+        let rewrites = self.rewriting.lock();
+        self.check_open()?;
+        if rewrites.truncations != future.truncations() {
+            return Ok(false);
+        }
+        let (from, partition) = (self.location(), &self.topic_partition);
+        target.sync_names()?;
+        target
+            .high_watermarks
+            .set(partition, self.high_watermark())?;
+        match from.log_dir.cleaner_offsets.get(partition) {
+            Some(offset) => target.cleaner_offsets.set(partition, offset)?,
+            None => target.cleaner_offsets.remove(partition)?,
+        }
+
+        let _flushing = self.flushing.lock();
+        let mut writer = self.writer.lock();
+        let epochs = self.epochs.upgradable_read();
+        self.check_open()?;
+        let segments = self.segments.load_full();
+        if future.missing_bytes(&segments) > max_bytes {
+            return Ok(false);
+        }
+        for segment in segments.as_slice() {
+            segment.write_pending()?;
+        }
+        future.extend(&segments, u64::MAX)?;
+        epochs.write_copy(future.dir())?;
+        future.sync(&from.dir, rewrites.truncations)?;
+        target
+            .recovery_points
+            .set(partition, self.log_end_offset())?;
+        match self.has_start_inside_segment() {
+            true => target
+                .log_start_offsets
+                .set(partition, self.log_start_offset())?,
+            false => target.log_start_offsets.remove(partition)?,
+        }
+
+        let to = Location {
+            log_dir: Arc::clone(target),
+            dir: target.path().join(partition.to_string()).into(),
+        };
+        let renamed = retire(&segments).and_then(|()| self.rename_dirs(moved, future.dir(), &to));
+        if renamed.is_ok() {
+            RwLockUpgradableReadGuard::upgrade(epochs).on_moved(&to.dir);
+            self.recovery_point
+                .store(self.log_end_offset(), Ordering::Release);
+            writer.tail_is_dirty = false;
+            self.location.store(Arc::new(to));
+        }
+        // Also if it stays: the old segments are retired.
+        self.reopen_segments(&writer);
+        renamed.map(|()| true)
+    }
+
+    /// Each rename is on disk before anything follows it, since the two may be on different disks.
+    fn rename_dirs(&self, moved: &Path, future: &Path, to: &Location) -> Result<(), StorageError> {
+        let from = self.location();
+        let fail = |error: &StorageError| self.set_failed(error.clone());
+        let rename = |old: &Path, new: &Path| {
+            fs::rename(old, new).map_err(|error| StorageError::io("rename", old, error))
+        };
+        rename(&from.dir, moved)?;
+        from.log_dir.sync_names().inspect_err(fail)?;
+        if let Err(error) = rename(future, &to.dir) {
+            rename(moved, &from.dir)
+                .and_then(|()| from.log_dir.sync_names())
+                .inspect_err(fail)?;
+            return Err(error);
+        }
+        to.log_dir.sync_names().inspect_err(fail)
+    }
+
+    fn reopen_segments(&self, writer: &Writer) {
+        let (location, config) = (self.location(), self.config());
+        let reopen = |old: &Arc<Segment>| Arc::new(old.reopen_in(&location.dir, &config));
+        let segments =
+            SegmentList::new(self.segments.load().as_slice().iter().map(reopen).collect());
+        if let Some(active) = segments.active().filter(|_| self.failure().is_none()) {
+            active.set_max_timestamp(writer.index_builder.max_timestamp());
+            // A roll depends on how full they are.
+            active.load_indexes();
+            self.segments.store(Arc::new(segments));
+        }
+    }
+}
+
+/// Lets readers go on without the paths.
+fn retire(segments: &SegmentList) -> Result<(), StorageError> {
+    segments.as_slice().iter().try_for_each(|segment| {
+        let txns = &segment.txn_index;
+        txns.entries()
+            .map_err(|error| StorageError::io("read", txns.path(), error))?;
+        segment.retire()
+    })
+}

@@ -1,0 +1,118 @@
+//! Deleting logs and setting them aside.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
+
+use super::LogManager;
+use super::folders::{is_present, rename_away};
+use super::names::Fate;
+use crate::errors::StorageError;
+use crate::types::TopicPartition;
+
+/// Why partitions were not taken away.
+type Failures = BTreeMap<TopicPartition, StorageError>;
+
+impl LogManager {
+    /// Ends the log and renames its directory away; the files go in [`LogManager::delete_renamed`]. Works for an
+    /// offline partition too.
+    ///
+    /// # Errors
+    /// When the partition is not here, or its directory cannot be renamed.
+    pub fn delete(
+        &self,
+        topic_partition: &TopicPartition,
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
+        first(self.delete_all(slice::from_ref(topic_partition), now_ms))
+    }
+
+    /// As [`LogManager::delete`] of each, but writes every checkpoint only once. Returns the errors.
+    #[must_use]
+    pub fn delete_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
+        self.take_away(partitions, now_ms, Fate::Deleted)
+    }
+
+    /// Closes the log and renames its directory to `….<unique>-stray`, as Apache Kafka does with a
+    /// log that belongs to no partition of this broker. Nothing is ever deleted there.
+    ///
+    /// # Errors
+    /// As [`LogManager::delete`].
+    pub fn set_aside(
+        &self,
+        topic_partition: &TopicPartition,
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
+        first(self.take_away(slice::from_ref(topic_partition), now_ms, Fate::Stray))
+    }
+
+    fn take_away(&self, partitions: &[TopicPartition], now_ms: i64, fate: Fate) -> Failures {
+        let mut failures = Failures::new();
+        if partitions.is_empty() {
+            return failures;
+        }
+        let _changing = self.changing.lock();
+        let open = partitions
+            .iter()
+            .filter_map(|partition| self.find(partition));
+        let open_dirs: BTreeSet<_> = open.map(|log| log.dir()).collect();
+        let mut delays_ms = BTreeMap::new();
+        for partition in partitions {
+            if let Some(delay_ms) = self.end_log(partition) {
+                delays_ms.insert(partition, delay_ms);
+            } else {
+                failures.insert(
+                    partition.clone(),
+                    StorageError::UnknownPartition(partition.clone()),
+                );
+            }
+        }
+        // Before any rename: a recovery point without a directory tells the next start that the log is lost.
+        for log_dir in &self.dirs {
+            // On a full disk the deletion must go on. This is tried again below, and reported there.
+            if let Err(error) = log_dir.recovery_points.remove_all(partitions) {
+                log_dir.note_error(&error);
+            }
+        }
+        self.discard_leftovers(&|partition| delays_ms.contains_key(partition));
+        for log_dir in &self.dirs {
+            let mut gone = Vec::new();
+            for (&topic_partition, &delay_ms) in &delays_ms {
+                let dir = log_dir.path().join(topic_partition.to_string());
+                if is_present(&dir)
+                    && (open_dirs.contains(&dir)
+                        || self.check_own_dir(topic_partition, &dir).is_ok())
+                {
+                    if let Err(error) = rename_away(log_dir, &dir, topic_partition, fate, delay_ms)
+                    {
+                        failures.insert(topic_partition.clone(), error);
+                        continue;
+                    }
+                    tracing::info!(%topic_partition, now_ms, ?fate, "took the log away");
+                }
+                gone.push(topic_partition.clone());
+            }
+            if log_dir.is_full() {
+                log_dir.unlink_deleted(now_ms);
+            }
+            log_dir.forget_or_warn(&gone);
+        }
+        failures
+    }
+
+    /// Forgets a log, and returns for how long its files are kept; `None` if there is no such log.
+    fn end_log(&self, topic_partition: &TopicPartition) -> Option<i64> {
+        let log = self.logs.write().remove(topic_partition);
+        self.uncleanable.lock().remove(topic_partition);
+        self.moves.running.lock().remove(topic_partition);
+        let was_offline = self.offline.lock().remove(topic_partition).is_some();
+        let Some(log) = log else {
+            return (was_offline || self.lies_here(topic_partition)).then_some(0);
+        };
+        log.abandon();
+        Some(log.config().file_delete_delay_ms)
+    }
+}
+
+fn first(failures: Failures) -> Result<(), StorageError> {
+    failures.into_values().next().map_or(Ok(()), Err)
+}

@@ -1,0 +1,134 @@
+//! The directories in a log directory, each of which may be a symbolic link.
+
+use std::fs::{DirEntry, FileType};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use highwater_host::fs;
+
+use super::names::{DirName, Fate, moved_dir_name, parse_dir_name, unique_dir_name};
+use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA};
+use crate::errors::StorageError;
+use crate::log_dir::LogDir;
+use crate::segment::base_offset_of;
+use crate::types::TopicPartition;
+
+/// A link counts even if it leads nowhere: its disk may only be unmounted, and no empty log must take its place.
+fn may_be_dir(kind: FileType) -> bool {
+    kind.is_dir() || kind.is_symlink()
+}
+
+pub(super) fn is_present(dir: &Path) -> bool {
+    dir.symlink_metadata()
+        .is_ok_and(|found| may_be_dir(found.file_type()))
+}
+
+pub(super) fn is_folder(entry: &DirEntry) -> io::Result<bool> {
+    entry.file_type().map(may_be_dir)
+}
+
+/// Whether both paths lead to one directory.
+pub fn is_same_dir(first: &Path, second: &Path) -> bool {
+    let resolve = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path));
+    first == second
+        || matches!((resolve(first), resolve(second)), (Ok(first), Ok(second)) if first == second)
+}
+
+/// Tells a broken link from a directory that does not exist.
+///
+/// # Errors
+/// When `path` is a symbolic link that cannot be followed.
+pub fn check_link(path: &Path) -> Result<(), StorageError> {
+    if let Ok(target) = path.read_link()
+        && let Err(error) = path.metadata()
+    {
+        let reason = io::Error::new(error.kind(), format!("{}: {error}", target.display()));
+        return Err(StorageError::io("follow the link", path, reason));
+    }
+    Ok(())
+}
+
+/// Renames a partition's directory as its `fate` says. A deleted one is removed after `delay_ms`.
+pub(super) fn rename_away(
+    log_dir: &LogDir,
+    dir: &Path,
+    topic_partition: &TopicPartition,
+    fate: Fate,
+    delay_ms: i64,
+) -> Result<(), StorageError> {
+    let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
+    fs::rename(dir, &to).map_err(|error| StorageError::io("rename", dir, error))?;
+    log_dir.note_change();
+    if fate == Fate::Stray {
+        return Ok(());
+    }
+    // At once: later, and above all after a restart, the link's target may hold another log.
+    let emptied = match to.is_symlink() && to.is_dir() {
+        true => log_dir.sync_names().and_then(|()| {
+            remove_log_files(&to)
+                .map_err(|error| StorageError::io("remove the files in", &to, error))
+        }),
+        false => Ok(()),
+    };
+    log_dir.unlink_later(vec![to], delay_ms);
+    emptied
+}
+
+/// The target of a link is the operator's, and so is whatever else is in it.
+fn remove_log_files(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let name = entry?.file_name();
+        let text = name.to_string_lossy();
+        let is_of_segment = text
+            .split_once('.')
+            .is_some_and(|(stem, _)| base_offset_of(stem, "").is_some());
+        if is_of_segment || text == PARTITION_METADATA || text == LEADER_EPOCH_CHECKPOINT {
+            fs::remove_file(dir.join(&name))?;
+        }
+    }
+    Ok(())
+}
+
+/// A `-future` or a `-moved` directory.
+#[derive(Debug, Clone)]
+pub(super) struct MoveFolder {
+    pub(super) topic_partition: TopicPartition,
+    pub(super) log_dir: Arc<LogDir>,
+    pub(super) path: PathBuf,
+    pub(super) is_future: bool,
+}
+
+impl MoveFolder {
+    pub(super) fn list(log_dir: &Arc<LogDir>) -> Result<Vec<Self>, StorageError> {
+        let failed = |error| StorageError::io("list", log_dir.path(), error);
+        let mut found = Vec::new();
+        for entry in fs::read_dir(log_dir.path()).map_err(failed)? {
+            let entry = entry.map_err(failed)?;
+            let (topic_partition, is_future) = match entry.file_name().to_str().map(parse_dir_name)
+            {
+                Some(DirName::Future(partition)) => (partition, true),
+                Some(DirName::Moved(partition)) => (partition, false),
+                _ => continue,
+            };
+            found.push(Self {
+                topic_partition,
+                log_dir: Arc::clone(log_dir),
+                path: entry.path(),
+                is_future,
+            });
+        }
+        Ok(found)
+    }
+
+    /// What stays in `source` when the log moves from there into this `-future` directory.
+    pub(super) fn moved_from(&self, source: &Arc<LogDir>) -> Self {
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        Self {
+            topic_partition: self.topic_partition.clone(),
+            log_dir: Arc::clone(source),
+            path: source.path().join(moved_dir_name(&name)),
+            is_future: false,
+        }
+    }
+}

@@ -1,0 +1,291 @@
+//! Moves of logs between log directories: starting, cancelling and running them.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use highwater_host::fs;
+use parking_lot::Mutex;
+
+use super::LogManager;
+use super::folders::{MoveFolder, is_present, rename_away};
+use super::names::{Fate, future_dir_name};
+use super::types::{FutureReplica, MoveError, MoveStep};
+use crate::errors::StorageError;
+use crate::log::{FutureLog, Log, Throttle};
+use crate::log_dir::LogDir;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
+
+/// The most that one step copies.
+const STEP_BYTES: u64 = 1 << 20;
+/// The most that is ever copied while appends wait.
+const MAX_REST_BYTES: u64 = 256 << 20;
+/// Anybody can name partitions that will never exist.
+const MAX_PREFERRED_DIRS: usize = 100_000;
+
+/// The state of all moves. It is changed under the manager's `changing` lock.
+#[derive(Debug)]
+pub(super) struct Moves {
+    pub(super) running: Mutex<BTreeMap<TopicPartition, Arc<Move>>>,
+    /// All `-future` and `-moved` directories, also those of running moves.
+    pub(super) folders: Mutex<Vec<MoveFolder>>,
+    /// Where logs that do not exist yet are to be created.
+    pub(super) preferred_dirs: Mutex<BTreeMap<TopicPartition, Arc<LogDir>>>,
+    pub(super) throttle: Throttle,
+}
+
+impl Moves {
+    pub(super) fn new(bytes_per_second: f64) -> Self {
+        Self {
+            running: Mutex::default(),
+            folders: Mutex::default(),
+            preferred_dirs: Mutex::default(),
+            throttle: Throttle::new(bytes_per_second),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Move {
+    log: Arc<Log>,
+    folder: MoveFolder,
+    /// Only [`LogManager::run_move`] takes this.
+    work: Mutex<Work>,
+    /// Size and end offset of the copy.
+    progress: Mutex<(u64, Option<i64>)>,
+}
+
+#[derive(Debug)]
+struct Work {
+    future: FutureLog,
+    /// What may be copied while appends wait. It grows with each attempt, so that a busy log moves too.
+    rest_bytes: u64,
+}
+
+impl LogManager {
+    /// Starts to move a log to another of `log.dirs`, in place of any other move of it; naming the directory in which
+    /// it is cancels. [`LogManager::run_move`] does the work.
+    ///
+    /// # Errors
+    /// See [`MoveError`].
+    pub fn move_log(
+        &self,
+        topic_partition: &TopicPartition,
+        log_dir: &Path,
+    ) -> Result<(), MoveError> {
+        let name = future_dir_name(topic_partition).ok_or(MoveError::NameTooLong)?;
+        let is_named = |path: &Path| {
+            path == log_dir || std::path::absolute(path).is_ok_and(|path| path == log_dir)
+        };
+        let Some(target) = self.data_dirs().iter().find(|dir| is_named(dir.path())) else {
+            return Err(match self.unusable.iter().any(|dir| is_named(&dir.path)) {
+                true => MoveError::UnusableLogDir(log_dir.to_owned()),
+                false => MoveError::UnknownLogDir,
+            });
+        };
+        if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
+            return Err(MoveError::NoLog);
+        }
+        let _changing = self.changing.lock();
+        let Some(log) = self.find(topic_partition) else {
+            let mut preferred = self.moves.preferred_dirs.lock();
+            if preferred.len() >= MAX_PREFERRED_DIRS {
+                preferred.pop_first();
+            }
+            preferred.insert(topic_partition.clone(), Arc::clone(target));
+            return Err(MoveError::NoLog);
+        };
+        log.check_open()?;
+        let running = self.moves.running.lock().get(topic_partition).cloned();
+        if let Some(running) = running {
+            if Arc::ptr_eq(&running.folder.log_dir, target) {
+                return Ok(());
+            }
+            self.cancel_move(&running)?;
+            tracing::info!(%topic_partition, "cancelled the move of the log");
+        }
+        if log.log_dir() == target.path() {
+            return Ok(());
+        }
+        // As in Kafka: it may hold another copy.
+        if let Some(unusable) = self.unusable.first() {
+            return Err(MoveError::UnusableLogDir(unusable.path.clone()));
+        }
+        Ok(self.start_move(log, target, &name)?)
+    }
+
+    pub(super) fn start_move(
+        &self,
+        log: Arc<Log>,
+        target: &Arc<LogDir>,
+        name: &str,
+    ) -> Result<(), StorageError> {
+        let topic_partition = log.topic_partition().clone();
+        let final_dir = target.path().join(topic_partition.to_string());
+        if is_present(&final_dir) {
+            return Err(StorageError::io(
+                "create",
+                final_dir,
+                ErrorKind::AlreadyExists,
+            ));
+        }
+        let path = target.path().join(name);
+        fs::create_dir(&path).map_err(|error| StorageError::io("create", &path, error))?;
+        target.note_change();
+        tracing::info!(%topic_partition, to = %target.path().display(), "moving the log");
+        let folder = MoveFolder {
+            topic_partition: topic_partition.clone(),
+            log_dir: Arc::clone(target),
+            path: path.clone(),
+            is_future: true,
+        };
+        self.moves.folders.lock().push(folder.clone());
+        let started = Move {
+            log,
+            folder,
+            work: Mutex::new(Work {
+                future: FutureLog::new(path),
+                rest_bytes: STEP_BYTES,
+            }),
+            progress: Mutex::default(),
+        };
+        self.moves
+            .running
+            .lock()
+            .insert(topic_partition, Arc::new(started));
+        Ok(())
+    }
+
+    fn cancel_move(&self, running: &Move) -> Result<(), StorageError> {
+        let MoveFolder {
+            topic_partition,
+            log_dir,
+            ..
+        } = &running.folder;
+        self.moves.running.lock().remove(topic_partition);
+        self.discard_move_folder(&running.folder, 0)?;
+        log_dir.forget_or_warn(std::slice::from_ref(topic_partition));
+        Ok(())
+    }
+
+    pub(super) fn discard_move_folder(
+        &self,
+        folder: &MoveFolder,
+        delay_ms: i64,
+    ) -> Result<(), StorageError> {
+        if is_present(&folder.path) {
+            rename_away(
+                &folder.log_dir,
+                &folder.path,
+                &folder.topic_partition,
+                Fate::Deleted,
+                delay_ms,
+            )?;
+        }
+        self.moves
+            .folders
+            .lock()
+            .retain(|other| other.path != folder.path);
+        Ok(())
+    }
+
+    /// Takes one step of one move; logs move one after the other. Waits for the disk and for the throttle. A move
+    /// that fails is logged and given up.
+    pub fn run_move(&self) -> MoveStep {
+        let Some(running) = self.moves.running.lock().values().next().cloned() else {
+            return MoveStep::Idle;
+        };
+        // A tenth of a second's worth, so that a low rate has no bursts.
+        let max_bytes = ((self.moves.throttle.rate() / 10.0) as u64).clamp(1, STEP_BYTES);
+        let (copied, step) = self.step(&running, max_bytes).unwrap_or_else(|error| {
+            self.give_up_move(&running, &error);
+            (0, MoveStep::Busy)
+        });
+        match self.moves.throttle.pay(copied as usize) {
+            Err(_) if step == MoveStep::Busy => MoveStep::Idle,
+            _ => step,
+        }
+    }
+
+    fn step(&self, running: &Arc<Move>, max_bytes: u64) -> Result<(u64, MoveStep), StorageError> {
+        let Move { log, folder, .. } = &**running;
+        let Work { future, rest_bytes } = &mut *running.work.lock();
+        let copied = log.copy_to(future, max_bytes)?;
+        *running.progress.lock() = (future.size_in_bytes(), future.end_offset());
+        if copied == max_bytes {
+            return Ok((copied, MoveStep::Busy));
+        }
+        let _changing = self.changing.lock();
+        if !self.is_running(running) {
+            return Ok((copied, MoveStep::Busy));
+        }
+        let moved = folder.moved_from(&log.location().log_dir);
+        let relocated = log.relocate(future, &folder.log_dir, &moved.path, *rest_bytes);
+        if is_present(&moved.path) {
+            self.moves.folders.lock().push(moved.clone());
+        }
+        if !relocated? {
+            *rest_bytes = (*rest_bytes * 2).min(MAX_REST_BYTES);
+            return Ok((copied, MoveStep::Busy));
+        }
+        let topic_partition = log.topic_partition();
+        self.moves.running.lock().remove(topic_partition);
+        self.moves
+            .folders
+            .lock()
+            .retain(|other| other.path != folder.path);
+        moved
+            .log_dir
+            .forget_or_warn(std::slice::from_ref(topic_partition));
+        tracing::info!(%topic_partition, to = %folder.log_dir.path().display(), "moved the log");
+        Ok((copied, MoveStep::Moved))
+    }
+
+    fn is_running(&self, asked: &Arc<Move>) -> bool {
+        let running = self.moves.running.lock();
+        let found = running.get(asked.log.topic_partition());
+        found.is_some_and(|found| Arc::ptr_eq(found, asked))
+    }
+
+    fn give_up_move(&self, running: &Arc<Move>, error: &StorageError) {
+        running.log.fail_if_unreadable();
+        let _changing = self.changing.lock();
+        // A cancellation takes the directory away under the step.
+        if !self.is_running(running) {
+            return;
+        }
+        let topic_partition = running.log.topic_partition();
+        if running.log.check_open().is_err() {
+            // The copy may be the one that counts.
+            tracing::warn!(%topic_partition, %error, "the move of the log continues after a restart");
+            self.moves.running.lock().remove(topic_partition);
+            return;
+        }
+        tracing::error!(%topic_partition, %error, "cannot move the log, it stays where it is");
+        running.folder.log_dir.note_error(error);
+        if let Err(error) = self.cancel_move(running) {
+            tracing::error!(%topic_partition, %error, "cannot remove the copy of the log");
+        }
+    }
+
+    /// The copies of the logs that are being moved.
+    pub fn future_replicas(&self) -> Vec<FutureReplica> {
+        let describe = |running: &Arc<Move>| {
+            let (log, (size_bytes, end_offset)) = (&running.log, *running.progress.lock());
+            let end_offset = end_offset.unwrap_or(0).max(log.log_start_offset());
+            FutureReplica {
+                topic_partition: log.topic_partition().clone(),
+                log_dir: PathBuf::from(running.folder.log_dir.path()),
+                size_bytes,
+                offset_lag: (log.log_end_offset() - end_offset).max(0),
+            }
+        };
+        self.moves.running.lock().values().map(describe).collect()
+    }
+
+    /// Ends the waiting of [`LogManager::run_move`] for good. The next start takes the moves up again.
+    pub fn stop_moves(&self) {
+        self.moves.throttle.stop();
+    }
+}

@@ -19,16 +19,25 @@ RUN set -eu; \
       BINARY=target/dist/highwater; \
     fi; \
     install -D "$BINARY" /image/usr/bin/highwater
-# Kafka's tools are names of the binary; it knows them itself.
+# Kafka's tools, with and without .sh, where Apache's, Bitnami's and Confluent's images have them.
 RUN set -eu; \
-    mkdir -p /image/etc/highwater /image/mnt/shared/config /data/highwater; \
-    /image/usr/bin/highwater link-tools /image/opt/kafka/bin --to /usr/bin/highwater
+    chmod -R 755 docker/rootfs; \
+    cd /image; \
+    mkdir -p etc/highwater mnt/shared/config opt/bitnami/kafka; \
+    usr/bin/highwater link-tools opt/kafka/bin --to /usr/lib/highwater/tool; \
+    for tool in opt/kafka/bin/*.sh; do ln -sf /usr/lib/highwater/tool "${tool%.sh}"; done; \
+    cp -P opt/kafka/bin/* usr/bin; \
+    ln -s /opt/kafka/bin opt/bitnami/kafka/bin
+# A new volume takes owner and mode from the directory it is mounted on. Group 0 is that of `--user 1001`.
+RUN umask 002 && mkdir -p /data/lib/highwater /data/lib/kafka/data /data/root/bitnami/kafka/data \
+      /data/tmp/kraft-combined-logs /data/tmp/kafka-logs
 # What the binary needs on an empty file system: its libraries, and how names are resolved.
 RUN set -eu; \
     for library in $(ldd /image/usr/bin/highwater | grep -o '/[^ ]*'); do \
       install -D "$(readlink -f "$library")" "/minimal$library"; \
     done; \
-    mkdir -p /minimal/etc; \
+    mkdir -p /minimal/etc /minimal/usr/lib/highwater; \
+    ln -s /usr/bin/highwater /minimal/usr/lib/highwater/tool; \
     mkdir -m 1777 /minimal/tmp; \
     echo 'hosts: files dns' >/minimal/etc/nsswitch.conf; \
     echo 'highwater:x:1000:1000::/var/lib/highwater:/nonexistent' >/minimal/etc/passwd; \
@@ -37,24 +46,40 @@ RUN set -eu; \
 FROM scratch AS minimal
 COPY --from=build /minimal/ /
 COPY --from=build /image/ /
-COPY --from=build --chown=1000:1000 /data/ /var/lib/
+COPY --from=build --chown=1000:0 /data/lib/ /var/lib/
+COPY --from=build --chown=1000:0 /data/tmp/ /tmp/
+COPY --from=build --chown=1000:0 /data/root/ /
 ENV PATH=/opt/kafka/bin:/usr/bin
 USER 1000:1000
 VOLUME /var/lib/highwater
 EXPOSE 9092 9644
 HEALTHCHECK --interval=5s --timeout=6s --start-period=60s --retries=3 CMD ["highwater", "health", "--container"]
-ENTRYPOINT ["/usr/bin/highwater"]
+ENTRYPOINT ["/usr/bin/highwater", "entrypoint"]
 CMD ["start", "--container"]
 
 FROM ${BASE_IMAGE} AS debian
-RUN groupadd --gid 1000 highwater && \
-    useradd --uid 1000 --gid 1000 --home-dir /var/lib/highwater --no-create-home --shell /usr/sbin/nologin highwater
+# Health checks call nc.
+RUN command -v nc || { \
+      apt-get update && apt-get install -y --no-install-recommends netcat-openbsd && rm -rf /var/lib/apt/lists/*; }
+COPY --from=build /src/docker/rootfs/ /
+# Set-ups for Confluent's image edit its scripts, and count on sh being bash.
+RUN set -eu; \
+    groupadd --gid 1000 highwater; \
+    useradd --uid 1000 --gid 1000 --home-dir /var/lib/highwater --no-create-home --shell /usr/sbin/nologin highwater; \
+    mkdir -p /etc/kafka/secrets /opt/kafka/config /opt/kafka/logs /var/log/kafka; \
+    chown -R 1000:0 /etc/kafka /etc/confluent /opt/kafka/* /var/log/kafka; \
+    chmod -R g+w /etc/kafka /etc/confluent /opt/kafka/* /var/log/kafka; \
+    ln -s cub /usr/bin/ub; \
+    ln -s /opt/bitnami/scripts/kafka/*.sh /; \
+    ln -sf bash /bin/sh
 COPY --from=build /image/ /
-COPY --from=build --chown=1000:1000 /data/ /var/lib/
+COPY --from=build --chown=1000:0 /data/lib/ /var/lib/
+COPY --from=build --chown=1000:0 /data/tmp/ /tmp/
+COPY --from=build --chown=1000:0 /data/root/ /
 ENV PATH=/opt/kafka/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER 1000:1000
 VOLUME /var/lib/highwater
 EXPOSE 9092 9644
 HEALTHCHECK --interval=5s --timeout=6s --start-period=60s --retries=3 CMD ["highwater", "health", "--container"]
-ENTRYPOINT ["/usr/bin/highwater"]
+ENTRYPOINT ["/usr/bin/highwater", "entrypoint"]
 CMD ["start", "--container"]

@@ -118,7 +118,10 @@ fn keyed(name: &str, files: &[PathBuf]) -> Result<String> {
 }
 
 /// A virtual environment with what `requirements.txt` pins.
-fn python(name: &str, sources: &Path) -> Result<PathBuf> {
+///
+/// # Errors
+/// When it cannot be installed.
+pub fn python(name: &str, sources: &Path) -> Result<PathBuf> {
     let requirements = sources.join("requirements.txt");
     let key = keyed(name, std::slice::from_ref(&requirements))?;
     let folder = get_or_install(&key, |folder| {

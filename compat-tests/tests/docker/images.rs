@@ -18,7 +18,10 @@ fn the_images_are_small_and_start_without_a_shell_and_without_root() {
         assert!(size <= limit, "{image} has {size} bytes");
         let config = &found["Config"];
         assert_eq!(config["User"], "1000:1000");
-        assert_eq!(config["Entrypoint"], json!(["/usr/bin/highwater"]));
+        assert_eq!(
+            config["Entrypoint"],
+            json!(["/usr/bin/highwater", "entrypoint"])
+        );
         assert_eq!(config["Cmd"], json!(["start", "--container"]));
         assert_eq!(config["Healthcheck"]["Test"][0], "CMD");
         assert_eq!(config["Volumes"], json!({"/var/lib/highwater": {}}));
@@ -47,7 +50,7 @@ fn kafkas_tools_are_names_of_the_binary() {
     assert!(!listed.is_empty());
     for script in listed.lines() {
         let tool = script.strip_prefix("kafka-").unwrap();
-        let tool = tool.strip_suffix(".sh").unwrap();
+        let tool = tool.strip_suffix(".sh").unwrap_or(tool);
         assert!(help.contains(&format!("\n  {tool} ")), "{script}: {help}");
     }
 }

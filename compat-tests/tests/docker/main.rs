@@ -6,6 +6,8 @@
 mod bad_input;
 mod daemon;
 mod demonstrations;
+mod drop_in;
 mod examples;
 mod images;
 mod single;
+mod testcontainers;

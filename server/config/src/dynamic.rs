@@ -35,6 +35,11 @@ pub struct DynamicConfig {
 }
 
 impl DynamicConfig {
+    /// The entries that are fixed until the next start.
+    pub fn static_config(&self) -> &StaticConfig {
+        &self.base
+    }
+
     /// Begins with the static configuration alone.
     ///
     /// # Errors

@@ -1,7 +1,9 @@
-//! Environment variables as configuration, the way Apache Kafka's container image maps them.
+//! Environment variables as configuration, the way Apache's, Confluent's and Bitnami's images map them.
 
-/// Variables with the prefix that are no configuration keys: they belong to Kafka's scripts and its image.
-const NOT_KEYS: [&str; 15] = [
+use std::collections::BTreeMap;
+
+/// Variables with the prefix that are no configuration keys: they belong to Kafka's scripts and images.
+const NOT_KEYS: &[&str] = &[
     "KAFKA_CLASSPATH",
     "KAFKA_DEBUG",
     "KAFKA_GC_LOG_OPTS",
@@ -17,6 +19,28 @@ const NOT_KEYS: [&str; 15] = [
     "KAFKA_OPTS",
     "KAFKA_TOOLS_LOG4J_LOGLEVEL",
     "KAFKA_VERSION",
+    // Confluent's.
+    "KAFKA_DATA_DIRS",
+    "KAFKA_REST_BOOTSTRAP_SERVERS",
+    "KAFKA_REST_HOST_NAME",
+    "KAFKA_REST_LISTENERS",
+    // Bitnami's. Its credentials act only on SASL and TLS listeners.
+    "KAFKA_BROKER_PASSWORD",
+    "KAFKA_BROKER_USER",
+    "KAFKA_CERTIFICATE_PASSWORD",
+    "KAFKA_CLIENT_LISTENER_NAME",
+    "KAFKA_CLIENT_PASSWORDS",
+    "KAFKA_CLIENT_USERS",
+    "KAFKA_CLUSTER_ID",
+    "KAFKA_CONTROLLER_PASSWORD",
+    "KAFKA_CONTROLLER_USER",
+    "KAFKA_ENABLE_KRAFT",
+    "KAFKA_INTER_BROKER_PASSWORD",
+    "KAFKA_INTER_BROKER_USER",
+    "KAFKA_KRAFT_CLUSTER_ID",
+    "KAFKA_TLS_CLIENT_AUTH",
+    "KAFKA_TLS_TYPE",
+    "KAFKA_ZOOKEEPER_PROTOCOL",
 ];
 
 /// What the names of variables that set keys begin with.
@@ -26,17 +50,24 @@ pub const VARIABLE_PREFIX: &str = "KAFKA_";
 ///
 /// `KAFKA_NODE_ID` sets `node.id`: the prefix goes, the rest becomes lower case, `_` becomes `.`, `__` becomes `_`
 /// and `___` becomes `-`. Variables that Kafka's own scripts use (`KAFKA_HEAP_OPTS` and the like) are left out.
+/// Bitnami's `KAFKA_CFG_NODE_ID` sets the same key, unless it is empty or `KAFKA_NODE_ID` is set too.
 pub fn environment_properties(
     variables: impl IntoIterator<Item = (String, String)>,
 ) -> Vec<(String, String)> {
-    let mut entries: Vec<(String, String)> = variables
-        .into_iter()
-        .filter(|(name, _)| !NOT_KEYS.contains(&name.as_str()))
-        .filter_map(|(name, value)| Some((key_of(name.strip_prefix(VARIABLE_PREFIX)?), value)))
-        .filter(|(key, _)| !key.is_empty())
-        .collect();
-    entries.sort();
-    entries
+    let mut entries = BTreeMap::new();
+    for (name, value) in variables {
+        if let Some(rest) = name.strip_prefix("KAFKA_CFG_") {
+            if !value.is_empty() {
+                entries.entry(key_of(rest)).or_insert(value);
+            }
+        } else if let Some(rest) = name.strip_prefix(VARIABLE_PREFIX)
+            && !NOT_KEYS.contains(&name.as_str())
+        {
+            entries.insert(key_of(rest), value);
+        }
+    }
+    entries.remove("");
+    entries.into_iter().collect()
 }
 
 fn key_of(name: &str) -> String {
@@ -49,6 +80,27 @@ fn key_of(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bitnamis_variables_set_keys_and_yield_to_the_plain_ones() {
+        let pair = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+        let variables = [
+            ("KAFKA_CFG_NODE_ID", "0"),
+            ("KAFKA_CFG_NUM_PARTITIONS", "2"),
+            ("KAFKA_NUM_PARTITIONS", "3"),
+            ("KAFKA_CFG_LISTENERS", ""),
+            ("KAFKA_ENABLE_KRAFT", "yes"),
+            ("KAFKA_KRAFT_CLUSTER_ID", "abc"),
+            ("ALLOW_PLAINTEXT_LISTENER", "yes"),
+        ]
+        .map(pair);
+        let expected = [("node.id", "0"), ("num.partitions", "3")].map(pair);
+        assert_eq!(environment_properties(variables.clone()), expected);
+        assert_eq!(
+            environment_properties(variables.into_iter().rev()),
+            expected
+        );
+    }
 
     #[test]
     fn variables_become_keys_as_in_kafkas_image() {

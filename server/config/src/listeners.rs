@@ -282,7 +282,7 @@ impl ListenerKeys<'_> {
                     end_point.name
                 ));
             }
-            if is_unroutable(&end_point.host) {
+            if !end_point.host.is_empty() && is_unroutable(&end_point.host) {
                 return refuse(format!(
                     "a host that clients can reach is expected, not '{}'",
                     end_point.host
@@ -301,6 +301,7 @@ impl ListenerKeys<'_> {
         host_name: impl Fn() -> String,
     ) -> Result<ListenerConfig, ConfigError> {
         let (advertised_host, advertised_port) = match advertised.get(&end_point.name) {
+            Some(advertised) if advertised.host.is_empty() => (host_name(), advertised.port),
             Some(advertised) => (advertised.host.clone(), advertised.port),
             None if end_point.host.is_empty() => (host_name(), end_point.port),
             // Only those of the quorum go there, by controller.quorum.voters.

@@ -45,6 +45,19 @@ fn resolve_all(
 }
 
 #[test]
+fn an_advertised_listener_without_a_host_gets_the_host_name() {
+    let listeners = resolve(
+        "PLAINTEXT://0.0.0.0:1",
+        Some("PLAINTEXT://:2"),
+        DEFAULT_MAP,
+        "",
+    )
+    .expect("as in Kafka");
+    assert_eq!(listeners[0].advertised_host, "this-host");
+    assert_eq!(listeners[0].advertised_port, 2);
+}
+
+#[test]
 fn a_listener_is_advertised_as_it_is_bound_by_default() {
     let listeners = resolve(
         "plaintext://127.0.0.1:0,OUT://[::1]:9093",
@@ -194,7 +207,7 @@ fn what_cannot_work_is_refused_with_the_reason() {
     );
     refused(
         "PLAINTEXT://:1",
-        Some("PLAINTEXT://:1"),
+        Some("PLAINTEXT://[::]:1"),
         DEFAULT_MAP,
         "a host that clients can reach",
     );

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::container::container_defaults;
+use crate::container::in_container;
 use crate::error::ConfigError;
 use crate::given::Given;
 use crate::key::Support;
@@ -64,7 +64,8 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        Self::over(BTreeMap::new(), Given::read(file, environment, overrides)?)
+        let given = Given::read(file, environment, overrides)?;
+        Self::checked(given.entries(), given)
     }
 
     /// As [`StaticConfig::load`], and under all of them what suits a container
@@ -78,7 +79,7 @@ impl StaticConfig {
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
         let given = Given::read(file, environment, overrides)?;
-        Self::over(container_defaults(&given.entries()), given)
+        Self::checked(in_container(given.entries()), given)
     }
 
     /// A configuration of these entries, checked as [`StaticConfig::load`] does.
@@ -92,12 +93,11 @@ impl StaticConfig {
             .into_iter()
             .map(|(key, value)| Property::new(key, value));
         let given = Given::new(properties.collect(), &|name| std::env::var(name).ok())?;
-        Self::over(BTreeMap::new(), given)
+        Self::checked(given.entries(), given)
     }
 
-    /// What is given, over the defaults in `entries`.
-    fn over(mut entries: BTreeMap<String, String>, given: Given) -> Result<Self, ConfigError> {
-        entries.extend(given.entries());
+    /// `given` tells where the entries were written.
+    fn checked(entries: BTreeMap<String, String>, given: Given) -> Result<Self, ConfigError> {
         let mut config = StaticConfig { entries, given };
         config.check().map_err(|error| config.explain(error))?;
         config.complete_node_id();

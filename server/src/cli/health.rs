@@ -39,7 +39,16 @@ pub(super) fn health(arguments: &HealthArguments) -> ExitCode {
 
 /// Asks the HTTP port, which knows most, or else a listener.
 fn ask(arguments: &HealthArguments) -> anyhow::Result<()> {
-    let (config, _) = arguments.settings.load(std::env::vars_os())?;
+    let settings = &arguments.settings;
+    let (config, _) = match settings.load(std::env::vars_os()) {
+        // A start script may have completed the variables, which a health check does not see.
+        Err(error) if settings.container => {
+            let of_http = std::env::vars_os()
+                .filter(|(name, _)| name.as_encoded_bytes().ends_with(b"_HTTP_LISTENERS"));
+            settings.load(of_http).map_err(|_| error)?
+        }
+        loaded => loaded?,
+    };
     let config = config.current();
     let time_limit = Duration::from_millis(arguments.timeout_ms);
     if let Some(http) = config.http_listeners.first() {

@@ -2,6 +2,8 @@
 
 mod cluster;
 mod completions;
+mod container;
+mod entrypoint;
 mod health;
 mod link_tools;
 mod log_targets;
@@ -12,6 +14,7 @@ mod recover_metadata;
 mod scripts;
 mod settings;
 mod signals;
+mod single_dash;
 mod start;
 mod wrong_arguments;
 
@@ -66,6 +69,9 @@ enum Command {
     Playground(playground::PlaygroundArguments),
     /// Print the documentation of all configuration keys as Markdown
     ConfigDocs,
+    /// Print the given settings as one properties file, for the scripts of the image
+    #[command(hide = true)]
+    PrintSettings(settings::SettingsArguments),
     /// Print the completions of a shell, also for the names of Kafka's scripts: `source <(highwater completions bash)`
     Completions {
         /// Which shell
@@ -111,7 +117,10 @@ enum LogFormat {
 
 /// Runs the command that these arguments (with the program's name first) ask for; returns the exit code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let called = Called::of(arguments);
+    let called = match entrypoint::enter(arguments, definition) {
+        Ok(arguments) => Called::of(arguments),
+        Err(code) => return code,
+    };
     let command = match called.parse() {
         Ok(arguments) => arguments.command,
         Err(error) => return called.refuse(&error),
@@ -124,6 +133,10 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
         Command::Playground(arguments) => playground::playground(&arguments),
         Command::ConfigDocs => print(&config::markdown()),
+        Command::PrintSettings(settings) => match settings.load(std::env::vars_os()) {
+            Ok((config, _)) => print(&container::properties(config.static_config().entries())),
+            Err(error) => failed(&error),
+        },
         Command::Completions { shell } => print(&completions::script(shell)),
         Command::Tool(tool) => tool.run(),
         Command::NodeScript(script) => {
@@ -157,16 +170,9 @@ struct Called {
 
 impl Called {
     fn of(arguments: impl IntoIterator<Item = OsString>) -> Self {
-        let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+        let arguments: Vec<OsString> = arguments.into_iter().collect();
         let program = arguments.first();
         let script_of = program.and_then(|name| scripts::named_by_program(name));
-        let command = script_of.as_ref().or(arguments.get(1));
-        if command.is_some_and(|command| command == "server-start")
-            && let Some(option) = arguments.iter_mut().find(|word| *word == "-daemon")
-        {
-            // clap has no long options with one dash.
-            *option = OsString::from("--daemon");
-        }
         Called {
             arguments,
             script_of,
@@ -175,6 +181,12 @@ impl Called {
 
     fn parse(&self) -> Result<Arguments, clap::Error> {
         let mut arguments = self.arguments.clone();
+        if self.is_tool()
+            && let Some(name) = self.script_of.as_ref().or(self.arguments.get(1))
+            && let Some(tool) = definition_of_tool(name)
+        {
+            single_dash::complete(&tool, &mut arguments);
+        }
         if let Some(tool) = &self.script_of {
             if let Some(definition) = definition_of_tool(tool) {
                 // On its own, so that help and errors name the script.

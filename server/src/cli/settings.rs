@@ -90,7 +90,11 @@ impl SettingsArguments {
                 .iter()
                 .any(|(key, _)| key == wrong)
         };
-        let variable = variables.iter().find(sets_key)?;
+        // KAFKA_X wins over KAFKA_CFG_X.
+        let variable = variables
+            .iter()
+            .filter(sets_key)
+            .min_by_key(|(name, _)| name.len())?;
         (!is_overridden).then(|| variable.0.clone())
     }
 }

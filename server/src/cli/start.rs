@@ -12,7 +12,7 @@ use highwater_web::{BrokerSite, WebServer, WebSockets};
 
 use super::ready::Ready;
 use super::signals::StopSignals;
-use super::{StartArguments, failed, logging, print};
+use super::{StartArguments, container, failed, logging, print};
 use crate::runtime;
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -36,11 +36,15 @@ fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
         log_notice(notice);
     }
     runtime::raise_open_file_limit();
-    let cluster_id = arguments
+    let mut cluster_id = arguments
         .cluster_id
         .clone()
         .or_else(|| variable(CLUSTER_ID_VARIABLE))
         .filter(|id| !id.is_empty() && !arguments.settings.without_variables);
+    if arguments.settings.container {
+        container::check(&config)?;
+        cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
+    }
     let runtime = runtime::build()?;
     let code = runtime.block_on(serve(arguments, config, cluster_id.as_deref(), began))?;
     runtime.shutdown_background();
@@ -94,6 +98,9 @@ async fn serve(
         }
     };
     print_ready(&current, &running, &web, &cluster_id, began.elapsed());
+    if arguments.settings.container {
+        print(&container::started_lines(&current));
+    }
 
     let received = tokio::select! {
         received = signals.next() => received,

@@ -1,18 +1,21 @@
 //! What suits a node in a container, where nothing else is said.
 
+mod data_dir;
+mod listeners;
+
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::error::ConfigError;
 
-/// Where a properties file may be mounted: the place of Apache Kafka's image, and ours.
-const FILES: [&str; 2] = [
+/// Where a properties file may be mounted: the place of Apache Kafka's image, ours, and Bitnami's.
+const FILES: [&str; 4] = [
     "/mnt/shared/config/server.properties",
     "/etc/highwater/server.properties",
+    "/bitnami/kafka/config/server.properties",
+    "/opt/bitnami/kafka/config/server.properties",
 ];
-/// The volume of the image.
-const DATA: &str = "/var/lib/highwater";
 /// Every interface: which of them is reached from outside is decided where the container is started.
 const HTTP: &str = "0.0.0.0:9644";
 
@@ -22,16 +25,18 @@ const HTTP: &str = "0.0.0.0:9644";
 /// [`ConfigError::TwoFiles`]: which of them counts is not to be guessed; [`ConfigError::UnreadableFile`] when it cannot
 /// be determined whether one is there: a node that went on would run without what is mounted for it.
 pub fn container_file(root: &Path) -> Result<Option<PathBuf>, ConfigError> {
-    let [kafkas, ours] = FILES.map(|file| root.join(file.trim_start_matches('/')));
-    match (is_there(&kafkas)?, is_there(&ours)?) {
-        (true, true) => Err(ConfigError::TwoFiles {
-            first: kafkas,
-            second: ours,
-        }),
-        (true, false) => Ok(Some(kafkas)),
-        (false, true) => Ok(Some(ours)),
-        (false, false) => Ok(None),
+    let mut found = None;
+    for file in FILES.map(|file| root.join(file.trim_start_matches('/'))) {
+        if is_there(&file)?
+            && let Some(first) = found.replace(file.clone())
+        {
+            return Err(ConfigError::TwoFiles {
+                first,
+                second: file,
+            });
+        }
     }
+    Ok(found)
 }
 
 /// Whether something is mounted there; a link that leads nowhere counts, so that reading it says so.
@@ -50,29 +55,40 @@ fn is_there(file: &Path) -> Result<bool, ConfigError> {
 
 /// The entries that a container needs besides the given ones: data on the image's volume, and ports that can be reached
 /// from outside of it. Without any word on listeners clients reach the broker as `localhost:9092`, as with Apache
-/// Kafka's image; a given key is left alone.
+/// Kafka's image; advertised ports are listened on; a given key is left alone.
 pub fn container_defaults(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let is_given = |keys: &[&str]| keys.iter().any(|key| given.contains_key(*key));
-    let mut defaults = BTreeMap::new();
+    let mut defaults = listeners::defaults(given);
     let mut add = |key: &str, value: &str| defaults.insert(key.to_owned(), value.to_owned());
     if !is_given(&["log.dirs", "log.dir"]) {
-        add("log.dirs", DATA);
+        add("log.dirs", data_dir::OURS);
     }
     if !is_given(&["http.listeners"]) {
         add("http.listeners", HTTP);
     }
-    // A node in a cluster must say how others reach it: no default would be right.
-    if !is_given(&["listeners", "process.roles"]) {
-        add("listeners", "PLAINTEXT://:9092");
-        if !is_given(&["advertised.listeners"]) {
-            add("advertised.listeners", "PLAINTEXT://localhost:9092");
-        }
-    }
     defaults
+}
+
+/// The given entries, completed for this container and its volumes.
+pub(crate) fn in_container(mut given: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    // Compose passes an unset `${VARIABLE}` as empty, and other images take that for absent.
+    given.retain(|key, value| {
+        !value.is_empty()
+            || !["listeners", "advertised.listeners", "log.dirs"].contains(&key.as_str())
+    });
+    listeners::replace_old_keys(&mut given);
+    let mut entries = container_defaults(&given);
+    if let Some(dir) = entries.get_mut("log.dirs") {
+        data_dir::find().clone_into(dir);
+    }
+    entries.extend(given.clone());
+    listeners::keep_default_port(&given, &mut entries);
+    entries
 }
 
 #[cfg(test)]
 mod tests {
+    use super::data_dir::OURS as DATA;
     use super::*;
 
     fn defaults(given: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -113,13 +129,22 @@ mod tests {
             defaults(&[("advertised.listeners", "PLAINTEXT://h:1")]),
             entries(&[
                 ("http.listeners", HTTP),
-                ("listeners", "PLAINTEXT://:9092"),
+                ("listeners", "PLAINTEXT://:1"),
                 ("log.dirs", DATA)
             ])
         );
         assert_eq!(
             defaults(&[("process.roles", "controller")]),
             entries(&[("http.listeners", HTTP), ("log.dirs", DATA)])
+        );
+    }
+
+    #[test]
+    fn empty_listeners_count_as_absent() {
+        let given = entries(&[("listeners", ""), ("advertised.listeners", "A://h:1")]);
+        assert_eq!(
+            in_container(given.into_iter().collect())["listeners"],
+            "A://:1"
         );
     }
 

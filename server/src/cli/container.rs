@@ -1,0 +1,156 @@
+//! What `--container` adds to a start, for set-ups that were written for other images of Kafka.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use anyhow::bail;
+use highwater_config::{BrokerConfig, DynamicConfig};
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
+
+/// Bitnami's variables for the cluster id.
+const CLUSTER_ID_VARIABLES: [&str; 2] = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
+/// The default of Apache Kafka's image, by which nodes without `CLUSTER_ID` form one cluster.
+const SHARED_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
+/// Where Bitnami's image looks for scripts to run.
+const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
+
+/// Warns of what other images would do and this one does not.
+///
+/// # Errors
+/// When the data directory belongs to another user.
+pub(super) fn check(config: &DynamicConfig) -> anyhow::Result<()> {
+    let current = config.current();
+    if config
+        .static_config()
+        .entries()
+        .contains_key("zookeeper.connect")
+        && !names_controllers(&current)
+    {
+        tracing::warn!(
+            "ZooKeeper is not used, so this node is a cluster of its own; several brokers need controller.quorum.voters"
+        );
+    }
+    if Path::new(INIT_SCRIPTS).exists() {
+        tracing::warn!(
+            "the scripts in {INIT_SCRIPTS} are not run; call them in the container's command"
+        );
+    }
+    // With several directories the node may start without one.
+    if let [dir] = current.log_dirs.as_slice()
+        && let Some(nearest) = dir.ancestors().find(|dir| dir.is_dir())
+        && access(nearest, Access::WRITE_OK) == Err(Errno::ACCESS)
+    {
+        let owner = nearest.metadata()?.uid();
+        let user = rustix::process::getuid().as_raw();
+        if owner != user {
+            bail!(
+                "cannot use the data directory {}: Permission denied, as {} belongs to user {owner}: mount a folder of \
+                 user {user}, or run the container with --user {owner}",
+                dir.display(),
+                nearest.display()
+            );
+        }
+    }
+    Ok(())
+}
+
+fn names_controllers(config: &BrokerConfig) -> bool {
+    !config.quorum.voters.is_empty() || !config.quorum.bootstrap_servers.is_empty()
+}
+
+/// The cluster id for empty directories when `CLUSTER_ID` gives none. Formatted ones keep theirs.
+pub(super) fn cluster_id(
+    config: &BrokerConfig,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Option<String> {
+    if config
+        .log_dirs
+        .iter()
+        .any(|dir| dir.join("meta.properties").exists())
+    {
+        return None;
+    }
+    let given = CLUSTER_ID_VARIABLES
+        .into_iter()
+        .filter_map(variable)
+        .find(|id| !id.is_empty());
+    given.or_else(|| names_controllers(config).then(|| SHARED_CLUSTER_ID.to_owned()))
+}
+
+/// The lines of Apache Kafka's log that Testcontainers and scripts wait for.
+pub(super) fn started_lines(config: &BrokerConfig) -> String {
+    let id = config.node_id;
+    let node = format!("[KafkaRaftServer nodeId={id}] Kafka Server started\n");
+    match config.quorum.roles.broker {
+        true => format!(
+            "[BrokerLifecycleManager id={id}] Transitioning from RECOVERY to RUNNING.\n[KafkaServer id={id}] started\n{node}"
+        ),
+        false => node,
+    }
+}
+
+/// A properties file with these entries.
+pub(super) fn properties(entries: &BTreeMap<String, String>) -> String {
+    let mut text = String::new();
+    for (key, value) in entries {
+        let _ = writeln!(text, "{}={}", escape(key, "\\#!=:"), escape(value, "\\"));
+    }
+    text
+}
+
+fn escape(text: &str, special: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        if character == ' ' || special.contains(character) {
+            escaped.extend(['\\', character]);
+        } else if character.is_control() {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_config::{StaticConfig, parse_properties};
+
+    use super::*;
+
+    #[test]
+    fn only_empty_directories_get_bitnamis_or_the_shared_cluster_id() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let id = |voters: &str, given: &str| {
+            let entries = [
+                ("log.dirs", dir.path().to_str().expect("text")),
+                ("controller.quorum.voters", voters),
+            ];
+            let config = StaticConfig::from_entries(entries).expect("entries");
+            let config = BrokerConfig::from_static(&config).expect("a configuration");
+            cluster_id(&config, |name| {
+                (name == "KAFKA_KRAFT_CLUSTER_ID").then(|| given.to_owned())
+            })
+        };
+        assert_eq!(id("", ""), None);
+        assert_eq!(id("1@h:1", "").as_deref(), Some(SHARED_CLUSTER_ID));
+        assert_eq!(id("1@h:1", "mine").as_deref(), Some("mine"));
+        std::fs::write(dir.path().join("meta.properties"), "").expect("written");
+        assert_eq!(id("1@h:1", "mine"), None);
+    }
+
+    #[test]
+    fn printed_settings_are_read_back_unchanged() {
+        let entries = [
+            ("#a b=c", " ü\\\nd # e"),
+            ("empty", ""),
+            ("listeners", "A://:1"),
+        ];
+        let entries = entries.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let text = properties(&entries.clone().into());
+        assert_eq!(parse_properties(text.as_bytes()), Ok(entries.to_vec()));
+    }
+}

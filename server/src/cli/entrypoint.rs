@@ -1,0 +1,43 @@
+//! `highwater entrypoint …`: the entry point of the images, which takes our commands and any other program.
+
+use std::ffi::OsString;
+use std::io::{ErrorKind, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
+
+/// A shell's exit code for a program that is there but cannot be run.
+const CANNOT_RUN: u8 = 126;
+
+/// Replaces this process if the container's command is another program; otherwise gives the arguments to parse.
+///
+/// # Errors
+/// The exit code, when that program cannot be run.
+pub(super) fn enter(
+    arguments: impl IntoIterator<Item = OsString>,
+    definition: fn() -> clap::Command,
+) -> Result<Vec<OsString>, ExitCode> {
+    let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+    if arguments.get(1).is_none_or(|first| first != "entrypoint") {
+        return Ok(arguments);
+    }
+    arguments.remove(1);
+    if let [_, program, rest @ ..] = arguments.as_slice()
+        && !program.as_encoded_bytes().starts_with(b"-")
+        && !program.as_encoded_bytes().ends_with(b".properties")
+        && definition().find_subcommand(program).is_none()
+    {
+        let error = Command::new(program).args(rest).exec();
+        // An unknown word is left to the parser, which points to the help.
+        if error.kind() != ErrorKind::NotFound || program.as_encoded_bytes().contains(&b'/') {
+            let _ = writeln!(
+                std::io::stderr(),
+                "highwater: cannot run {}: {error}",
+                program.display()
+            );
+            return Err(ExitCode::from(
+                CANNOT_RUN + u8::from(error.kind() == ErrorKind::NotFound),
+            ));
+        }
+    }
+    Ok(arguments)
+}

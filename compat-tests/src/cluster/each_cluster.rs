@@ -39,6 +39,23 @@ pub fn for_highwater_cluster(options: &ClusterOptions, test: impl Fn(&mut Cluste
     });
 }
 
+/// As [`for_highwater_cluster`], but `test` starts the nodes itself.
+///
+/// # Panics
+/// As there.
+pub fn for_stopped_highwater_cluster(options: &ClusterOptions, test: impl Fn(&mut Cluster)) {
+    on_each(|kind| {
+        if kind == BrokerKind::ApacheKafka {
+            return Ok(());
+        }
+        let _turn = turn(kind);
+        let mut cluster =
+            Cluster::prepare(kind, options).unwrap_or_else(|error| panic!("{error:#}"));
+        let result = catch_unwind(AssertUnwindSafe(|| test(&mut cluster)));
+        report(kind, &cluster.ends_of_logs(25), result)
+    });
+}
+
 fn on_fresh_cluster(
     kind: BrokerKind,
     options: &ClusterOptions,

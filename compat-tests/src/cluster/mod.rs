@@ -24,6 +24,7 @@ use anyhow::{Context, Result};
 pub use disk::DataCopy;
 pub use each_cluster::{
     for_each_cluster, for_each_kind, for_each_shared_cluster, for_highwater_cluster,
+    for_stopped_highwater_cluster,
 };
 pub use hand_made::{Follower, HandMadeBroker};
 pub use hand_made_leader::HandMadeLeader;

@@ -17,6 +17,8 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
         ApiKey::AlterPartitionReassignments => alter_partition_reassignments(on),
         ApiKey::ListPartitionReassignments => list_partition_reassignments(on),
         ApiKey::DescribeQuorum => describe_quorum(),
+        ApiKey::AddRaftVoter => add_raft_voter(),
+        ApiKey::RemoveRaftVoter => remove_raft_voter(),
         ApiKey::UpdateFeatures => update_features(version),
         ApiKey::UnregisterBroker => {
             let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(99));
@@ -94,6 +96,34 @@ fn describe_quorum() -> Vec<Variant> {
         .with_partitions(vec![PartitionData::default()]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
     vec![("plain", RequestKind::DescribeQuorum(request))]
+}
+
+fn add_raft_voter() -> Vec<Variant> {
+    let request = |cluster_id: Option<&str>, directory| {
+        let request = kafka_protocol::messages::AddRaftVoterRequest::default()
+            .with_cluster_id(cluster_id.map(s))
+            .with_voter_id(99)
+            .with_voter_directory_id(uuid::Uuid::from_u128(directory));
+        RequestKind::AddRaftVoter(request)
+    };
+    vec![
+        ("another cluster", request(Some("other"), 1000)),
+        ("no directory", request(None, 0)),
+        ("no listener", request(None, 1000)),
+    ]
+}
+
+fn remove_raft_voter() -> Vec<Variant> {
+    let request = |cluster_id: Option<&str>| {
+        let request = kafka_protocol::messages::RemoveRaftVoterRequest::default()
+            .with_cluster_id(cluster_id.map(s))
+            .with_voter_id(-1);
+        RequestKind::RemoveRaftVoter(request)
+    };
+    vec![
+        ("another cluster", request(Some("other"))),
+        ("no voter", request(None)),
+    ]
 }
 
 fn update_features(version: i16) -> Vec<Variant> {

@@ -44,6 +44,6 @@ pub use properties::{parse_properties, read_properties_file};
 pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
 pub use reconfiguration::LISTENER_KEYS;
-pub use roles::{ProcessRoles, QuorumConfig, QuorumVoter};
+pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voters};
 pub use static_config::{ConfigNotice, StaticConfig};
 pub use value::{ConfigType, ConfigValue};

@@ -9,7 +9,7 @@ const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
 /// Most controllers that vote: more make every decision slower and none safer.
-const MAX_VOTERS: usize = 7;
+pub const MAX_VOTERS: usize = 7;
 
 /// `process.roles`: at least one of the two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl fmt::Display for QuorumVoter {
 pub struct QuorumConfig {
     /// `process.roles`.
     pub roles: ProcessRoles,
-    /// `controller.quorum.voters`. Empty when this node is the only controller, or when a broker finds the controllers
+    /// `controller.quorum.voters`. Empty when this node is the only controller, or when it finds the controllers
     /// by the bootstrap servers.
     pub voters: Vec<QuorumVoter>,
     /// `controller.quorum.bootstrap.servers` as host and port.
@@ -64,18 +64,20 @@ impl QuorumConfig {
                 "broker, controller or both are expected",
             ));
         }
+        let voters = layers.get::<Vec<String>>(VOTERS)?;
         let quorum = QuorumConfig {
             roles,
-            voters: parse_voters(&layers.get::<Vec<String>>(VOTERS)?)?,
+            voters: parse_voters(&voters)
+                .map_err(|expected| ConfigError::invalid(VOTERS, &voters.join(","), expected))?,
             bootstrap_servers: parse_servers(&layers.get::<Vec<String>>(BOOTSTRAP)?)?,
         };
         quorum.check(layers.get("node.id")?)?;
         Ok(quorum)
     }
 
-    /// Whether this node is the whole quorum.
+    /// Whether this node is a controller whose settings name no second one. Its quorum's log may know more.
     pub fn is_quorum_of_one(&self) -> bool {
-        self.roles.controller && self.voters.len() <= 1
+        self.roles.controller && names_one_controller(&self.voters, &self.bootstrap_servers)
     }
 
     fn check(&self, node_id: i32) -> Result<(), ConfigError> {
@@ -94,17 +96,6 @@ impl QuorumConfig {
                     format!(
                         "an entry for node.id={node_id} is expected, as process.roles contains controller"
                     ),
-                ));
-            }
-            if self.voters.is_empty() && self.bootstrap_servers.len() > 1 {
-                let servers = self.bootstrap_servers.iter();
-                let servers: Vec<_> = servers
-                    .map(|(host, port)| format!("{host}:{port}"))
-                    .collect();
-                return Err(ConfigError::not_supported(
-                    BOOTSTRAP,
-                    &servers.join(","),
-                    "several controllers are to be listed in controller.quorum.voters",
                 ));
             }
             return Ok(());
@@ -127,8 +118,16 @@ impl QuorumConfig {
     }
 }
 
-fn parse_voters(texts: &[String]) -> Result<Vec<QuorumVoter>, ConfigError> {
-    let refuse = |expected: String| Err(ConfigError::invalid(VOTERS, &texts.join(","), expected));
+/// Kafka's sample settings for a single node name it as the one bootstrap server.
+pub(crate) fn names_one_controller(voters: &[QuorumVoter], servers: &[(String, u16)]) -> bool {
+    voters.len() == 1 || (voters.is_empty() && servers.len() <= 1)
+}
+
+/// Reads entries of the form `id@host:port`.
+///
+/// # Errors
+/// With what was expected.
+pub fn parse_voters(texts: &[String]) -> Result<Vec<QuorumVoter>, String> {
     let mut voters: Vec<QuorumVoter> = Vec::new();
     for text in texts {
         let parsed = text.split_once('@').and_then(|(id, address)| {
@@ -137,10 +136,10 @@ fn parse_voters(texts: &[String]) -> Result<Vec<QuorumVoter>, ConfigError> {
             Some(QuorumVoter { id, host, port })
         });
         let Some(voter) = parsed else {
-            return refuse(format!("id@host:port is expected in place of '{text}'"));
+            return Err(format!("id@host:port is expected in place of '{text}'"));
         };
         if voters.iter().any(|other| other.id == voter.id) {
-            return refuse(format!(
+            return Err(format!(
                 "each id once is expected, {} is there twice",
                 voter.id
             ));
@@ -148,7 +147,7 @@ fn parse_voters(texts: &[String]) -> Result<Vec<QuorumVoter>, ConfigError> {
         voters.push(voter);
     }
     if voters.len() > MAX_VOTERS {
-        return refuse(format!("at most {MAX_VOTERS} controllers are expected"));
+        return Err(format!("at most {MAX_VOTERS} controllers are expected"));
     }
     Ok(voters)
 }

@@ -86,8 +86,13 @@ fn what_cannot_work_is_refused_with_the_reason() {
     let error = quorum(&[("process.roles", "")]).expect_err("no role");
     assert!(error.contains("broker, controller or both"), "{error}");
     assert!(quorum(&[("process.roles", "broker,zookeeper")]).is_err());
-    let error = quorum(&[("controller.quorum.bootstrap.servers", "a:1,b:1")]);
-    let error = error.expect_err("several without their ids");
-    assert!(error.contains("not supported yet"), "{error}");
     assert!(quorum(&[("controller.quorum.bootstrap.servers", "a")]).is_err());
+}
+
+#[test]
+fn a_controller_with_several_bootstrap_servers_is_not_alone() {
+    for (servers, is_alone) in [("a:1", true), ("a:1,b:1", false)] {
+        let quorum = quorum(&[("controller.quorum.bootstrap.servers", servers)]);
+        assert_eq!(quorum.expect("taken").is_quorum_of_one(), is_alone);
+    }
 }

@@ -17,6 +17,7 @@ mod config_rules;
 mod error;
 mod features;
 mod handle;
+mod initial_controllers;
 mod log_end_reports;
 mod process_probe;
 mod quorum;
@@ -25,6 +26,7 @@ mod quorum_view;
 mod reserve;
 mod start;
 mod topic_defaults;
+mod voter_set;
 mod writer;
 
 #[cfg(test)]
@@ -36,6 +38,7 @@ pub use config_rules::{ServerConfigRules, replication_defaults};
 pub use error::ControllerError;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
+pub use initial_controllers::InitialControllers;
 pub use log_end_reports::LogEndReports;
 pub use quorum::{
     QUORUM_API_KEY, QuorumServer, QuorumSettings, QuorumVote, is_rebuilt, mark_rebuilt,
@@ -44,3 +47,4 @@ pub use quorum::{
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 pub use start::{Controller, ControllerSettings};
 pub use topic_defaults::topic_defaults;
+pub use voter_set::{VOTERS_TAG, VoterChange, VoterChangeError, VoterSet};

@@ -9,6 +9,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use uuid::Uuid;
 
+use crate::voter_set::VoterSet;
+
 /// An observer that has not fetched for so long is forgotten, as in Kafka.
 const OBSERVER_SESSION_TIMEOUT_MS: i64 = 300_000;
 /// Observers that are remembered: a bound, as anyone may claim an id.
@@ -115,7 +117,7 @@ struct Replicas {
 #[derive(Debug)]
 pub struct QuorumView {
     node_id: i32,
-    voters: Vec<QuorumVoter>,
+    voters: watch::Sender<VoterSet>,
     log: Arc<MetadataLog>,
     active: watch::Sender<Option<ControllerNode>>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
@@ -124,11 +126,14 @@ pub struct QuorumView {
 }
 
 impl QuorumView {
-    /// A view of the node `node_id`, which knows of no active controller yet. `voters` are all controllers.
+    /// A view of the node `node_id`, which knows of no active controller yet. `voters` are the configured ones.
     pub fn new(node_id: i32, voters: Vec<QuorumVoter>, log: Arc<MetadataLog>) -> Self {
         Self {
             node_id,
-            voters,
+            voters: watch::Sender::new(VoterSet {
+                voters,
+                ..VoterSet::default()
+            }),
             log,
             active: watch::Sender::new(None),
             gone: watch::Sender::default(),
@@ -146,9 +151,36 @@ impl QuorumView {
         &self.log
     }
 
-    /// The controllers that vote, as far as this node is configured with them.
-    pub fn voters(&self) -> &[QuorumVoter] {
-        &self.voters
+    /// The controllers that vote.
+    pub fn voters(&self) -> Vec<QuorumVoter> {
+        self.voters.borrow().voters.clone()
+    }
+
+    /// Whether the controller `id` votes.
+    pub fn is_voter(&self, id: i32) -> bool {
+        self.voters.borrow().contains(id)
+    }
+
+    /// The controllers, and word of each change.
+    pub fn voter_set(&self) -> watch::Receiver<VoterSet> {
+        self.voters.subscribe()
+    }
+
+    /// Notes who the controllers are now.
+    pub fn set_voters(&self, set: VoterSet) {
+        if *self.voters.borrow() == set {
+            return;
+        }
+        self.voters.send_replace(set.clone());
+        self.gone.send_if_modified(|gone| {
+            let before = gone.len();
+            gone.retain(|id| set.contains(*id));
+            gone.len() < before
+        });
+        let mut replicas = self.replicas.lock();
+        replicas
+            .voters
+            .retain(|id, _| set.contains(*id) || set.learners.contains(id));
     }
 
     /// The active controller, and word of each change of it.
@@ -186,6 +218,8 @@ impl QuorumView {
     pub(super) fn on_voter_progress(&self, id: i32, log_end_offset: i64, now_ms: i64) {
         let leader_end = self.log.log().log_end_offset();
         let mut replicas = self.replicas.lock();
+        // It may have been only a broker before.
+        replicas.observers.remove(&id);
         let progress = replicas.voters.entry(id).or_insert(Progress::NONE);
         progress.on_fetch(log_end_offset, leader_end, now_ms);
     }
@@ -198,6 +232,9 @@ impl QuorumView {
 
     /// Notes that the process of a controller is gone, or that it answers.
     pub fn set_gone(&self, id: i32, is_gone: bool) {
+        // A former controller may live on as a broker.
+        let is_gone =
+            is_gone && self.is_voter(id) && !self.replicas.lock().observers.contains_key(&id);
         self.gone.send_if_modified(|gone| match is_gone {
             true => gone.insert(id),
             false => gone.remove(&id),
@@ -215,11 +252,14 @@ impl QuorumView {
         let progress = replicas.observers.entry(id).or_insert(Progress::NONE);
         progress.directory_id = directory_id;
         progress.on_fetch(fetch_offset, leader_end, now_ms);
+        drop(replicas);
+        self.set_gone(id, false);
     }
 
     /// The quorum as this node sees it.
     pub fn status(&self, now_ms: i64) -> QuorumStatus {
         let active = self.active.borrow().clone();
+        let set = self.voters.borrow().clone();
         let own = QuorumReplica {
             id: self.node_id,
             directory_id: Uuid::nil(),
@@ -231,17 +271,25 @@ impl QuorumView {
         replicas.observers.retain(|_, progress| {
             now_ms.saturating_sub(progress.last_fetch_timestamp_ms) < OBSERVER_SESSION_TIMEOUT_MS
         });
-        let voter = |voter: &QuorumVoter| match voter.id == self.node_id {
-            true => own.clone(),
-            false => replicas
-                .voters
-                .get(&voter.id)
-                .unwrap_or(&Progress::NONE)
-                .replica(voter.id),
+        let controller = |id: i32| QuorumReplica {
+            directory_id: set.directory_ids.get(&id).copied().unwrap_or_default(),
+            ..match id == self.node_id {
+                true => own.clone(),
+                false => replicas
+                    .voters
+                    .get(&id)
+                    .unwrap_or(&Progress::NONE)
+                    .replica(id),
+            }
         };
-        let mut voters: Vec<_> = self.voters.iter().map(voter).collect();
+        let mut voters = Vec::from_iter(set.voters.iter().map(|voter| controller(voter.id)));
         voters.sort_by_key(|voter| voter.id);
-        let observers = replicas.observers.iter();
+        let learners = set.learners.iter().map(|id| (*id, controller(*id)));
+        let brokers = replicas
+            .observers
+            .iter()
+            .map(|(id, progress)| (*id, progress.replica(*id)));
+        let observers: BTreeMap<_, _> = learners.chain(brokers).collect();
         QuorumStatus {
             leader_id: active.as_ref().map(|node| node.id),
             leader_epoch: active.map_or_else(
@@ -250,9 +298,7 @@ impl QuorumView {
             ),
             high_watermark: self.log.log().high_watermark(),
             voters,
-            observers: observers
-                .map(|(id, progress)| progress.replica(*id))
-                .collect(),
+            observers: observers.into_values().collect(),
         }
     }
 }

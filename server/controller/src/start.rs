@@ -39,6 +39,7 @@ pub struct Controller {
     handle: ControllerHandle,
     events: Events,
     activation: watch::Receiver<Activation>,
+    started_alone: bool,
     thread: JoinHandle<()>,
 }
 
@@ -47,7 +48,7 @@ impl Controller {
     /// requests whenever this node is the active controller. Blocks on the disk.
     ///
     /// # Errors
-    /// When what is on disk cannot be read, or belongs to a quorum of other nodes.
+    /// When what is on disk cannot be read, or does not fit the settings.
     pub fn start(
         replica: MetadataReplica,
         settings: ControllerSettings,
@@ -76,6 +77,7 @@ impl Controller {
             Arc::clone(quorum.server()),
         );
         let (activation, watched) = watch::channel(Activation::Inactive);
+        let started_alone = quorum.started_alone;
         let writer = Writer {
             quorum,
             view,
@@ -95,6 +97,7 @@ impl Controller {
             handle,
             events,
             activation: watched,
+            started_alone,
             thread,
         })
     }
@@ -102,6 +105,11 @@ impl Controller {
     /// How the rest of the process reaches the controller.
     pub fn handle(&self) -> &ControllerHandle {
         &self.handle
+    }
+
+    /// Whether this node was the only controller at its start, by the quorum's log as well as by its settings.
+    pub fn started_alone(&self) -> bool {
+        self.started_alone
     }
 
     /// Waits until this node is the active controller; for a quorum of one.

@@ -71,7 +71,10 @@ fn settings() -> ControllerSettings {
     ControllerSettings {
         quorum: QuorumSettings {
             node_id: 1,
-            voters: vec![own],
+            voters: Vec::new(),
+            own,
+            directory_id: Uuid::nil(),
+            bootstrap_servers: Vec::new(),
             election_timeout: Duration::from_millis(1000),
             fetch_timeout: Duration::from_millis(2000),
             request_timeout: Duration::from_millis(800),

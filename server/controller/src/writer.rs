@@ -27,6 +27,8 @@ const MAX_GROUP_BYTES: usize = 1 << 20;
 const RESERVE_PAUSE: Duration = Duration::from_secs(1);
 /// How long a controller whose disk is full waits before it tries again to begin its epoch.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
+/// How soon a lease that was found expired is looked at again.
+const LEASE_RECHECK: Duration = Duration::from_millis(20);
 /// How long stopping waits for an entry that the others have not agreed on.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -61,7 +63,7 @@ pub(super) struct WriterState {
     role: Role,
     /// The epoch whose first records this node has written.
     begun_epoch: Option<i32>,
-    /// When it is tried again to write them, on a disk that was full.
+    /// When it is tried again to write them, on a disk that was full, or to become active after them.
     begin_due: Option<Instant>,
     in_flight: Option<InFlight>,
     /// Requests that wait for the entry before them.
@@ -315,6 +317,10 @@ impl Writer {
             self.begin_epoch(role.epoch);
         }
         self.publish_active_controller();
+        if role.is_ready && is_begun && !self.view.is_active() {
+            // If the lease is renewed before the consensus notices the gap, no event will say so.
+            self.state.begin_due = Some(clock::now() + LEASE_RECHECK);
+        }
         if let Some(reason) = self.state.failed.clone() {
             self.refuse_waiting(&ControllerError::Failed(reason));
         } else if !role.is_ready || !self.quorum.has_quorum() {
@@ -334,9 +340,7 @@ impl Writer {
             id => id,
         };
         let node = id.map(|id| {
-            let voter = self.view.voters().iter().find(|voter| voter.id == id);
-            let (host, port) =
-                voter.map_or_else(Default::default, |voter| (voter.host.clone(), voter.port));
+            let (host, port) = self.quorum.address(id).unwrap_or_default();
             ControllerNode {
                 id,
                 epoch: role.epoch,

@@ -29,11 +29,17 @@ pub async fn keep_registered(
 ) {
     let request = request(&registration);
     let mut active = controller.active_controller();
+    let mut voters = controller.quorum().voter_set();
     let mut backoff = FIRST_BACKOFF;
     let mut outage = Outage::default();
     loop {
         let is_known = active.borrow_and_update().is_some();
-        let is_due = is_known && !is_registered(&controller, &registration);
+        // Only voters are registered, and the only one knows itself.
+        let is_one_of_several = {
+            let set = voters.borrow_and_update();
+            set.voters.len() > 1 && set.contains(registration.id)
+        };
+        let is_due = is_known && is_one_of_several && !is_registered(&controller, &registration);
         let failure = match is_due {
             false => None,
             true => match channel.call(&request).await {
@@ -51,7 +57,11 @@ pub async fn keep_registered(
         let Some(reason) = failure else {
             backoff = FIRST_BACKOFF;
             outage.end();
-            if active.changed().await.is_err() {
+            let changed = tokio::select! {
+                changed = active.changed() => changed,
+                changed = voters.changed() => changed,
+            };
+            if changed.is_err() {
                 return;
             }
             continue;

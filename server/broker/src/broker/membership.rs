@@ -57,7 +57,7 @@ impl Membership {
         let handle = broker.controller.clone();
         let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
         if let Some(controller) = controller
-            && config.quorum.is_quorum_of_one()
+            && controller.started_alone()
             && is_alone(broker)
         {
             // Nobody else is there to be asked, or to be notified first of the end of the run before.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::{
-    Controller, ControllerBackground, ControllerHandle, ControllerSettings, QuorumView,
+    Controller, ControllerBackground, ControllerHandle, ControllerSettings, QuorumSettings,
+    QuorumView,
 };
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
@@ -51,7 +52,10 @@ impl MetadataSource {
         let failure = watch::Sender::new(None);
         if config.quorum.roles.controller {
             let settings = ControllerSettings {
-                quorum: config.quorum_settings(own),
+                quorum: QuorumSettings {
+                    directory_id,
+                    ..config.quorum_settings(own)
+                },
                 min_insync_replicas: min_insync_replicas(config),
             };
             let controller = Controller::start(replica, settings, Vec::new())?;
@@ -112,9 +116,9 @@ impl MetadataSource {
 
     /// Waits until the metadata can be used: the only controller decides alone, and at once; others may take a while to
     /// agree, and what they had agreed on before is good to begin with.
-    pub(super) async fn until_usable(&self, config: &BrokerConfig) -> Result<(), StartError> {
+    pub(super) async fn until_usable(&self) -> Result<(), StartError> {
         if let Part::Controller(controller) = &self.part
-            && config.quorum.is_quorum_of_one()
+            && controller.started_alone()
         {
             controller.until_active().await?;
         }
@@ -128,15 +132,12 @@ impl MetadataSource {
         registration: ControllerRegistrationRequest,
     ) -> Self {
         if let Part::Controller(controller) = &self.part {
-            // The only controller knows itself.
-            if controller.handle().quorum().voters().len() > 1 {
-                let channel = broker
-                    .controllers
-                    .channel("registration", REGISTRATION_TIMEOUT);
-                let handle = controller.handle().clone();
-                self.registering
-                    .spawn(keep_registered(registration, channel, handle));
-            }
+            let channel = broker
+                .controllers
+                .channel("registration", REGISTRATION_TIMEOUT);
+            let handle = controller.handle().clone();
+            self.registering
+                .spawn(keep_registered(registration, channel, handle));
             self.background = Some(ControllerBackground::start(
                 controller.handle(),
                 &broker.broker_sessions,

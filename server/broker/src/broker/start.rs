@@ -158,7 +158,7 @@ impl RunningBroker {
             .join(&image, vec![follow_config]);
         // The other controllers are answered at once: without this one they may have no majority.
         serve(&mut server, ListenerKind::Controller, &broker);
-        metadata.until_usable(&current).await?;
+        metadata.until_usable().await?;
         let as_controller = controller_registration(&current, server.listeners());
         let metadata = metadata.with_background(&broker, as_controller);
 

@@ -28,7 +28,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
              node with the controller role is the only one.",
     ),
     ConfigKey::new("controller.quorum.bootstrap.servers", List, Some("")).doc(
-        "Addresses by which a broker finds the controllers when it does not know \
+        "Addresses by which a node finds the controllers when it does not know \
              `controller.quorum.voters`.",
     ),
     ConfigKey::new("controller.quorum.election.timeout.ms", Int, Some("1000"))

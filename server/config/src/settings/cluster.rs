@@ -4,15 +4,21 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::roles::QuorumVoter;
+use crate::roles::{QuorumVoter, names_one_controller};
 
 /// How the quorum is made up and how patient it is.
 #[derive(Debug, Clone)]
 pub struct QuorumSettings {
     /// `node.id`.
     pub node_id: i32,
-    /// All controllers, this one among them.
+    /// This controller as it listens.
+    pub own: QuorumVoter,
+    /// Id of the directory of the metadata log; nil until that is open.
+    pub directory_id: Uuid,
+    /// `controller.quorum.voters`: none, or this controller among them. Who votes now, the quorum's log says.
     pub voters: Vec<QuorumVoter>,
+    /// `controller.quorum.bootstrap.servers`; asked when there are no voters.
+    pub bootstrap_servers: Vec<(String, u16)>,
     /// `controller.quorum.election.timeout.ms`: the most that a controller waits for votes before it asks again.
     pub election_timeout: Duration,
     /// `controller.quorum.fetch.timeout.ms`: without word from the leader for half of this, or for the election timeout if
@@ -30,9 +36,9 @@ pub struct QuorumSettings {
 }
 
 impl QuorumSettings {
-    /// Whether this node is the whole quorum: then nobody is asked, nothing is waited for, and nothing ticks.
+    /// Whether these settings name no second controller.
     pub fn is_quorum_of_one(&self) -> bool {
-        self.voters.len() == 1
+        names_one_controller(&self.voters, &self.bootstrap_servers)
     }
 }
 

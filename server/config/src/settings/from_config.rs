@@ -85,15 +85,18 @@ impl BrokerConfig {
         broker.chain(controller).collect()
     }
 
-    /// The settings of the quorum of controllers. `own` is this node as it listens, for a quorum of one.
+    /// The settings of the quorum of controllers. `own` is this node as it listens.
     pub fn quorum_settings(&self, own: QuorumVoter) -> QuorumSettings {
-        let voters = match self.quorum.is_quorum_of_one() {
-            true => vec![own],
+        let voters = match self.quorum.voters.len() == 1 {
+            true => vec![own.clone()],
             false => self.quorum.voters.clone(),
         };
         QuorumSettings {
             node_id: self.node_id,
+            own,
+            directory_id: Uuid::nil(),
             voters,
+            bootstrap_servers: self.quorum.bootstrap_servers.clone(),
             election_timeout: millis(self.controller_quorum_election_timeout_ms.into()),
             fetch_timeout: millis(self.controller_quorum_fetch_timeout_ms.into()),
             request_timeout: millis(self.controller_quorum_request_timeout_ms.into()),

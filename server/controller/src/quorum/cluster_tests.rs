@@ -2,6 +2,7 @@
 
 mod histories;
 mod support;
+mod voters;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -196,6 +197,21 @@ fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
         cluster.handle(first).quorum().leader_id().is_some() && !cluster.handle(first).is_active()
     });
     cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn a_leader_is_active_again_after_a_short_gap_in_its_lease() {
+    let mut cluster = Cluster::stopped(|_| {});
+    cluster.run_with(&[1], &[]);
+    cluster.create(cluster.leader(), "a").expect("created");
+    let server = cluster.handle(1).quorum_server().expect("a controller");
+    cluster.block_on(async {
+        let refused = cluster
+            .handle(1)
+            .submit(|_, _| crate::Decision::unchanged(()));
+        assert!(server.without_lease(refused).await.is_err());
+    });
+    cluster.create(cluster.leader(), "c").expect("created");
 }
 
 #[test]

@@ -12,16 +12,24 @@ use std::time::Duration;
 use highwater_host::{clock, random};
 use highwater_metadata::RECOVERY_HINT;
 use openraft::ServerState;
-use openraft::network::RaftNetworkFactory;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::lease::Lease;
 use super::log_store::LogStore;
+use super::member::{Ids, is_alone, is_leaving, is_majority};
 use super::message::PreVote;
 use super::network::{QuorumClient, QuorumNetwork};
-use super::types::{LogId, Raft};
+use super::roster::Roster;
+use super::types::{LogId, Raft, is_handing_over};
+
+/// Signs of life of a leader while one of them counts: some may be late or lost.
+const HEARTBEATS_IN_LEASE: u32 = 4;
+/// Leases of silence after which a voter that is being removed stands for election: those that stay go first.
+const LEAVING_LEASES: u32 = 3;
+/// Leases for which a leader that hands over is silent. If nobody takes over, a follower may need its entries.
+const HAND_OVER_LEASES: u32 = 5;
 
 /// When a leader, or a candidate that this node votes for, was last heard from.
 #[derive(Debug)]
@@ -44,7 +52,7 @@ impl Contact {
     }
 
     /// Until when nobody else is to lead.
-    fn until(&self, lease: Duration) -> Instant {
+    pub(super) fn until(&self, lease: Duration) -> Instant {
         self.0.lock().map_or_else(clock::now, |last| last + lease)
     }
 }
@@ -59,8 +67,11 @@ pub(super) struct Electorate {
     pub(super) leader_lease: Duration,
     /// What this node may do while it leads.
     pub(super) lease: Arc<Lease>,
-    /// Whether this node started with records in its partitions, but without metadata.
-    pub(super) lost_metadata: bool,
+    pub(super) roster: Arc<Roster>,
+    /// Whether this node has records or metadata that its quorum's log does not account for.
+    pub(super) has_older_data: bool,
+    /// Whether its directory was formatted with the voters of a new cluster.
+    pub(super) is_declared_new: bool,
 }
 
 impl Electorate {
@@ -74,7 +85,7 @@ impl Electorate {
 
     /// Whether a candidate with this log would start a new cluster, in which the records of this node belong to no topic.
     pub(super) fn forbids_new_cluster(&self, last_log_id: Option<LogId>) -> bool {
-        self.lost_metadata && has_only_begun(last_log_id)
+        self.has_older_data && has_only_begun(last_log_id)
     }
 
     /// Whether this node is about to have a part in the first election of a new cluster: from then on it lacks nothing.
@@ -84,10 +95,21 @@ impl Electorate {
             && has_only_begun(self.store.last_log_id())
     }
 
+    /// Whether a majority is not enough. Empty nodes cannot tell a new cluster from one that they are to join, whose
+    /// only node with data is the one that does not answer.
+    pub(super) fn needs_all_voters(&self, last_log_id: Option<LogId>) -> bool {
+        self.is_first_election(last_log_id) && !self.is_declared_new
+    }
+
     /// Whether this node would vote for one whose log ends with `last_log_id`: it hears from no leader, is none that a
     /// majority answers, and has no more itself. Promises nothing.
-    pub(super) fn would_vote(&self, raft: &Raft, last_log_id: Option<LogId>) -> bool {
-        if !self.may_vote_for(last_log_id) {
+    pub(super) fn would_vote(
+        &self,
+        raft: &Raft,
+        last_log_id: Option<LogId>,
+        has_same_voters: bool,
+    ) -> bool {
+        if !self.may_vote_for(last_log_id) || (has_only_begun(last_log_id) && !has_same_voters) {
             return false;
         }
         let is_leader = raft.metrics().borrow().state == ServerState::Leader;
@@ -107,14 +129,13 @@ pub(super) struct ElectionTimer {
     pub(super) raft: Raft,
     pub(super) electorate: Electorate,
     pub(super) network: QuorumNetwork,
-    pub(super) others: Vec<u64>,
     /// The most that is waited beyond the lease, and between two attempts.
     pub(super) election_timeout: Duration,
 }
 
 impl ElectionTimer {
     /// Runs until the consensus ends on this node.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
         let mut clients = BTreeMap::new();
         let started = clock::now();
         // A veto holds until the log changes, also if its sender stops.
@@ -131,7 +152,7 @@ impl ElectionTimer {
                 PreVote::Refused
             } else if self.electorate.forbids_new_cluster(last_log_id) {
                 PreVote::Vetoed
-            } else if self.electorate.may_vote_for(last_log_id) {
+            } else if self.is_voter() && self.electorate.may_vote_for(last_log_id) {
                 self.pre_vote(&mut clients, last_log_id, started).await
             } else {
                 PreVote::Refused
@@ -140,8 +161,9 @@ impl ElectionTimer {
                 vetoed = Some(last_log_id);
                 if self.electorate.store.may_lack_entries() {
                     tracing::warn!(
-                        "this controller has no metadata, but the cluster is not new: waiting for an active controller. \
-                         If a majority of the controllers have lost their metadata there will be none; {RECOVERY_HINT}"
+                        "this controller has no metadata, but the cluster is not new: waiting for an active controller, \
+                         as is normal for a new one. If a majority of the voters have lost their metadata there will \
+                         be none; {RECOVERY_HINT}"
                     );
                 }
             }
@@ -156,6 +178,11 @@ impl ElectionTimer {
             let quarter = self.election_timeout / 4;
             due = clock::now() + quarter + random_up_to(self.election_timeout - quarter);
         }
+    }
+
+    fn is_voter(&self) -> bool {
+        let membership = self.electorate.roster.membership();
+        membership.voter_ids().any(|id| id == self.electorate.node)
     }
 
     /// Notes that this node lacks nothing, if this is the first election of a new cluster.
@@ -173,8 +200,12 @@ impl ElectionTimer {
     /// When whoever leads, if it is silent from now on, has been silent for its lease.
     fn lease_end(&self) -> Instant {
         let lease = self.electorate.leader_lease;
+        let is_leaving = is_leaving(&self.electorate.roster.membership(), self.electorate.node);
         match self.raft.metrics().borrow().state {
             ServerState::Leader => clock::now() + lease,
+            _ if is_leaving && self.is_voter() => {
+                self.electorate.contact.until(lease * LEAVING_LEASES)
+            }
             _ => self.electorate.contact.until(lease),
         }
     }
@@ -187,18 +218,19 @@ impl ElectionTimer {
     /// Whether a majority would vote for this node. The rest get time for a veto only if no leader was heard since
     /// `started`: a disk is emptied or restored while its node is down.
     async fn pre_vote(
-        &mut self,
+        &self,
         clients: &mut BTreeMap<u64, QuorumClient>,
         last_log_id: Option<LogId>,
         started: Instant,
     ) -> PreVote {
-        let voters = self.others.len() + 1;
-        let majority = voters / 2 + 1;
+        let membership = self.electorate.roster.membership();
+        let needs_all = self.electorate.needs_all_voters(last_log_id);
         let mut asked = JoinSet::new();
-        for other in self.others.clone() {
+        // Those without a vote have a veto too: this log may be a backup from before they became voters.
+        for other in self.electorate.roster.others() {
             let mut client = match clients.remove(&other) {
                 Some(client) => client,
-                None => self.network.new_client(other, &()).await,
+                None => self.network.client(other, None),
             };
             let max_wait = self.election_timeout;
             asked.spawn(async move {
@@ -210,16 +242,25 @@ impl ElectionTimer {
         let mut count = |(other, client, answer): (u64, QuorumClient, PreVote)| {
             clients.insert(other, client);
             is_vetoed |= answer == PreVote::Vetoed;
-            answer == PreVote::Granted
+            (answer == PreVote::Granted).then_some(other)
         };
-        let is_granted = is_granted_by(majority - 1, &mut asked, &mut count).await;
+        let is_enough = |votes: &Ids| match needs_all {
+            true => membership.voter_ids().all(|id| votes.contains(&id)),
+            false => is_majority(membership.get_joint_config(), votes),
+        };
+        let node = self.electorate.node;
+        let is_granted = is_granted_by(node, is_enough, &mut asked, &mut count).await;
         if !self.electorate.contact.is_after(started) {
             let limit = match has_only_begun(last_log_id) {
                 true => self.election_timeout,
                 false => self.election_timeout / 4,
             };
             // Silence is no veto.
-            let _ = timeout(limit, is_granted_by(voters, &mut asked, &mut count)).await;
+            let _ = timeout(
+                limit,
+                is_granted_by(node, |_| false, &mut asked, &mut count),
+            )
+            .await;
         }
         match (is_vetoed, is_granted) {
             (true, _) => PreVote::Vetoed,
@@ -229,32 +270,39 @@ impl ElectionTimer {
     }
 }
 
-/// Whether so many of those who were asked grant it. `granted` takes each answer; those that come after the last one that
-/// is needed are not waited for.
+/// Whether enough of those who were asked vote for `node`. `granted` takes each answer and says whose vote it is; those
+/// that come after the last one that is needed are not waited for.
 async fn is_granted_by<T: 'static>(
-    needed: usize,
+    node: u64,
+    is_enough: impl Fn(&Ids) -> bool,
     asked: &mut JoinSet<T>,
-    mut granted: impl FnMut(T) -> bool,
+    mut granted: impl FnMut(T) -> Option<u64>,
 ) -> bool {
-    let mut votes = 0;
-    while votes < needed
+    let mut votes = Ids::from([node]);
+    while !is_enough(&votes)
         && let Some(answer) = asked.join_next().await
     {
-        votes += usize::from(answer.is_ok_and(&mut granted));
+        votes.extend(answer.ok().and_then(&mut granted));
     }
-    votes >= needed
+    is_enough(&votes)
 }
 
-/// Sends signs of life while this node leads, until the consensus ends on it.
-pub(super) async fn send_heartbeats(raft: Raft, interval: Duration) {
+/// Sends signs of life while this node leads others, until the consensus ends on it.
+pub(super) async fn send_heartbeats(raft: Raft, lease: Duration) {
     let mut metrics = raft.metrics();
     loop {
-        let leads = metrics.wait_for(|metrics| metrics.state == ServerState::Leader);
+        let leads = metrics.wait_for(|now| {
+            now.state == ServerState::Leader
+                && !is_alone(now.membership_config.membership(), now.id)
+        });
         let has_ended = leads.await.is_err() || raft.trigger().heartbeat().await.is_err();
         if has_ended {
             return;
         }
-        sleep(interval).await;
+        sleep(lease / HEARTBEATS_IN_LEASE).await;
+        let stays = metrics.wait_for(|now| !is_handing_over(now));
+        // Either way the next round decides.
+        let _ = timeout(lease * HAND_OVER_LEASES, stays).await;
     }
 }
 
@@ -270,12 +318,12 @@ mod tests {
     use super::*;
 
     /// Voters that answer so; `None` stands for one that never does.
-    fn asked(answers: &[Option<bool>]) -> JoinSet<bool> {
+    fn asked(answers: &[Option<bool>]) -> JoinSet<Option<u64>> {
         let mut asked = JoinSet::new();
-        for answer in answers.iter().copied() {
+        for (id, answer) in (2..).zip(answers.iter().copied()) {
             asked.spawn(async move {
                 match answer {
-                    Some(granted) => granted,
+                    Some(granted) => granted.then_some(id),
                     None => std::future::pending().await,
                 }
             });
@@ -287,7 +335,12 @@ mod tests {
     async fn a_majority_is_enough_and_the_silent_are_not_waited_for() {
         let ask = async |needed: usize, answers: &[Option<bool>]| {
             let mut asked = asked(answers);
-            let granted = is_granted_by(needed, &mut asked, |granted| granted);
+            let granted = is_granted_by(
+                1,
+                |votes| votes.len() > needed,
+                &mut asked,
+                |granted| granted,
+            );
             timeout(Duration::from_secs(60), granted).await.ok()
         };
         let (yes, no, silent) = (Some(true), Some(false), None);

@@ -6,13 +6,16 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::member::Ids;
+
 /// The time in which a leader may act on the last word from a majority: as long as a follower that answered votes for
 /// nobody else, counted from when the leader sent what was answered.
 #[derive(Debug)]
 pub(super) struct Lease {
     limit: Duration,
-    /// How many others make a majority with this node.
-    others_needed: usize,
+    node: u64,
+    /// The sets of voters: two during a change.
+    voters: Mutex<Vec<Ids>>,
     acks: Mutex<Acks>,
 }
 
@@ -34,13 +37,18 @@ impl Acks {
 }
 
 impl Lease {
-    /// The lease of one of so many voters.
-    pub(super) fn new(limit: Duration, voters: usize) -> Self {
+    /// The lease of `node`.
+    pub(super) fn new(limit: Duration, node: u64, voters: Vec<Ids>) -> Self {
         Self {
             limit,
-            others_needed: voters / 2,
+            node,
+            voters: Mutex::new(voters),
             acks: Mutex::default(),
         }
+    }
+
+    pub(super) fn set_voters(&self, voters: Vec<Ids>) {
+        *self.voters.lock() = voters;
     }
 
     /// How long the last word of a majority counts.
@@ -65,15 +73,18 @@ impl Lease {
 
     /// What is left of the lease; zero when it is over.
     pub(super) fn remaining(&self) -> Duration {
-        let Some(oldest_needed) = self.others_needed.checked_sub(1) else {
-            // Alone, this node is the majority.
-            return Duration::MAX;
+        let (voters, acks) = (self.voters.lock(), self.acks.lock());
+        let of_voter = |id: &u64| match acks.sent.get(id) {
+            _ if *id == self.node => Duration::MAX,
+            Some(sent) => self.limit.saturating_sub(sent.elapsed()),
+            None => Duration::ZERO,
         };
-        let mut sent: Vec<Instant> = self.acks.lock().sent.values().copied().collect();
-        sent.sort_unstable_by(|a, b| b.cmp(a));
-        sent.get(oldest_needed).map_or(Duration::ZERO, |sent| {
-            self.limit.saturating_sub(sent.elapsed())
-        })
+        let of_majority = |set: &Ids| {
+            let mut left: Vec<Duration> = set.iter().map(of_voter).collect();
+            left.sort_unstable_by(|a, b| b.cmp(a));
+            left.get(set.len() / 2).copied().unwrap_or_default()
+        };
+        voters.iter().map(of_majority).min().unwrap_or_default()
     }
 
     /// Whether a majority was heard from not long ago.
@@ -88,30 +99,34 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(500);
 
+    fn first_of(voters: u64) -> Lease {
+        Lease::new(LIMIT, 1, vec![(1..=voters).collect()])
+    }
+
     fn ago(seconds: u64) -> Instant {
         Instant::now() - Duration::from_secs(seconds)
     }
 
     #[test]
     fn a_lease_ends_when_the_majority_is_silent_for_too_long() {
-        let lease = Lease::new(LIMIT, 3);
+        let lease = first_of(3);
         assert!(!lease.is_valid(), "nobody was heard from yet");
         lease.on_ack(2, 5, ago(0));
         assert!(lease.is_valid());
-        let lease = Lease::new(LIMIT, 3);
+        let lease = first_of(3);
         lease.on_ack(2, 5, ago(499));
         assert!(lease.is_valid() && lease.remaining() <= Duration::from_secs(1));
         lease.on_ack(2, 5, ago(500));
         assert!(lease.is_valid(), "an older answer that comes later");
-        let lease = Lease::new(LIMIT, 3);
+        let lease = first_of(3);
         lease.on_ack(2, 5, ago(500));
         assert!(!lease.is_valid());
-        assert!(Lease::new(LIMIT, 1).is_valid(), "a quorum of one");
+        assert!(first_of(1).is_valid(), "a quorum of one");
     }
 
     #[test]
     fn as_many_answers_count_as_make_a_majority() {
-        let lease = Lease::new(LIMIT, 5);
+        let lease = first_of(5);
         lease.on_ack(2, 5, ago(0));
         assert!(!lease.is_valid(), "two of five");
         lease.on_ack(3, 5, ago(400));
@@ -122,8 +137,19 @@ mod tests {
     }
 
     #[test]
+    fn during_a_change_both_majorities_count_and_learners_never() {
+        let lease = first_of(1);
+        lease.set_voters(vec![[1].into(), [2, 3, 4].into()]);
+        lease.on_ack(2, 5, ago(0));
+        lease.on_ack(9, 5, ago(0));
+        assert!(!lease.is_valid());
+        lease.on_ack(3, 5, ago(0));
+        assert!(lease.is_valid());
+    }
+
+    #[test]
     fn answers_of_an_older_term_count_no_more() {
-        let lease = Lease::new(LIMIT, 3);
+        let lease = first_of(3);
         lease.on_ack(2, 5, ago(0));
         lease.on_term(5);
         assert!(lease.is_valid());

@@ -8,7 +8,8 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use super::log_file::Extent;
-use super::types::{Entry, LogId, StoredMembership, Vote};
+use super::member::{DetailsById, StoredMembership, details_of, restore, restore_stored};
+use super::types::{Entry, LogId, Vote};
 
 /// One change of the log, as it is in the file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -101,7 +102,19 @@ pub(super) fn slot(entry: &Entry, extent: Extent, end_offset_before: i64) -> Slo
 }
 
 pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
-    postcard::to_stdvec(record).map_err(|error| MetadataError::Corrupt {
+    let details = match record {
+        Record::Entry(Entry {
+            payload: EntryPayload::Membership(membership),
+            ..
+        }) => details_of(membership),
+        Record::Applied(applied) => details_of(applied.membership.membership()),
+        _ => DetailsById::new(),
+    };
+    let encoded = match details.is_empty() {
+        true => postcard::to_stdvec(record),
+        false => postcard::to_stdvec(&(record, details)),
+    };
+    encoded.map_err(|error| MetadataError::Corrupt {
         path: "quorum log".to_owned(),
         reason: format!("a record cannot be encoded: {error}"),
     })
@@ -114,7 +127,21 @@ pub(super) fn encode_entry(entry: &Entry) -> Result<Vec<u8>, MetadataError> {
 }
 
 pub(super) fn decode(path: &Path, content: &[u8]) -> Result<Record, MetadataError> {
-    postcard::from_bytes(content).map_err(|error| MetadataError::Corrupt {
+    let decoded = postcard::take_from_bytes(content).and_then(|(mut record, rest)| {
+        match &mut record {
+            _ if rest.is_empty() => {}
+            Record::Entry(Entry {
+                payload: EntryPayload::Membership(membership),
+                ..
+            }) => restore(membership, postcard::from_bytes(rest)?),
+            Record::Applied(applied) => {
+                restore_stored(&mut applied.membership, postcard::from_bytes(rest)?)
+            }
+            _ => {}
+        }
+        Ok(record)
+    });
+    decoded.map_err(|error| MetadataError::Corrupt {
         path: path.display().to_string(),
         reason: format!("a record does not parse: {error}"),
     })

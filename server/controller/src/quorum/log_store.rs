@@ -15,7 +15,8 @@ use parking_lot::Mutex;
 
 use super::log_file::{Extent, LogFile};
 use super::log_record::{AppliedState, Record, Replayed, Slot, decode, encode, encode_entry, slot};
-use super::types::{Entry, LogId, QuorumTypes, StorageError, StoredMembership, Vote};
+use super::member::StoredMembership;
+use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote};
 
 /// The newest entries are kept in memory, up to so many bytes: the followers that keep up, and the state machine, read
 /// nothing else.
@@ -113,7 +114,7 @@ impl LogStore {
         inner.purged.is_none() && inner.slots.is_empty()
     }
 
-    /// Begins a log that is empty: with the entry that says who votes, and a vote that keeps every later epoch above
+    /// Begins a log that is empty or unused: with the entry that says who votes, and a vote that keeps every later epoch above
     /// those that the metadata log has. `may_lack_entries` says that this may be in place of a log that is lost.
     pub(super) fn begin(
         &self,
@@ -122,6 +123,11 @@ impl LogStore {
         may_lack_entries: bool,
     ) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
+        if !inner.slots.is_empty() {
+            inner.applied = AppliedState::default();
+            inner.append_records(&[Record::Applied(AppliedState::default())])?;
+            inner.truncate(0)?;
+        }
         // A start that did not come to its end has left one.
         let vote = inner.vote.unwrap_or(vote);
         let before = [Record::Vote(vote), Record::MayLackEntries(may_lack_entries)];
@@ -191,6 +197,13 @@ impl LogStore {
     /// Reserves space on disk for entries of so many bytes.
     pub(super) fn reserve(&self, bytes: u64) -> Result<(), MetadataError> {
         self.inner.lock().file.reserve(bytes)
+    }
+
+    /// Changes to [`Durability::Always`], also for what is written already.
+    pub(super) fn sync_always(&self) -> Result<(), MetadataError> {
+        let mut inner = self.inner.lock();
+        inner.durability = Durability::Always;
+        inner.file.sync()
     }
 
     /// Forces everything to disk.
@@ -368,6 +381,13 @@ impl Inner {
         let has_request = entries
             .iter()
             .any(|entry| matches!(entry.payload, EntryPayload::Normal(_)));
+        // A quorum of one is getting company.
+        if entries
+            .iter()
+            .any(|entry| matches!(entry.payload, EntryPayload::Membership(_)))
+        {
+            self.durability = Durability::Always;
+        }
         // The file must have no gap.
         self.write_pending_purge()?;
         self.append_entries(&[], entries)?;

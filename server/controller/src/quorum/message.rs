@@ -2,13 +2,16 @@
 //! an api key that ApiVersions does not list.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use openraft::EntryPayload;
 use openraft::error::SnapshotMismatch;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::member::{Address, DetailsById, Ids, Profile, details_of, restore, restore_stored};
 use super::types::{LogId, QuorumTypes};
 
 /// The api key of messages between controllers: none of Kafka's.
@@ -16,6 +19,9 @@ pub const QUORUM_API_KEY: i16 = 0x4857;
 
 /// The version of the messages.
 pub(super) const QUORUM_API_VERSION: i16 = 0;
+
+/// The target of a ping to a bootstrap server, whose id is not known.
+pub(super) const ANY_NODE: u64 = u64::MAX;
 
 /// A message, with whom it is from and for: an address may lead to another node than the sender believes.
 #[derive(Serialize, Deserialize)]
@@ -35,6 +41,74 @@ pub(super) enum Message {
     PreVote(Option<LogId>),
     /// Whether the node can be heard. It does not take this for a sign of a leader.
     Ping,
+}
+
+impl Message {
+    /// The details of each membership in it, which its encoding leaves out.
+    pub(super) fn details(&self) -> Vec<DetailsById> {
+        match self {
+            Self::AppendEntries(request) => {
+                let details = request
+                    .entries
+                    .iter()
+                    .filter_map(|entry| match &entry.payload {
+                        EntryPayload::Membership(membership) => Some(details_of(membership)),
+                        _ => None,
+                    });
+                details.collect()
+            }
+            Self::InstallSnapshot(request) => {
+                vec![details_of(request.meta.last_membership.membership())]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Puts [`Self::details`] back.
+    pub(super) fn restore(&mut self, details: Vec<DetailsById>) {
+        let mut details = details.into_iter();
+        let mut next = || details.next().unwrap_or_default();
+        match self {
+            Self::AppendEntries(request) => {
+                for entry in &mut request.entries {
+                    if let EntryPayload::Membership(membership) = &mut entry.payload {
+                        restore(membership, next());
+                    }
+                }
+            }
+            Self::InstallSnapshot(request) => {
+                restore_stored(&mut request.meta.last_membership, next())
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Follows the trailer of a message. Earlier releases send none and ignore it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SenderInfo {
+    pub(super) profile: Profile,
+    /// The sets of voters in the sender's log.
+    pub(super) voters: Vec<Ids>,
+    /// [`Message::details`].
+    pub(super) details: Vec<DetailsById>,
+}
+
+/// Follows an answer, likewise.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ResponderInfo {
+    pub(super) profile: Profile,
+    pub(super) leader: Option<(u64, Address)>,
+}
+
+/// Decodes a part that earlier releases do not send, and returns what follows it.
+pub(super) fn take_optional<T: DeserializeOwned>(
+    bytes: &[u8],
+) -> postcard::Result<(Option<T>, &[u8])> {
+    if bytes.is_empty() {
+        return Ok((None, bytes));
+    }
+    postcard::take_from_bytes(bytes).map(|(part, rest)| (Some(part), rest))
 }
 
 #[derive(Debug, Serialize, Deserialize)]

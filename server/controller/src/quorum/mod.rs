@@ -3,6 +3,7 @@
 //! It runs on a thread of its own, which may wait for the disk: an entry is on disk before anyone counts it. What comes
 //! of it goes to the controller's thread as [`QuorumEvent`]s, in the order in which it happened.
 
+mod announce;
 mod disk_space;
 mod election;
 mod event;
@@ -11,9 +12,15 @@ mod lease;
 mod log_file;
 mod log_record;
 mod log_store;
+mod member;
 mod message;
 mod network;
+mod origin;
+mod plan;
+mod reachable;
 mod rebuild;
+mod reconfigure;
+mod roster;
 mod rpc;
 mod running;
 mod snapshot_meta;

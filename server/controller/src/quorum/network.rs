@@ -1,36 +1,37 @@
 //! The way to the other controllers: one connection for each direction of work, made when it is needed.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_client::resolver::{Fallback, prefetch, resolve};
-use highwater_config::QuorumVoter;
 use highwater_host::clock;
 use highwater_host::clock::now_ms;
 use highwater_host::net::{self, Stream};
-use highwater_replication::log_at;
-use highwater_replication::runtime::outage::Outage;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
-use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::history_check::Trailer;
 use super::lease::Lease;
 use super::log_store::LogStore;
-use super::message::{Answer, Envelope, Message, PreVote, request_frame};
+use super::member::{Address, Member};
+use super::message::{
+    ANY_NODE, Answer, Envelope, Message, PreVote, ResponderInfo, SenderInfo, request_frame,
+    take_optional,
+};
+use super::reachable::Reachable;
+use super::roster::Roster;
 use super::types::{LogId, QuorumTypes, node_id, raft_id};
 use crate::QuorumView;
 
-/// The longest answer: none carries more than a vote and the name of a snapshot.
+/// The longest answer: none carries more than a vote, the name of a snapshot and two addresses.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
 /// How long a controller waits that could not reach another, at most.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
@@ -39,7 +40,7 @@ const MAX_BACKOFF: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(super) struct QuorumNetwork {
     pub(super) cluster_id: Arc<str>,
-    pub(super) voters: BTreeMap<u64, QuorumVoter>,
+    pub(super) roster: Arc<Roster>,
     pub(super) view: Arc<QuorumView>,
     pub(super) store: LogStore,
     /// `controller.quorum.retry.backoff.ms`: the first backoff after a failure.
@@ -52,52 +53,20 @@ pub(super) struct QuorumNetwork {
 impl QuorumNetwork {
     /// Looks up the other controllers now, so that an election does not wait for a name server.
     pub(super) fn prefetch_addresses(&self) {
-        for voter in self.voters.values() {
-            if voter.id != self.view.node_id() {
-                prefetch(&voter.host);
+        for id in self.roster.others() {
+            if let Some((host, _)) = self.roster.address(id) {
+                prefetch(&host);
             }
         }
     }
-}
 
-/// Which controllers answer, so that the log reports it once when it changes. None is known at first.
-#[derive(Clone, Default)]
-pub(super) struct Reachable(Arc<Mutex<BTreeMap<u64, Outage>>>);
-
-impl Reachable {
-    /// Only leaders and candidates ask, so a failure says nothing about the time long after it.
-    const FORGET_AFTER: Duration = Duration::from_secs(10);
-
-    fn note(&self, target: u64, failure: Option<&io::Error>) {
-        let mut outages = self.0.lock();
-        let is_new = !outages.contains_key(&target);
-        let outage = outages.entry(target).or_default();
-        if let Some(error) = failure {
-            let now = clock::now();
-            outage.expire(Self::FORGET_AFTER, now);
-            let level = outage.on_failure(now);
-            drop(outages);
-            log_at!(level, controller = target, %error, "controller does not answer");
-        } else if outage.end() || is_new {
-            drop(outages);
-            tracing::info!(controller = target, "controller answers");
-        }
-    }
-}
-
-impl RaftNetworkFactory<QuorumTypes> for QuorumNetwork {
-    type Network = QuorumClient;
-
-    async fn new_client(&mut self, target: u64, (): &()) -> QuorumClient {
+    /// A client of `target`: at `address`, or else wherever it is known to be when a connection is made.
+    pub(super) fn client(&self, target: u64, address: Option<Address>) -> QuorumClient {
         QuorumClient {
             target,
-            address: self.voters.get(&target).cloned(),
-            cluster_id: Arc::clone(&self.cluster_id),
-            view: Arc::clone(&self.view),
-            store: self.store.clone(),
-            retry_backoff: self.retry_backoff,
-            reachable: self.reachable.clone(),
-            lease: Arc::clone(&self.lease),
+            address,
+            network: self.clone(),
+            leader: None,
             answered: None,
             stream: None,
             correlation_id: 0,
@@ -105,16 +74,21 @@ impl RaftNetworkFactory<QuorumTypes> for QuorumNetwork {
     }
 }
 
+impl RaftNetworkFactory<QuorumTypes> for QuorumNetwork {
+    type Network = QuorumClient;
+
+    async fn new_client(&mut self, target: u64, _: &Member) -> QuorumClient {
+        self.client(target, None)
+    }
+}
+
 /// A client of one other controller.
 pub(super) struct QuorumClient {
     target: u64,
-    address: Option<QuorumVoter>,
-    cluster_id: Arc<str>,
-    view: Arc<QuorumView>,
-    store: LogStore,
-    retry_backoff: Duration,
-    reachable: Reachable,
-    lease: Arc<Lease>,
+    address: Option<Address>,
+    network: QuorumNetwork,
+    /// The active controller, by the last answer.
+    leader: Option<(u64, Address)>,
     /// When the other one answered last.
     answered: Option<Instant>,
     /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
@@ -126,7 +100,7 @@ pub(super) struct QuorumClient {
 /// Why there is no answer.
 struct CallError(io::Error);
 
-impl<E: std::error::Error> From<CallError> for RPCError<u64, (), E> {
+impl<E: std::error::Error> From<CallError> for RPCError<u64, Member, E> {
     /// Always `Unreachable`: after any other error openraft retries without a backoff.
     fn from(error: CallError) -> Self {
         Unreachable::new(&error.0).into()
@@ -143,27 +117,45 @@ impl QuorumClient {
             }
             Err(CallError(error)) => Some(error),
         };
-        self.reachable.note(self.target, failure);
+        match (&self.address, self.target) {
+            (None, id) => self.network.reachable.note(&id.to_string(), failure),
+            (Some((host, port)), ANY_NODE) => self
+                .network
+                .reachable
+                .note(&format!("{host}:{port}"), failure),
+            // An address by hearsay says nothing about the node.
+            (Some(_), _) => return result,
+        }
         // A port that refuses connections belongs to no process; anything else may be the network.
         let is_gone = failure.map(|error| error.kind() == io::ErrorKind::ConnectionRefused);
         match is_gone {
-            None => self.view.set_gone(node_id(self.target), false),
-            Some(true) => self.view.set_gone(node_id(self.target), true),
+            None => self.network.view.set_gone(node_id(self.target), false),
+            Some(true) => self.network.view.set_gone(node_id(self.target), true),
             Some(false) => {}
         }
         result
     }
 
     async fn try_call(&mut self, message: Message) -> Result<Answer, CallError> {
-        let trailer = Trailer::of(&message, self.view.metadata_log(), &self.store)
-            .map_err(|error| CallError(io::Error::other(error)))?;
+        let trailer = Trailer::of(
+            &message,
+            self.network.view.metadata_log(),
+            &self.network.store,
+        )
+        .map_err(|error| CallError(io::Error::other(error)))?;
+        let roster = &self.network.roster;
+        let sender = SenderInfo {
+            profile: roster.profile(!self.network.store.may_lack_entries()),
+            voters: roster.membership().get_joint_config().clone(),
+            details: message.details(),
+        };
         let envelope = Envelope {
-            cluster_id: self.cluster_id.to_string(),
-            sender: raft_id(self.view.node_id()),
+            cluster_id: self.network.cluster_id.to_string(),
+            sender: raft_id(self.network.view.node_id()),
             target: self.target,
             message,
         };
-        let body = postcard::to_stdvec(&(envelope, trailer))
+        let body = postcard::to_stdvec(&(envelope, trailer, sender))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         let (mut stream, is_reused) = match self.stream.take() {
             Some(stream) => (stream, true),
@@ -180,12 +172,19 @@ impl QuorumClient {
             result => result,
         };
         let answer = answer.map_err(CallError)?;
-        let answer = postcard::from_bytes(&answer)
+        let (answer, responder) = postcard::take_from_bytes(&answer)
+            .and_then(|(answer, rest)| Ok((answer, take_optional::<ResponderInfo>(rest)?.0)))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         match answer {
             // The connection is dropped: the address may be that of another node by now.
-            Answer::Refused(reason) => Err(CallError(io::Error::other(reason))),
+            Answer::Refused(reason) => Err(CallError(io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                reason,
+            ))),
             answer => {
+                let (profile, leader) = responder.map(|it| (it.profile, it.leader)).unzip();
+                self.network.roster.on_answer(self.target, profile);
+                self.leader = leader.flatten();
                 self.stream = Some(stream);
                 Ok(answer)
             }
@@ -193,16 +192,24 @@ impl QuorumClient {
     }
 
     async fn connect(&self) -> io::Result<Stream> {
-        let address = self.address.as_ref().ok_or_else(|| {
+        let known = || self.network.roster.address(self.target);
+        let (host, port) = self.address.clone().or_else(known).ok_or_else(|| {
             io::Error::new(
                 io::ErrorKind::NotFound,
-                format!("no address of controller {} is configured", self.target),
+                format!("no address of controller {} is known", self.target),
             )
         })?;
-        let addresses = resolve(&address.host, address.port, Fallback::LastKnown).await?;
+        let addresses = resolve(&host, port, Fallback::LastKnown).await?;
         let stream = net::connect(&addresses, None).await?;
         stream.enable_nodelay()?;
         Ok(stream)
+    }
+
+    /// Makes the two nodes known to each other. Returns the active controller, if the other one knows it.
+    pub(super) async fn ping(mut self) -> io::Result<Option<(u64, Address)>> {
+        let answer = timeout(self.network.lease.limit(), self.call(Message::Ping)).await?;
+        answer.map_err(|CallError(error)| error)?;
+        Ok(self.leader)
     }
 
     /// Whether the other one would vote for this node, whose log ends with `last_log_id`.
@@ -218,9 +225,9 @@ impl QuorumClient {
     /// told of a leader only if it has answered itself not long ago. What it cannot answer would keep it from electing
     /// another.
     async fn ask_for_an_answer(&mut self) -> Result<(), CallError> {
-        let limit = self.lease.limit();
+        let limit = self.network.lease.limit();
         let has_answered = self.answered.is_some_and(|last| last.elapsed() < limit);
-        if has_answered || self.lease.is_valid() {
+        if has_answered || self.network.lease.is_valid() {
             return Ok(());
         }
         match self.call(Message::Ping).await? {
@@ -231,9 +238,16 @@ impl QuorumClient {
 
     /// Notes how far the other one is, for DescribeQuorum.
     fn note_progress(&self, index: Option<u64>) {
-        let end_offset = index.map_or(-1, |index| self.store.end_offset_at(index));
+        let QuorumNetwork { store, view, .. } = &self.network;
+        let end_offset = index.map_or(-1, |index| match store.end_offset_at(index) {
+            // No entry since the last purge has records: all are in the snapshot.
+            -1 if store.purged().is_some_and(|purged| purged.index <= index) => {
+                view.metadata_log().log().log_start_offset()
+            }
+            end_offset => end_offset,
+        });
         let id = node_id(self.target);
-        self.view.on_voter_progress(id, end_offset, now_ms());
+        view.on_voter_progress(id, end_offset, now_ms());
     }
 }
 
@@ -267,7 +281,7 @@ fn unexpected_answer(answer: &Answer) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{answer:?}"))
 }
 
-fn unexpected<E: std::error::Error>(answer: &Answer) -> RPCError<u64, (), E> {
+fn unexpected<E: std::error::Error>(answer: &Answer) -> RPCError<u64, Member, E> {
     CallError(unexpected_answer(answer)).into()
 }
 
@@ -276,7 +290,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         &mut self,
         request: AppendEntriesRequest<QuorumTypes>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, (), RaftError<u64>>> {
+    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
         let last = request.entries.last().map(|entry| entry.log_id);
         let matching = last.or(request.prev_log_id).map(|log_id| log_id.index);
         let term = request.vote.leader_id().term;
@@ -285,7 +299,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         match self.call(Message::AppendEntries(request)).await? {
             // An election that this node won before it lost its disk does not make it the leader now.
             Answer::AppendEntries(AppendEntriesResponse::HigherVote(mut vote))
-                if vote.leader_id().voted_for() == Some(raft_id(self.view.node_id()))
+                if vote.leader_id().voted_for() == Some(raft_id(self.network.view.node_id()))
                     && vote.leader_id().term > term =>
             {
                 vote.committed = false;
@@ -293,7 +307,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
             }
             Answer::AppendEntries(response) => {
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-                    self.lease.on_ack(self.target, term, sent);
+                    self.network.lease.on_ack(self.target, term, sent);
                 }
                 if response.is_success() {
                     self.note_progress(matching);
@@ -308,8 +322,10 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         &mut self,
         request: InstallSnapshotRequest<QuorumTypes>,
         _: RPCOption,
-    ) -> Result<InstallSnapshotResponse<u64>, RPCError<u64, (), RaftError<u64, InstallSnapshotError>>>
-    {
+    ) -> Result<
+        InstallSnapshotResponse<u64>,
+        RPCError<u64, Member, RaftError<u64, InstallSnapshotError>>,
+    > {
         self.ask_for_an_answer().await?;
         match self.call(Message::InstallSnapshot(request)).await? {
             Answer::InstallSnapshot(response) => Ok(response),
@@ -325,7 +341,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         &mut self,
         request: VoteRequest<u64>,
         _: RPCOption,
-    ) -> Result<VoteResponse<u64>, RPCError<u64, (), RaftError<u64>>> {
+    ) -> Result<VoteResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
         match self.call(Message::Vote(request)).await? {
             Answer::Vote(response) => Ok(response),
             other => Err(unexpected(&other)),
@@ -333,7 +349,7 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
     }
 
     fn backoff(&self) -> Backoff {
-        let first = self.retry_backoff;
+        let first = self.network.retry_backoff;
         let doubled = move |pause: &Duration| Some((*pause * 2).min(MAX_BACKOFF));
         Backoff::new(std::iter::successors(Some(first), doubled))
     }

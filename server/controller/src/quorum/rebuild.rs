@@ -8,8 +8,9 @@ use openraft::CommittedLeaderId;
 
 use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
+use super::member::{Membership, StoredMembership};
 use super::snapshot_meta::SnapshotMetaFile;
-use super::types::{LogId, Membership, StoredMembership, records_of};
+use super::types::{LogId, records_of};
 
 /// Appends what only the quorum's log beside `replica` has: that log is synced with every entry, the metadata log is not.
 /// The last entries may never have been committed, so `replica` must be a scratch copy.

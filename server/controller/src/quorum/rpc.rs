@@ -1,6 +1,7 @@
 //! Answers the messages of other controllers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_host::task;
 use highwater_metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
@@ -10,14 +11,21 @@ use openraft::raft::{
 };
 use openraft::{EntryPayload, SnapshotSegmentId};
 use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
 
 use super::disk_space::DiskSpace;
 use super::election::Electorate;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
-use super::message::{Answer, Envelope, Message, QUORUM_API_VERSION};
+use super::member::entry_bytes;
+use super::message::{
+    ANY_NODE, Answer, Envelope, Message, QUORUM_API_VERSION, ResponderInfo, SenderInfo,
+    take_optional,
+};
+use super::reconfigure::Request;
 use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote};
 use super::{Events, QuorumEvent};
+use crate::voter_set::{VoterChange, VoterChangeError};
 
 /// Longest snapshot that is received: more than any cluster's metadata.
 const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
@@ -31,6 +39,7 @@ pub struct QuorumServer {
     disk_space: Arc<DiskSpace>,
     log: Arc<MetadataLog>,
     events: Events,
+    changes: mpsc::Sender<Request>,
     /// The snapshot that is being received, and how much of it is there.
     receiving: Mutex<Option<(String, u64)>>,
 }
@@ -51,6 +60,7 @@ impl QuorumServer {
         disk_space: Arc<DiskSpace>,
         log: Arc<MetadataLog>,
         events: Events,
+        changes: mpsc::Sender<Request>,
     ) -> Self {
         Self {
             raft,
@@ -60,8 +70,31 @@ impl QuorumServer {
             disk_space,
             log,
             events,
+            changes,
             receiving: Mutex::default(),
         }
+    }
+
+    /// Adds or removes a voter, if this node is the active controller.
+    ///
+    /// # Errors
+    /// When it is refused, or not done within `timeout`; a change that has begun goes on.
+    pub async fn change_voters(
+        &self,
+        change: VoterChange,
+        timeout: Duration,
+    ) -> Result<(), VoterChangeError> {
+        let (reply, outcome) = oneshot::channel();
+        let request = Request {
+            change,
+            timeout,
+            reply,
+        };
+        self.changes
+            .send(request)
+            .await
+            .map_err(|_| VoterChangeError::NotLeader)?;
+        outcome.await.unwrap_or(Err(VoterChangeError::NotLeader))
     }
 
     /// The vote that this node had before it took the first message.
@@ -100,6 +133,17 @@ impl QuorumServer {
         self.disk_space.fail_writes();
     }
 
+    /// Does something without a lease, unnoticed by the consensus.
+    #[cfg(test)]
+    pub(super) async fn without_lease<T>(&self, act: impl Future<Output = T>) -> T {
+        let Electorate { lease, roster, .. } = &self.electorate;
+        lease.set_voters(Vec::new());
+        let outcome = act.await;
+        lease.set_voters(roster.membership().get_joint_config().clone());
+        self.raft.trigger().heartbeat().await.expect("it runs");
+        outcome
+    }
+
     /// Answers the message in `body`, what follows the header of a request.
     ///
     /// # Errors
@@ -110,18 +154,32 @@ impl QuorumServer {
         }
         let (envelope, rest) =
             postcard::take_from_bytes(body).map_err(|error| error.to_string())?;
-        let trailer = (!rest.is_empty()).then(|| postcard::from_bytes(rest));
-        let trailer = trailer.transpose().map_err(|error| error.to_string())?;
-        let answer = self.answer(envelope, trailer).await;
-        postcard::to_stdvec(&answer).map_err(|error| error.to_string())
+        let (trailer, rest) = take_optional(rest).map_err(|error| error.to_string())?;
+        let (sender, _) = take_optional(rest).map_err(|error| error.to_string())?;
+        let answer = self.answer(envelope, trailer, sender).await;
+        let Electorate { roster, store, .. } = &self.electorate;
+        let responder = ResponderInfo {
+            profile: roster.profile(!store.may_lack_entries()),
+            leader: roster.leader(),
+        };
+        postcard::to_stdvec(&(answer, responder)).map_err(|error| error.to_string())
     }
 
-    async fn answer(&self, envelope: Envelope, trailer: Option<Trailer>) -> Answer {
+    async fn answer(
+        &self,
+        mut envelope: Envelope,
+        trailer: Option<Trailer>,
+        sender: Option<SenderInfo>,
+    ) -> Answer {
         if *envelope.cluster_id != *self.cluster_id {
-            return Answer::Refused(format!("this is cluster {}", self.cluster_id));
+            return Answer::Refused(format!(
+                "this is cluster {}, not {}: a new node needs the cluster's id as CLUSTER_ID, on empty directories",
+                self.cluster_id, envelope.cluster_id
+            ));
         }
         let node = self.electorate.node;
-        if envelope.target != node {
+        let is_for_any = envelope.target == ANY_NODE && matches!(envelope.message, Message::Ping);
+        if envelope.target != node && !is_for_any {
             return Answer::Refused(format!("this is node {node}"));
         }
         if let Some(trailer) = trailer {
@@ -134,13 +192,22 @@ impl QuorumServer {
                 }
             }
         }
+        let roster = &self.electorate.roster;
+        let mut has_same_voters = true;
+        if let Some(sender) = sender {
+            has_same_voters = *roster.membership().get_joint_config() == sender.voters;
+            envelope.message.restore(sender.details);
+            roster.on_message(envelope.sender, sender.profile);
+        }
         match envelope.message {
-            Message::AppendEntries(request) => self.append_entries(request).await,
+            Message::AppendEntries(request) => self.append_entries(request, has_same_voters).await,
             Message::Vote(request) => self.vote(request).await,
             Message::Ping => Answer::Ping,
-            Message::PreVote(last_log_id) => {
-                Answer::PreVote(self.electorate.would_vote(&self.raft, last_log_id))
-            }
+            Message::PreVote(last_log_id) => Answer::PreVote(self.electorate.would_vote(
+                &self.raft,
+                last_log_id,
+                has_same_voters,
+            )),
             Message::InstallSnapshot(request) => self.install_snapshot(request).await,
         }
     }
@@ -181,7 +248,7 @@ impl QuorumServer {
         let reason = format!(
             "controller {} has another history than controller {} from {extent} on, as after controllers were emptied or \
              restored from a backup; {RECOVERY_HINT}",
-            envelope.sender, envelope.target
+            envelope.sender, self.electorate.node
         );
         if matches!(
             envelope.message,
@@ -249,7 +316,11 @@ impl QuorumServer {
         }
     }
 
-    async fn append_entries(&self, request: AppendEntriesRequest<QuorumTypes>) -> Answer {
+    async fn append_entries(
+        &self,
+        request: AppendEntriesRequest<QuorumTypes>,
+        has_same_voters: bool,
+    ) -> Answer {
         if !is_continuous(request.prev_log_id, &request.entries) {
             return Answer::Refused("the entries have a gap".to_owned());
         }
@@ -273,7 +344,8 @@ impl QuorumServer {
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                     self.electorate.contact.touch();
                 }
-                if response.is_success() {
+                // Else this node may still go by the voters that it began its log with.
+                if response.is_success() && has_same_voters {
                     self.note_up_to_date(term, last, committed).await;
                 }
                 Answer::AppendEntries(response)
@@ -333,6 +405,7 @@ fn size_bytes(entry: &Entry) -> u64 {
     const OVERHEAD_BYTES: u64 = 1024;
     match &entry.payload {
         EntryPayload::Normal(entry) => entry.batches.len() as u64 + OVERHEAD_BYTES,
-        _ => OVERHEAD_BYTES,
+        EntryPayload::Membership(membership) => entry_bytes(membership.nodes().count()),
+        EntryPayload::Blank => OVERHEAD_BYTES,
     }
 }

@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use super::disk_space::DiskSpace;
 use super::event::{Events, ProposalError, QuorumEvent};
 use super::lease::Lease;
+use super::roster::Roster;
 use super::rpc::QuorumServer;
 use super::state_machine::StateMachine;
 use super::types::{self, MetadataEntry, Raft};
@@ -22,6 +23,9 @@ pub(crate) struct Quorum {
     pub(super) events: Events,
     pub(super) disk_space: Arc<DiskSpace>,
     pub(super) lease: Arc<Lease>,
+    pub(super) roster: Arc<Roster>,
+    /// Whether this node started as the only controller, and so elects itself at once.
+    pub(crate) started_alone: bool,
     pub(super) server: Arc<QuorumServer>,
     pub(super) state_machine: StateMachine,
     pub(super) stop: Option<oneshot::Sender<()>>,
@@ -48,6 +52,11 @@ impl Quorum {
     /// Whether this node has heard from a majority not long ago, if it leads.
     pub(crate) fn has_quorum(&self) -> bool {
         self.lease.is_valid()
+    }
+
+    /// Host and port of a controller.
+    pub(crate) fn address(&self, id: i32) -> Option<(String, u16)> {
+        self.roster.address(types::raft_id(id))
     }
 
     /// Reserves space for an entry of so many bytes.

@@ -1,37 +1,37 @@
 //! Starting the consensus on this node: what is on disk, then the thread.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::task;
-use highwater_metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
-use highwater_storage::{LeaderEpoch, StorageError};
-use openraft::entry::RaftEntry;
+use highwater_metadata::{MetadataError, MetadataReplica};
+use highwater_storage::StorageError;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
+use super::announce::announce;
 use super::disk_space::DiskSpace;
 use super::election::{Contact, ElectionTimer, Electorate, send_heartbeats};
 use super::lease::Lease;
 use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
-use super::network::{QuorumNetwork, Reachable};
-use super::rebuild::adopt_rebuilt;
-use super::snapshot_meta::SnapshotMetaFile;
+use super::member::is_alone;
+use super::network::QuorumNetwork;
+use super::origin;
+use super::reachable::Reachable;
+use super::reconfigure::{Reconfigurer, Request};
+use super::roster::Roster;
 use super::state_machine::{OnImage, StateMachine};
-use super::types::{Entry, LogId, Membership, Raft, StoredMembership, Vote, raft_id};
+use super::types::{Raft, raft_id};
 use super::watch::Watcher;
 use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
 use crate::reserve::Reserve;
-use crate::{ControllerError, QuorumView, quorum_state};
+use crate::{ControllerError, QuorumView};
 
 /// Entries that stay in the quorum's log although a snapshot has them: for controllers that are a little behind.
 const ENTRIES_KEPT: u64 = 100;
-/// Signs of life of a leader while one of them counts: some may be late or lost.
-const HEARTBEATS_IN_LEASE: u32 = 4;
 /// Entries in one message.
 const MAX_ENTRIES: u64 = 1000;
 
@@ -43,14 +43,16 @@ struct Parts {
     state_machine: StateMachine,
     network: QuorumNetwork,
     electorate: Electorate,
-    is_quorum_of_one: bool,
+    disk_space: Arc<DiskSpace>,
+    changes: mpsc::Receiver<Request>,
+    started_alone: bool,
 }
 
 impl Quorum {
     /// Takes up the consensus where this node left it, or begins it. Blocks on the disk.
     ///
     /// # Errors
-    /// When what is on disk cannot be read, or belongs to a quorum of other nodes.
+    /// When what is on disk cannot be read, or does not fit the settings.
     pub(crate) fn start(
         replica: MetadataReplica,
         view: &Arc<QuorumView>,
@@ -58,36 +60,32 @@ impl Quorum {
         events: Events,
     ) -> Result<Self, ControllerError> {
         let dir = replica.dir().to_owned();
-        let is_quorum_of_one = settings.is_quorum_of_one();
-        let durability = match is_quorum_of_one {
-            true => Durability::WithRequests,
-            false => Durability::Always,
-        };
         let id = raft_id(settings.node_id);
         let reserve = Arc::new(Mutex::new(Reserve::new(&dir)));
         let store = reserve.lock().write_when_full(|| {
-            let store = LogStore::open(&dir.join(LOG_FILE), durability)?;
+            let store = LogStore::open(&dir.join(LOG_FILE), Durability::WithRequests)?;
             store.reserve(0)?;
             Ok(store)
         })?;
-        if store.is_empty() {
-            begin(&store, &replica, settings)?;
-        }
-        let snapshot = SnapshotMetaFile::read(&dir)?.and_then(|meta| meta.last_log_id);
-        store.recover(snapshot, first_entry(settings))?;
+        let origin = origin::prepare(&store, &replica, settings)?;
         store.resign(id);
         let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
         let disk_space = Arc::new(disk_space);
         let config = Arc::new(raft_config(settings)?);
         let leader_lease = Duration::from_millis(config.election_timeout_max);
-        let lease = Arc::new(Lease::new(leader_lease, settings.voters.len()));
+        let voters = origin.membership.get_joint_config().clone();
+        let lease = Arc::new(Lease::new(leader_lease, id, voters));
+        let roster = Roster::new(
+            settings.clone(),
+            leader_lease,
+            replica.image(),
+            Arc::clone(view),
+        );
+        let roster = Arc::new(roster);
+        roster.set_membership(origin.membership);
         let network = QuorumNetwork {
             cluster_id: Arc::clone(replica.image().cluster_id()),
-            voters: settings
-                .voters
-                .iter()
-                .map(|voter| (raft_id(voter.id), voter.clone()))
-                .collect::<BTreeMap<_, _>>(),
+            roster: Arc::clone(&roster),
             view: Arc::clone(view),
             store: store.clone(),
             retry_backoff: settings.retry_backoff.max(Duration::from_millis(1)),
@@ -95,7 +93,9 @@ impl Quorum {
             lease: Arc::clone(&lease),
         };
         let cluster_id = Arc::clone(replica.image().cluster_id());
-        let (log, lost_metadata) = (Arc::clone(replica.metadata_log()), replica.was_lost());
+        let log = Arc::clone(replica.metadata_log());
+        let has_older_data =
+            replica.was_lost() || (store.may_lack_entries() && replica.image().offset() >= 0);
         let on_image: OnImage = {
             let events = events.clone();
             Box::new(move |image, delta| {
@@ -104,18 +104,18 @@ impl Quorum {
             })
         };
         let state_machine = StateMachine::open(replica, store.clone(), reserve, on_image)?;
-        let membership = store.membership()?;
-        let membership = membership.unwrap_or_else(|| state_machine.membership());
-        check_voters(&membership, settings)?;
         let knows_a_leader = store.vote().is_some_and(|vote| vote.leader_id().term > 0);
         let electorate = Electorate {
             node: id,
             contact: Arc::new(Contact::new(knows_a_leader)),
             store: store.clone(),
             leader_lease,
-            lost_metadata,
+            roster: Arc::clone(&roster),
+            has_older_data,
+            is_declared_new: origin.is_declared_new,
             lease: Arc::clone(&lease),
         };
+        let (change_voters, changes) = mpsc::channel(1);
         let parts = Parts {
             id,
             config,
@@ -123,7 +123,9 @@ impl Quorum {
             store,
             network,
             electorate: electorate.clone(),
-            is_quorum_of_one,
+            disk_space: Arc::clone(&disk_space),
+            changes,
+            started_alone: origin.is_alone,
         };
         let watched = (
             Arc::clone(&lease),
@@ -152,6 +154,7 @@ impl Quorum {
             Arc::clone(&disk_space),
             log,
             events.clone(),
+            change_voters,
         );
         Ok(Self {
             raft,
@@ -159,6 +162,8 @@ impl Quorum {
             events,
             disk_space,
             lease,
+            roster,
+            started_alone: origin.is_alone,
             server: Arc::new(server),
             state_machine,
             stop: Some(stop),
@@ -181,10 +186,10 @@ async fn run(
         state_machine,
         network,
         electorate,
-        is_quorum_of_one,
+        disk_space,
+        changes,
+        started_alone,
     } = parts;
-    let others = network.voters.keys().copied().filter(|other| *other != id);
-    let others: Vec<u64> = others.collect();
     network.prefetch_addresses();
     let made = Raft::new(
         id,
@@ -206,31 +211,22 @@ async fn run(
         raft: raft.clone(),
         state_machine: state_machine.clone(),
         lease,
+        roster: Arc::clone(&network.roster),
+        metadata_dir: network.view.metadata_log().dir().to_owned(),
         events,
         max_bytes_between_snapshots,
     };
     let mut tasks = JoinSet::new();
     tasks.spawn(watcher.run());
-    let leader_lease = electorate.leader_lease;
     let _ = started.send(Ok(raft.clone()));
-    let timer = ElectionTimer {
-        raft: raft.clone(),
+    tasks.spawn(Reconfigurer::new(raft.clone(), network.clone(), disk_space).run(changes));
+    tasks.spawn(send_heartbeats(raft.clone(), electorate.leader_lease));
+    tasks.spawn(find_leaders(
+        raft.clone(),
         electorate,
         network,
-        others,
-        election_timeout: leader_lease,
-    };
-    if is_quorum_of_one {
-        if let Err(error) = raft.trigger().elect().await {
-            tracing::error!(%error, "the only controller cannot elect itself");
-        }
-    } else {
-        tasks.spawn(timer.run());
-        tasks.spawn(send_heartbeats(
-            raft.clone(),
-            leader_lease / HEARTBEATS_IN_LEASE,
-        ));
-    }
+        started_alone,
+    ));
     // Also when the sender is gone.
     let _ = stopped.await;
     tasks.abort_all();
@@ -243,69 +239,33 @@ async fn run(
     }
 }
 
-/// Begins the log of a quorum that has none: with the entry that says who votes. It is the same on every controller.
-fn begin(
-    store: &LogStore,
-    replica: &MetadataReplica,
-    settings: &QuorumSettings,
-) -> Result<(), ControllerError> {
-    let is_rebuilt = adopt_rebuilt(replica, &configured_voters(settings))?;
-    let is_empty = replica.image().offset() < 0;
-    if !is_empty && !is_rebuilt && !settings.is_quorum_of_one() {
-        return Err(ControllerError::Incompatible(format!(
-            "{} has metadata of a quorum of one: controller.quorum.voters cannot name others beside it yet. If the \
-             file {LOG_FILE} was lost, {RECOVERY_HINT}",
-            replica.dir().display()
-        )));
+/// Looks for a leader, or stands for election, whenever there is none.
+async fn find_leaders(
+    raft: Raft,
+    electorate: Electorate,
+    network: QuorumNetwork,
+    started_alone: bool,
+) {
+    if started_alone {
+        if let Err(error) = raft.trigger().elect().await {
+            tracing::error!(%error, "the only controller cannot elect itself");
+        }
+        let mut metrics = raft.server_metrics();
+        let has_company = metrics.wait_for(|now| {
+            let stored = &now.membership_config;
+            stored.log_id().is_some() && !is_alone(stored.membership(), now.id)
+        });
+        if has_company.await.is_err() {
+            return;
+        }
     }
-    // Metadata of Apache Kafka, or of an earlier release: the epochs go on from there.
-    let in_log = replica.log().latest_epoch();
-    let in_log = in_log.unwrap_or(LeaderEpoch(0)).0;
-    let in_state = quorum_state::read_leader_epoch(replica.dir())?.unwrap_or(0);
-    let epoch = in_log
-        .max(in_state)
-        .max(replica.image().epoch())
-        .max(0)
-        .unsigned_abs();
-    replica.log().flush()?;
-    let first = first_entry(settings);
-    let mut vote = Vote::default();
-    vote.leader_id.term = u64::from(epoch);
-    // Others may know better: this may be a voter whose disk was replaced.
-    let may_lack_entries = !is_rebuilt && !settings.is_quorum_of_one();
-    store.begin(first, vote, may_lack_entries)?;
-    Ok(())
-}
-
-/// The entry that says who votes.
-fn first_entry(settings: &QuorumSettings) -> Entry {
-    Entry::new_membership(LogId::default(), configured_voters(settings))
-}
-
-fn configured_voters(settings: &QuorumSettings) -> Membership {
-    let voters: BTreeSet<u64> = settings
-        .voters
-        .iter()
-        .map(|voter| raft_id(voter.id))
-        .collect();
-    Membership::new(vec![voters], ())
-}
-
-/// Refuses to run with other voters than those that the log was begun with: a majority of the one set need not share a
-/// node with a majority of the other.
-fn check_voters(
-    membership: &StoredMembership,
-    settings: &QuorumSettings,
-) -> Result<(), ControllerError> {
-    let in_log: BTreeSet<u64> = membership.membership().voter_ids().collect();
-    let configured = settings.voters.iter().map(|voter| raft_id(voter.id));
-    let configured: BTreeSet<u64> = configured.collect();
-    if in_log == configured {
-        return Ok(());
-    }
-    Err(ControllerError::Incompatible(format!(
-        "the controllers of this cluster are {in_log:?}, but controller.quorum.voters names {configured:?}: changing them is not supported yet"
-    )))
+    let timer = ElectionTimer {
+        raft: raft.clone(),
+        election_timeout: electorate.leader_lease,
+        electorate: electorate.clone(),
+        network: network.clone(),
+    };
+    tokio::join!(timer.run(), announce(raft, electorate, network));
 }
 
 /// openraft's settings. A follower votes for nobody else until it has not heard from the leader for the longest election

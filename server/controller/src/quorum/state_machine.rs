@@ -20,10 +20,9 @@ use parking_lot::Mutex;
 
 use super::log_record::AppliedState;
 use super::log_store::LogStore;
+use super::member::{Member, StoredMembership};
 use super::snapshot_meta::SnapshotMetaFile;
-use super::types::{
-    Applied, Entry, LogId, MetadataEntry, QuorumTypes, StorageError, StoredMembership, epoch_of,
-};
+use super::types::{Applied, Entry, LogId, MetadataEntry, QuorumTypes, StorageError, epoch_of};
 use crate::reserve::Reserve;
 
 /// How long a controller whose disk is full waits before it tries again to apply what the quorum has agreed on.
@@ -100,11 +99,6 @@ impl StateMachine {
     #[cfg(test)]
     pub(super) fn image(&self) -> Arc<ClusterImage> {
         Arc::clone(self.state.lock().replica.image())
-    }
-
-    /// Who votes, as of the last entry.
-    pub(super) fn membership(&self) -> StoredMembership {
-        self.state.lock().membership.clone()
     }
 
     /// Whether the metadata log ends inside a transaction.
@@ -200,7 +194,7 @@ impl State {
         reserve.write_when_full(|| replica.append(batches, epoch, now_ms))
     }
 
-    fn meta(meta: &SnapshotMetaFile) -> SnapshotMeta<u64, ()> {
+    fn meta(meta: &SnapshotMetaFile) -> SnapshotMeta<u64, Member> {
         SnapshotMeta {
             last_log_id: meta.last_log_id,
             last_membership: meta.membership.clone(),
@@ -249,7 +243,7 @@ impl State {
 
     fn install_snapshot(
         &mut self,
-        meta: &SnapshotMeta<u64, ()>,
+        meta: &SnapshotMeta<u64, Member>,
         content: Bytes,
     ) -> Result<(), MetadataError> {
         let file = decode_id(&meta.snapshot_id)
@@ -333,7 +327,7 @@ impl RaftStateMachine<QuorumTypes> for StateMachine {
 
     async fn install_snapshot(
         &mut self,
-        meta: &SnapshotMeta<u64, ()>,
+        meta: &SnapshotMeta<u64, Member>,
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let content = Bytes::from(snapshot.into_inner());

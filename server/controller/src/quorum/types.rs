@@ -6,6 +6,8 @@ use std::io::Cursor;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::member::{Member, is_leaving};
+
 /// Batches for the metadata log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MetadataEntry {
@@ -45,12 +47,12 @@ pub(crate) enum Applied {
 }
 
 openraft::declare_raft_types!(
-    /// The types that the consensus is built of. A node is its id; where it is, the configuration says.
+    /// The types that the consensus is built of.
     pub(crate) QuorumTypes:
         D = MetadataEntry,
         R = Applied,
         NodeId = u64,
-        Node = (),
+        Node = Member,
         Entry = openraft::Entry<QuorumTypes>,
         SnapshotData = Cursor<Vec<u8>>,
         Responder = openraft::impls::OneshotResponder<QuorumTypes>,
@@ -60,8 +62,7 @@ openraft::declare_raft_types!(
 pub(super) type Entry = openraft::Entry<QuorumTypes>;
 pub(super) type LogId = openraft::LogId<u64>;
 pub(super) type Vote = openraft::Vote<u64>;
-pub(super) type Membership = openraft::Membership<u64, ()>;
-pub(super) type StoredMembership = openraft::StoredMembership<u64, ()>;
+pub(super) type Metrics = openraft::RaftMetrics<u64, Member>;
 pub(super) type StorageError = openraft::StorageError<u64>;
 pub(crate) type Raft = openraft::Raft<QuorumTypes>;
 
@@ -106,4 +107,14 @@ pub(super) fn records_of(entry: &Entry) -> Option<&MetadataEntry> {
         openraft::EntryPayload::Normal(records) if records.epoch == epoch => Some(records),
         _ => None,
     }
+}
+
+/// Whether the newest membership is committed and applied.
+pub(super) fn is_membership_applied(metrics: &Metrics) -> bool {
+    metrics.last_applied >= *metrics.membership_config.log_id()
+}
+
+/// Whether this node, if it leads, has to let another take over and complete its removal.
+pub(super) fn is_handing_over(metrics: &Metrics) -> bool {
+    is_leaving(metrics.membership_config.membership(), metrics.id) && is_membership_applied(metrics)
 }

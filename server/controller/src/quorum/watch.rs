@@ -1,13 +1,17 @@
 //! Follows what the consensus says of itself, and tells the controller what changes for it.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::{RaftMetrics, ServerState};
+use openraft::ServerState;
 
 use super::lease::Lease;
+use super::member::{Ids, StoredMembership};
+use super::origin::mark_joined;
+use super::roster::Roster;
 use super::state_machine::StateMachine;
-use super::types::{Raft, epoch_of, node_id};
+use super::types::{Metrics, Raft, epoch_of, is_handing_over, node_id};
 use super::{Events, QuorumEvent, Role};
 
 /// Looks again after so long when nothing happens: the lease of a leader may have ended.
@@ -18,6 +22,8 @@ pub(super) struct Watcher {
     pub(super) raft: Raft,
     pub(super) state_machine: StateMachine,
     pub(super) lease: Arc<Lease>,
+    pub(super) roster: Arc<Roster>,
+    pub(super) metadata_dir: PathBuf,
     pub(super) events: Events,
     pub(super) max_bytes_between_snapshots: u64,
 }
@@ -28,22 +34,19 @@ impl Watcher {
         let mut metrics = self.raft.metrics();
         let mut known = Role::default();
         let mut snapshot_asked_at = None;
+        let mut membership = Arc::default();
         loop {
-            let (role, failure, is_leader, progress) = {
-                let metrics = metrics.borrow_and_update();
-                let is_leader = metrics.state == ServerState::Leader;
-                self.lease.on_term(metrics.current_term);
-                let failure = metrics
-                    .running_state
-                    .as_ref()
-                    .err()
-                    .map(ToString::to_string);
-                let progress = (metrics.last_applied, metrics.snapshot);
-                (self.role(&metrics), failure, is_leader, progress)
-            };
-            if let Some(failure) = failure {
+            let now = metrics.borrow_and_update().clone();
+            if now.membership_config != membership {
+                membership = Arc::clone(&now.membership_config);
+                self.on_membership(&membership);
+            }
+            self.lease.on_term(now.current_term);
+            let (role, is_leader) = (self.role(&now), now.state == ServerState::Leader);
+            let progress = (now.last_applied, now.snapshot);
+            if let Err(failure) = now.running_state {
                 // Dropped when the controller itself has ended it.
-                let _ = self.events.send(QuorumEvent::Failed(failure));
+                let _ = self.events.send(QuorumEvent::Failed(failure.to_string()));
                 return;
             }
             if role != known && self.events.send(QuorumEvent::Role(role)).is_err() {
@@ -74,8 +77,26 @@ impl Watcher {
         }
     }
 
-    fn role(&self, metrics: &RaftMetrics<u64, ()>) -> Role {
-        let leads = metrics.state == ServerState::Leader;
+    fn on_membership(&self, stored: &StoredMembership) {
+        let (membership, before) = (stored.membership(), self.roster.membership());
+        let voters = membership.get_joint_config();
+        let observers: Ids = membership.learner_ids().collect();
+        if voters != before.get_joint_config() || observers != before.learner_ids().collect() {
+            tracing::info!(?voters, ?observers, "the controllers have changed");
+        }
+        self.lease.set_voters(voters.clone());
+        self.roster.set_membership(membership.clone());
+        if self.roster.settings.voters.is_empty()
+            && stored.log_id().is_some_and(|log_id| log_id.index > 0)
+            && membership.voter_ids().any(|id| id != self.roster.id)
+            && let Err(error) = mark_joined(&self.metadata_dir)
+        {
+            tracing::warn!(%error, "cannot note that this node has joined a quorum");
+        }
+    }
+
+    fn role(&self, metrics: &Metrics) -> Role {
+        let leads = metrics.state == ServerState::Leader && !is_handing_over(metrics);
         let has_applied_all = metrics
             .last_applied
             .is_some_and(|applied| applied.leader_id.term == metrics.current_term);

@@ -1,7 +1,7 @@
 //! Who leads the quorum, as an observer finds out: pure.
 
 use highwater_config::QuorumVoter;
-use highwater_controller::ControllerNode;
+use highwater_controller::{ControllerNode, VoterSet};
 
 /// Where a controller can be asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +27,8 @@ pub(super) struct Quorum {
     voters: Vec<QuorumVoter>,
     /// Where to ask while nobody is known to lead: the voters, or the bootstrap servers.
     bootstrap: Vec<Address>,
+    /// And after those: the voters that the controllers have reported.
+    reported: Vec<Address>,
     next_bootstrap: usize,
     epoch: i32,
     leader: Option<ControllerNode>,
@@ -46,6 +48,7 @@ impl Quorum {
         Quorum {
             voters,
             bootstrap,
+            reported: Vec::new(),
             next_bootstrap: 0,
             epoch: epoch.max(0),
             leader: None,
@@ -70,12 +73,29 @@ impl Quorum {
                 port: leader.port,
             }),
             None => {
-                let count = self.bootstrap.len();
-                self.bootstrap
-                    .get(self.next_bootstrap.checked_rem(count)?)
-                    .cloned()
+                let count = self.bootstrap.len() + self.reported.len();
+                let mut all = self.bootstrap.iter().chain(&self.reported);
+                all.nth(self.next_bootstrap.checked_rem(count)?).cloned()
             }
         }
+    }
+
+    /// Takes over the voters that a controller reports, so that the quorum is found when the configured ones are gone.
+    pub(super) fn on_voters(&mut self, set: &VoterSet) {
+        if set.is_dynamic {
+            // An id of the list may have come back at another address.
+            self.voters.clear();
+        }
+        self.reported = set
+            .voters
+            .iter()
+            .filter(|voter| voter.port != 0 && self.voters.iter().all(|own| own.id != voter.id))
+            .map(|voter| Address {
+                host: voter.host.clone(),
+                port: voter.port,
+            })
+            .filter(|address| !self.bootstrap.contains(address))
+            .collect();
     }
 
     /// The node that was asked did not answer, or knows no leader: another is asked next.
@@ -205,6 +225,22 @@ mod tests {
         assert_eq!(quorum.leader(), None);
         assert!(quorum.on_leader_hint(hint(Some(2), 1, None)));
         assert_eq!(quorum.target(), Some(address(2)));
+    }
+
+    #[test]
+    fn reported_voters_are_asked_too_and_outrank_the_list_of_a_dynamic_quorum() {
+        let mut quorum = Quorum::new(voters()[..1].to_vec(), Vec::new(), 0);
+        quorum.on_voters(&VoterSet {
+            voters: voters(),
+            is_dynamic: true,
+            ..VoterSet::default()
+        });
+        for port in [1, 2, 3, 1] {
+            assert_eq!(quorum.target(), Some(address(port)));
+            quorum.ask_another();
+        }
+        assert!(quorum.on_leader_hint(hint(Some(1), 1, Some(99))));
+        assert_eq!(quorum.target(), Some(address(99)));
     }
 
     #[test]

@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use highwater_client::{Backoff, Client, ClientConfig};
 pub use highwater_config::settings::ObserverSettings;
-use highwater_controller::QuorumView;
+use highwater_controller::{QuorumView, VOTERS_TAG, VoterSet};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
 use highwater_metadata::{
@@ -199,7 +199,15 @@ impl Observer {
         let response = client.call_within(reply::FETCH_VERSIONS, |_| request).await;
         let (hint, fetched) = match response {
             Ok((_, response)) if self.shares_history(&client, &response)? => {
-                reply::fetched(response)
+                let voters = response.unknown_tagged_fields.get(&VOTERS_TAG).cloned();
+                let (hint, fetched) = reply::fetched(response);
+                if let Some(voters) = voters
+                    && hint.leader_id.is_some()
+                    && hint.epoch >= self.quorum.epoch()
+                {
+                    self.on_voters(&voters);
+                }
+                (hint, fetched)
             }
             Ok(_) => {
                 self.ask_another(FAILURE_BACKOFF).await;
@@ -262,6 +270,16 @@ impl Observer {
         }
         tracing::warn!(reason, "ignoring a controller");
         Ok(false)
+    }
+
+    fn on_voters(&mut self, field: &[u8]) {
+        match VoterSet::decode(field) {
+            Ok(set) => {
+                self.quorum.on_voters(&set);
+                self.view.set_voters(set);
+            }
+            Err(error) => tracing::error!(%error, "a controller's list of voters does not parse"),
+        }
     }
 
     /// The node to ask now.

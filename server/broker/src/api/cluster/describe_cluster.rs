@@ -87,7 +87,7 @@ fn controllers(
             .with_port(port.into())
             .with_rack(None)
     };
-    let voters = part.controller.quorum().voters().iter();
+    let voters = part.controller.quorum().voters().into_iter();
     let controllers = voters.filter_map(|voter| match image.controllers().get(&voter.id) {
         Some(registered) => {
             let mut end_points = registered.end_points.iter();

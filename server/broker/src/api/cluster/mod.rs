@@ -7,6 +7,7 @@ mod describe_log_dirs;
 mod describe_quorum;
 mod elect_leaders;
 mod list_partition_reassignments;
+mod raft_voters;
 mod unregister_broker;
 mod update_features;
 
@@ -26,6 +27,8 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         forwarded UnregisterBroker(UnregisterBrokerRequest) => unregister_broker::handle;
         forwarded UpdateFeatures(UpdateFeaturesRequest) => update_features::handle;
         forwarded DescribeQuorum(DescribeQuorumRequest) => describe_quorum::handle;
+        forwarded AddRaftVoter(AddRaftVoterRequest) => raft_voters::add;
+        forwarded RemoveRaftVoter(RemoveRaftVoterRequest) => raft_voters::remove;
         sync DescribeCluster(DescribeClusterRequest) => describe_cluster::handle;
     }
 };

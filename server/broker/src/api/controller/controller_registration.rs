@@ -36,8 +36,7 @@ pub(super) async fn handle(
         features: features.collect(),
     };
     let id = registration.id;
-    let mut voters = part.controller.quorum().voters().iter();
-    let registered = match voters.any(|voter| voter.id == id) {
+    let registered = match part.controller.quorum().is_voter(id) {
         true => {
             let submitted = submit(&part.controller, move |_| {
                 Ok((vec![register_controller(registration)], ()))

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_controller::VOTERS_TAG;
 use highwater_host::{clock, task};
 use highwater_metadata as metadata;
 use highwater_metadata::{ControllerHistory, HISTORY_TAG, MetadataLog};
@@ -198,12 +199,15 @@ impl MetadataFetch {
                 is_active: controller.is_active(),
                 history: Arc::unwrap_or_clone(controller.metadata_log().history()),
             };
-            match postcard::to_stdvec(&history) {
-                Ok(field) => {
-                    response = response.with_unknown_tagged_field(HISTORY_TAG, field.into())
+            let voters = controller.quorum().voter_set().borrow().encode();
+            match (postcard::to_stdvec(&history), voters) {
+                (Ok(history), Ok(voters)) => {
+                    response = response
+                        .with_unknown_tagged_field(HISTORY_TAG, history.into())
+                        .with_unknown_tagged_field(VOTERS_TAG, voters.into());
                 }
-                Err(error) => {
-                    tracing::error!(%error, "the history of the metadata cannot be encoded");
+                (Err(error), _) | (_, Err(error)) => {
+                    tracing::error!(%error, "the history or the voters cannot be encoded");
                     return refuse(&self.ctx, ResponseError::UnknownServerError);
                 }
             }

@@ -177,4 +177,6 @@ fn every_refusal_has_an_encoding() {
     check_refusals(|_| UnregisterBrokerRequest::default());
     check_refusals(|_| UpdateFeaturesRequest::default());
     check_refusals(|_| DescribeQuorumRequest::default());
+    check_refusals(|_| AddRaftVoterRequest::default());
+    check_refusals(|_| RemoveRaftVoterRequest::default());
 }

@@ -86,7 +86,11 @@ fn restored_voters_elect_the_intact_one() {
 
 #[test]
 fn the_history_of_emptied_voters_is_refused() {
-    assert_refuses(emptied());
+    let mut cluster = emptied();
+    // With only a list they would wait for node 1.
+    cluster.format(2, &NODES);
+    cluster.format(3, &NODES);
+    assert_refuses(cluster);
 }
 
 #[test]

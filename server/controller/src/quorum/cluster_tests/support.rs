@@ -1,6 +1,7 @@
 //! The cluster of the tests: nodes, the network between them, and what must hold at the end.
 
 mod chaos;
+mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -25,6 +26,7 @@ use tempfile::TempDir;
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use uuid::Uuid;
+pub(super) use voters::Trap;
 
 use super::super::QuorumSettings;
 use super::super::message::{Envelope, QUORUM_API_KEY};
@@ -34,6 +36,8 @@ use crate::{
 
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 const NODES: [i32; 3] = [1, 2, 3];
+/// With those that may be added.
+const ALL_NODES: [i32; 5] = [1, 2, 3, 4, 5];
 /// How long anything may take that comes by itself, on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -50,6 +54,7 @@ struct Gate {
     node: i32,
     server: Arc<QuorumServer>,
     cuts: Cuts,
+    trap: Arc<Mutex<Option<Trap>>>,
 }
 
 impl RequestHandler for Gate {
@@ -62,7 +67,10 @@ impl RequestHandler for Gate {
             let envelope: Envelope = postcard::from_bytes(&body).expect("a message");
             let sender = envelope.sender as i32;
             let is_cut = |from, to| gate.cuts.lock().contains(&(from, to));
-            if is_cut(sender, gate.node) || is_cut(requests_of(sender), gate.node) {
+            if is_cut(sender, gate.node)
+                || is_cut(requests_of(sender), gate.node)
+                || gate.is_trapped(&envelope.message)
+            {
                 return Reply::Close(CloseReason::Idle);
             }
             let answer = gate.server.handle(0, &body).await.expect("it parses");
@@ -79,6 +87,8 @@ impl RequestHandler for Gate {
 struct Node {
     dir: TempDir,
     port: u16,
+    /// `controller.quorum.voters`.
+    list: Vec<i32>,
     /// Bound without listening, so that no other test gets the port while the node is down.
     _reserved_port: TcpSocket,
     /// What of the metadata log a crash has lost: everything from this offset on.
@@ -91,6 +101,7 @@ pub(super) struct Cluster {
     runtime: Runtime,
     nodes: BTreeMap<i32, Node>,
     cuts: Cuts,
+    trap: Arc<Mutex<Option<Trap>>>,
     settings: fn(&mut ControllerSettings),
 }
 
@@ -172,13 +183,21 @@ impl Cluster {
     }
 
     pub(super) fn start_with(settings: fn(&mut ControllerSettings)) -> Self {
+        let mut cluster = Self::stopped(settings);
+        for node in NODES {
+            cluster.restart(node);
+        }
+        cluster
+    }
+
+    pub(super) fn stopped(settings: fn(&mut ControllerSettings)) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
             .build()
             .expect("a runtime");
         let mut nodes = BTreeMap::new();
-        for node in NODES {
+        for node in ALL_NODES {
             let dir = tempfile::tempdir().expect("a directory");
             let socket = TcpSocket::new_v4().expect("a socket");
             socket.set_reuseaddr(true).expect("set");
@@ -189,34 +208,31 @@ impl Cluster {
                 Node {
                     dir,
                     port,
+                    list: NODES.to_vec(),
                     _reserved_port: socket,
                     lost_from: None,
                     running: None,
                 },
             );
         }
-        let mut cluster = Self {
+        Self {
             runtime,
             nodes,
             cuts: Cuts::default(),
+            trap: Arc::default(),
             settings,
-        };
-        for node in NODES {
-            cluster.restart(node);
         }
-        cluster
     }
 
     fn settings_of(&self, node: i32) -> ControllerSettings {
-        let voters = self.nodes.iter().map(|(id, node)| QuorumVoter {
-            id: *id,
-            host: "127.0.0.1".to_owned(),
-            port: node.port,
-        });
+        let voters = self.nodes[&node].list.iter().map(|id| self.voter(*id));
         let mut settings = ControllerSettings {
             quorum: QuorumSettings {
                 node_id: node,
                 voters: voters.collect(),
+                own: self.voter(node),
+                directory_id: voters::directory_id(node),
+                bootstrap_servers: vec![("127.0.0.1".to_owned(), self.port(1))],
                 election_timeout: Duration::from_millis(400),
                 fetch_timeout: Duration::from_millis(800),
                 request_timeout: Duration::from_millis(800),
@@ -279,6 +295,7 @@ impl Cluster {
             node: id,
             server: Arc::clone(controller.handle().quorum_server().expect("a controller")),
             cuts: Arc::clone(&self.cuts),
+            trap: Arc::clone(&self.trap),
         }));
         node.running = Some((controller, server));
     }
@@ -286,7 +303,7 @@ impl Cluster {
     /// Ends a node as a loss of power would: what it had forced to disk at one moment is what it finds again, and it
     /// answered nothing after that moment.
     pub(super) fn kill(&mut self, id: i32) {
-        let cut: Vec<_> = NODES
+        let cut: Vec<_> = ALL_NODES
             .into_iter()
             .filter(|other| *other != id)
             .flat_map(|other| [(id, other), (other, id)])
@@ -435,10 +452,10 @@ impl Cluster {
         self.runtime.block_on(create(self.handle(id), name))
     }
 
-    /// Waits until all nodes have these topics and no others, and checks that their logs are the same.
+    /// Waits until all that run have these topics and no others, and checks that their logs are the same.
     pub(super) fn until_alike(&self, names: &[&str]) {
         wait_until("all have the same topics", || {
-            NODES
+            self.running()
                 .into_iter()
                 .all(|id| topics(&self.handle(id).image()) == names)
         });
@@ -447,13 +464,18 @@ impl Cluster {
 
     /// Every node has the same records, and each epoch one leader.
     fn check_logs(&self) {
+        let nodes = self.running();
         wait_until("all logs end alike", || {
-            let ends = NODES.map(|id| self.handle(id).metadata_log().log().log_end_offset());
+            let ends = Vec::from_iter(
+                nodes
+                    .iter()
+                    .map(|id| self.handle(*id).metadata_log().log().log_end_offset()),
+            );
             ends.iter().all(|end| *end == ends[0])
         });
         let log = |id| Arc::clone(self.handle(id).metadata_log().log());
-        let start = NODES.map(|id| log(id).log_start_offset());
-        let start = start.into_iter().max().expect("three");
+        let start = nodes.iter().map(|id| log(*id).log_start_offset());
+        let start = start.max().expect("one runs");
         let records = |id| {
             let log = log(id);
             let end = log.log_end_offset();
@@ -471,12 +493,12 @@ impl Cluster {
             }
             bytes
         };
-        let first = records(NODES[0]);
-        assert!(!first.is_empty() || start == log(NODES[0]).log_end_offset());
-        for id in &NODES[1..] {
+        let first = records(nodes[0]);
+        assert!(!first.is_empty() || start == log(nodes[0]).log_end_offset());
+        for id in &nodes[1..] {
             assert!(
                 records(*id) == first,
-                "node {id} has other records than node 1"
+                "node {id} has other records than the first"
             );
         }
     }

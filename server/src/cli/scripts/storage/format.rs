@@ -7,7 +7,8 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use highwater_broker::log_dirs;
 use highwater_config::{BrokerConfig, QuorumConfig};
-use highwater_storage::MetaProperties;
+use highwater_controller::InitialControllers;
+use highwater_storage::{MetaProperties, TopicId};
 
 use super::levels::{self, LevelArguments};
 
@@ -22,8 +23,16 @@ pub(crate) struct FormatArguments {
     ignore_formatted: bool,
 
     /// This controller is the only voter of a new quorum
-    #[arg(long, short)]
+    #[arg(long, short, group = "voters")]
     standalone: bool,
+
+    /// The voters of a new quorum, the same on each: id@host:port:directory-id,...
+    #[arg(long, short = 'I', group = "voters", value_name = "LIST", value_parser = InitialControllers::parse_list)]
+    initial_controllers: Option<InitialControllers>,
+
+    /// This node joins a quorum that exists
+    #[arg(long, short = 'N', group = "voters")]
+    no_initial_controllers: bool,
 
     #[command(flatten)]
     levels: LevelArguments,
@@ -31,6 +40,29 @@ pub(crate) struct FormatArguments {
     /// Refused, as SASL is not supported
     #[arg(long, short = 'S', value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
+}
+
+impl FormatArguments {
+    fn initial(&self) -> Option<&InitialControllers> {
+        match (self.standalone, self.no_initial_controllers) {
+            (true, _) => Some(&InitialControllers::Standalone),
+            (_, true) => Some(&InitialControllers::None),
+            _ => self.initial_controllers.as_ref(),
+        }
+    }
+
+    fn names_voters(&self) -> bool {
+        self.standalone || self.initial_controllers.is_some()
+    }
+
+    /// The directory id that `--initial-controllers` gives this node.
+    fn directory_id(&self, node_id: i32) -> Option<TopicId> {
+        let Some(InitialControllers::Listed(voters)) = &self.initial_controllers else {
+            return None;
+        };
+        let own = voters.iter().find(|(voter, _)| voter.id == node_id);
+        own.map(|(_, directory_id)| *directory_id)
+    }
 }
 
 pub(super) fn format(
@@ -45,7 +77,7 @@ pub(super) fn format(
     check_quorum(arguments, &config.quorum)?;
     let wanted = arguments
         .levels
-        .check(arguments.standalone)
+        .check(arguments.initial().is_some() && config.quorum.voters.is_empty())
         .map_err(anyhow::Error::msg)?;
     let version = levels::initial_version().map_err(anyhow::Error::msg)?;
 
@@ -70,6 +102,23 @@ pub(super) fn format(
         config.node_id,
         Some(&arguments.cluster_id),
     )?;
+    let directory_id = arguments.directory_id(config.node_id);
+    if let Some(dir) = dirs
+        .formatted
+        .iter()
+        .find(|dir| settings.is_metadata_dir(dir))
+        && let Some(initial) = arguments.initial()
+    {
+        initial.write(dir)?;
+        if let Some(directory_id) = directory_id {
+            let properties = MetaProperties {
+                cluster_id: arguments.cluster_id.clone(),
+                node_id: config.node_id,
+                directory_id,
+            };
+            properties.write(dir)?;
+        }
+    }
     if wanted != version {
         writeln!(
             io::stderr(),
@@ -86,7 +135,7 @@ pub(super) fn format(
     writeln!(out, "Bootstrap metadata: {}", levels::bootstrap_metadata())?;
     for dir in &dirs.formatted {
         let kind = match settings.is_metadata_dir(dir) {
-            true if arguments.standalone => "dynamic metadata voter",
+            true if arguments.standalone || directory_id.is_some() => "dynamic metadata voter",
             true => "metadata",
             false => "data",
         };
@@ -102,14 +151,16 @@ pub(super) fn format(
 /// A controller's voters come either from its settings or from the options.
 fn check_quorum(arguments: &FormatArguments, quorum: &QuorumConfig) -> anyhow::Result<()> {
     let is_static = !quorum.voters.is_empty();
-    match (arguments.standalone, is_static, quorum.roles.controller) {
+    match (arguments.names_voters(), is_static, quorum.roles.controller) {
         (true, true, _) => bail!(
             "You cannot specify controller.quorum.voters and format the node with --initial-controllers or \
              --standalone. If you want to use dynamic quorum, please remove controller.quorum.voters and specify \
              controller.quorum.bootstrap.servers instead."
         ),
-        (true, _, false) => bail!("You can only use --standalone on a controller."),
-        (false, false, true) => bail!(
+        (true, _, false) if arguments.standalone => {
+            bail!("You can only use --standalone on a controller.")
+        }
+        (false, false, true) if !arguments.no_initial_controllers => bail!(
             "Because controller.quorum.voters is not set on this controller, you must specify one of the following: \
              --standalone, --initial-controllers, or --no-initial-controllers."
         ),

@@ -1,0 +1,119 @@
+//! How a controller without `controller.quorum.voters` begins (KIP-853), as chosen when its directory was formatted.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use highwater_config::{QuorumVoter, parse_voters};
+use highwater_host::fs;
+use highwater_metadata::MetadataError;
+use highwater_metadata::snapshot::write_durably;
+use highwater_storage::{StorageError, TopicId};
+
+/// Beside `meta.properties`, so that it outlasts the folder of the metadata log.
+const FILE_NAME: &str = "initial-controllers";
+
+/// The voters that a controller with an empty log assumes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InitialControllers {
+    /// `--standalone`: itself.
+    Standalone,
+    /// `--no-initial-controllers`: it joins a cluster that exists.
+    None,
+    /// `--initial-controllers`: these, with their directory ids.
+    Listed(Vec<(QuorumVoter, TopicId)>),
+}
+
+impl InitialControllers {
+    /// Reads `id@host:port:directory-id,…`.
+    ///
+    /// # Errors
+    /// With what was expected.
+    pub fn parse_list(text: &str) -> Result<Self, String> {
+        let (mut voters, mut directories) = (Vec::new(), Vec::new());
+        for entry in text.split(',').map(str::trim) {
+            let (voter, directory) = entry
+                .rsplit_once(':')
+                .and_then(|(voter, id)| Some((voter, id.parse::<TopicId>().ok()?)))
+                .ok_or_else(|| {
+                    format!("id@host:port:directory-id is expected in place of '{entry}'")
+                })?;
+            voters.push(voter.to_owned());
+            directories.push(directory);
+        }
+        let voters = parse_voters(&voters)?.into_iter();
+        Ok(Self::Listed(voters.zip(directories).collect()))
+    }
+
+    /// Stores the choice in the data directory that holds the metadata log.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn write(&self, dir: &Path) -> Result<(), MetadataError> {
+        let entry =
+            |(QuorumVoter { id, host, port }, directory): &(QuorumVoter, TopicId)| match host
+                .contains(':')
+            {
+                true => format!("{id}@[{host}]:{port}:{directory}"),
+                false => format!("{id}@{host}:{port}:{directory}"),
+            };
+        let text = match self {
+            Self::Standalone => "standalone".to_owned(),
+            Self::None => "none".to_owned(),
+            Self::Listed(voters) => Vec::from_iter(voters.iter().map(entry)).join(","),
+        };
+        write_durably(&dir.join(FILE_NAME), "tmp", (text + "\n").as_bytes())
+    }
+
+    /// The stored choice, if there is one.
+    pub(crate) fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
+        let path = dir.join(FILE_NAME);
+        let text = match fs::read(&path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(StorageError::io("read", &path, error).into()),
+        };
+        Ok(Some(match String::from_utf8_lossy(&text).trim() {
+            "standalone" => Self::Standalone,
+            "none" => Self::None,
+            list => Self::parse_list(list).map_err(|reason| MetadataError::Corrupt {
+                path: path.display().to_string(),
+                reason,
+            })?,
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ID: &str = "5L6g3nShT-eMCtK--X86sw";
+
+    #[test]
+    fn each_choice_is_read_back() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let read = || InitialControllers::read(dir.path()).expect("read");
+        assert_eq!(read(), None);
+        let listed = InitialControllers::parse_list(&format!("1@a:1:{ID}, 2@[::1]:2:{ID}"));
+        for choice in [
+            InitialControllers::Standalone,
+            InitialControllers::None,
+            listed.expect("parsed"),
+        ] {
+            choice.write(dir.path()).expect("written");
+            assert_eq!(read(), Some(choice));
+        }
+    }
+
+    #[test]
+    fn incomplete_and_repeated_entries_are_refused() {
+        for text in [
+            "",
+            "1@a:1",
+            &format!("a:1:{ID}"),
+            &format!("1@a:1:{ID},1@b:1:{ID}"),
+        ] {
+            assert!(InitialControllers::parse_list(text).is_err(), "{text}");
+        }
+    }
+}

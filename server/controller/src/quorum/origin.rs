@@ -1,0 +1,197 @@
+//! Opens the quorum's log, or begins it with the voters that the settings suggest.
+//!
+//! That first entry is each node's own guess. It counts in the first election of a new cluster; a node that joins
+//! another one votes only when the leader's entries have replaced it.
+
+use std::path::Path;
+
+use highwater_config::settings::QuorumSettings;
+use highwater_metadata::{MetadataError, MetadataReplica, RECOVERY_HINT};
+use highwater_storage::LeaderEpoch;
+use openraft::entry::RaftEntry;
+
+use super::log_file::LOG_FILE;
+use super::log_store::LogStore;
+use super::member::{Details, Ids, Membership, is_alone, is_dynamic, restore};
+use super::rebuild::{adopt_rebuilt, is_rebuilt};
+use super::snapshot_meta::SnapshotMetaFile;
+use super::types::{Entry, LogId, Vote, raft_id};
+use crate::error::ControllerError;
+use crate::initial_controllers::InitialControllers;
+use crate::quorum_state;
+
+/// What a controller starts from.
+pub(super) struct Origin {
+    pub(super) membership: Membership,
+    /// Neither the log nor the list knows another controller: nobody is asked, and nothing ticks.
+    pub(super) is_alone: bool,
+    /// The directory was formatted for a new cluster of these voters, so none of them has an older history.
+    pub(super) is_declared_new: bool,
+}
+
+/// Makes `store`, which was opened with lazy durability, ready for the consensus. Blocks on the disk.
+pub(super) fn prepare(
+    store: &LogStore,
+    replica: &MetadataReplica,
+    settings: &QuorumSettings,
+) -> Result<Origin, ControllerError> {
+    let id = raft_id(settings.node_id);
+    let initial = InitialControllers::read(data_dir(replica.dir()))?;
+    let is_declared_new =
+        settings.voters.is_empty() && matches!(initial, Some(InitialControllers::Listed(_)));
+    let first = first_membership(settings, initial, replica.was_lost());
+    // Until it has voted or received anything, a node may be given other settings.
+    let is_unused = store.may_lack_entries()
+        && store.last_log_id() == Some(LogId::default())
+        && replica.image().offset() < 0;
+    if store.is_empty() || (is_unused && newest_membership(store, None)? != first) {
+        begin(store, replica, id, &first)?;
+    }
+    let snapshot = SnapshotMetaFile::read(replica.dir())?;
+    let mut membership = newest_membership(store, snapshot.as_ref())?;
+    let is_alone =
+        is_alone(&membership, id) && settings.voters.len() <= 1 && !store.may_lack_entries();
+    if !is_alone {
+        store.sync_always()?;
+    }
+    let last = store.last_log_id();
+    store.recover(
+        snapshot.as_ref().and_then(|meta| meta.last_log_id),
+        Entry::new_membership(LogId::default(), first),
+    )?;
+    if store.last_log_id() != last {
+        membership = newest_membership(store, snapshot.as_ref())?;
+    }
+    check_settings(&membership, settings)?;
+    Ok(Origin {
+        membership,
+        is_alone,
+        is_declared_new,
+    })
+}
+
+/// Notes that the cluster exists and has other voters: should this node lose its metadata, it joins them again.
+pub(super) fn mark_joined(metadata_dir: &Path) -> Result<(), MetadataError> {
+    let dir = data_dir(metadata_dir);
+    match InitialControllers::read(dir)? {
+        Some(InitialControllers::None) => Ok(()),
+        _ => InitialControllers::None.write(dir),
+    }
+}
+
+fn data_dir(metadata_dir: &Path) -> &Path {
+    metadata_dir.parent().unwrap_or(metadata_dir)
+}
+
+/// Without voters for a node that joins a cluster.
+fn first_membership(
+    settings: &QuorumSettings,
+    initial: Option<InitialControllers>,
+    lost_metadata: bool,
+) -> Membership {
+    let of = |voters: Ids| Membership::new(vec![voters], ());
+    if !settings.voters.is_empty() {
+        return of(listed(settings));
+    }
+    let alone = of([raft_id(settings.node_id)].into());
+    match initial {
+        Some(InitialControllers::Listed(voters)) => {
+            let mut membership = of(voters.iter().map(|(it, _)| raft_id(it.id)).collect());
+            let details = voters.into_iter().map(|(voter, directory)| {
+                let details = Details {
+                    address: (voter.host, voter.port),
+                    directory_id: directory.0.into_bytes(),
+                    is_dynamic: false,
+                };
+                (raft_id(voter.id), details)
+            });
+            restore(&mut membership, details.collect());
+            membership
+        }
+        Some(InitialControllers::Standalone) if !lost_metadata => alone,
+        None if settings.is_quorum_of_one() => alone,
+        _ => Membership::default(),
+    }
+}
+
+fn listed(settings: &QuorumSettings) -> Ids {
+    settings.voters.iter().map(|it| raft_id(it.id)).collect()
+}
+
+fn newest_membership(
+    store: &LogStore,
+    snapshot: Option<&SnapshotMetaFile>,
+) -> Result<Membership, MetadataError> {
+    let known = [
+        store.membership()?,
+        Some(store.applied().membership),
+        snapshot.map(|meta| meta.membership.clone()),
+    ];
+    let newest = known.into_iter().flatten().max_by_key(|it| *it.log_id());
+    Ok(newest.unwrap_or_default().membership().clone())
+}
+
+fn begin(
+    store: &LogStore,
+    replica: &MetadataReplica,
+    id: u64,
+    first: &Membership,
+) -> Result<(), ControllerError> {
+    let dir = replica.dir().display();
+    if first.get_node(&id).is_none() && is_rebuilt(replica)? {
+        return Err(ControllerError::Incompatible(format!(
+            "{dir} was rebuilt: for this start, controller.quorum.voters has to name the voters of the new quorum"
+        )));
+    }
+    // Others may know better: this may be a new controller, or a voter whose disk was replaced.
+    let may_lack_entries = !adopt_rebuilt(replica, first)? && !is_alone(first, id);
+    // A broker that is given the controller role has metadata too, but no such file.
+    let in_state = match store.is_empty() {
+        true => quorum_state::read_leader_epoch(replica.dir())?,
+        false => None,
+    };
+    if may_lack_entries && replica.image().offset() >= 0 && in_state.is_some() {
+        return Err(ControllerError::Incompatible(format!(
+            "{dir} has metadata of Apache Kafka or of an early release: start this node once as the only voter \
+             before others are added. If the file {LOG_FILE} was lost, {RECOVERY_HINT}"
+        )));
+    }
+    // The epochs go on from those of the metadata.
+    let in_log = replica.log().latest_epoch().unwrap_or(LeaderEpoch(0)).0;
+    let epoch = in_log
+        .max(in_state.unwrap_or(0))
+        .max(replica.image().epoch());
+    replica.log().flush()?;
+    let mut vote = Vote::default();
+    vote.leader_id.term = u64::from(epoch.max(0).unsigned_abs());
+    let first = Entry::new_membership(LogId::default(), first.clone());
+    Ok(store.begin(first, vote, may_lack_entries)?)
+}
+
+fn check_settings(
+    membership: &Membership,
+    settings: &QuorumSettings,
+) -> Result<(), ControllerError> {
+    let (voters, listed) = (Ids::from_iter(membership.voter_ids()), listed(settings));
+    if settings.own.port == 0 && voters != [raft_id(settings.node_id)].into() {
+        return Err(ControllerError::Incompatible(format!(
+            "this node is not the only controller of its cluster (voters: {voters:?}): listeners needs a controller listener"
+        )));
+    }
+    if listed.is_empty() || listed == voters {
+        return Ok(());
+    }
+    match is_dynamic(membership) {
+        true => tracing::warn!(
+            ?voters,
+            ?listed,
+            "controller.quorum.voters does not change the voters since add-controller or remove-controller was used"
+        ),
+        false => tracing::info!(
+            ?voters,
+            ?listed,
+            "the voters change once all listed controllers run with this controller.quorum.voters"
+        ),
+    }
+    Ok(())
+}

@@ -1,0 +1,42 @@
+//! Logs when another controller stops or starts answering.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_host::clock;
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
+use parking_lot::Mutex;
+
+/// Which controllers answer, so that the log reports it once when it changes. None is known at first. The flag says
+/// whether the last failure was a refusal.
+#[derive(Clone, Default)]
+pub(super) struct Reachable(Arc<Mutex<BTreeMap<String, (Outage, bool)>>>);
+
+impl Reachable {
+    /// Followers do not ask, so a failure says nothing about the time long after it.
+    const FORGET_AFTER: Duration = Duration::from_secs(10);
+
+    pub(super) fn note(&self, controller: &str, failure: Option<&io::Error>) {
+        let mut outages = self.0.lock();
+        let is_new = !outages.contains_key(controller);
+        let (outage, was_refused) = outages.entry(controller.to_owned()).or_default();
+        if let Some(error) = failure {
+            // The reason for a refusal is news, also after a silence.
+            let is_refused = error.kind() == io::ErrorKind::PermissionDenied;
+            if std::mem::replace(was_refused, is_refused) != is_refused {
+                outage.end();
+            }
+            let now = clock::now();
+            outage.expire(Self::FORGET_AFTER, now);
+            let level = outage.on_failure(now);
+            drop(outages);
+            log_at!(level, %controller, %error, "controller does not answer");
+        } else if outage.end() || is_new {
+            drop(outages);
+            tracing::info!(%controller, "controller answers");
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Carries out the [plan](super::plan) while this node is the active controller, and answers requests for changes.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_host::clock;
+use openraft::{ChangeMembers, ServerState};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::disk_space::DiskSpace;
+use super::member::{Ids, Member, entry_bytes};
+use super::network::QuorumNetwork;
+use super::plan::{MAX_MEMBERS, Situation, Step, Verdict};
+use super::types::{LogId, Metrics, Raft, is_membership_applied, raft_id};
+use crate::voter_set::{VoterChange, VoterChangeError};
+
+/// A learner is dropped after so many leases of silence. It announces itself when it is back.
+const LEARNER_LEASES: u32 = 30;
+/// For so many leases after it completed its predecessor's change, a leader expects the request to be sent again.
+const RESEND_LEASES: u32 = 5;
+/// Entries that a member may lack and still count as caught up.
+const MAX_LAG: u64 = 100;
+
+type Outcome = Result<(), VoterChangeError>;
+type StepError = Box<dyn std::error::Error + Send + Sync>;
+
+pub(super) struct Request {
+    pub(super) change: VoterChange,
+    pub(super) timeout: Duration,
+    pub(super) reply: oneshot::Sender<Outcome>,
+}
+
+struct Pending {
+    request: Request,
+    deadline: Instant,
+    /// What a timeout is put down to.
+    reason: String,
+    /// The voters that were proposed for it.
+    proposed: Option<Ids>,
+}
+
+pub(super) struct Reconfigurer {
+    raft: Raft,
+    network: QuorumNetwork,
+    disk_space: Arc<DiskSpace>,
+    pending: Option<Pending>,
+    /// The last term in which this node was active, and since when.
+    active: (u64, Instant),
+    /// Who joined or left by the change that this node found half done, and when.
+    inherited: Option<(Ids, Instant)>,
+}
+
+impl Reconfigurer {
+    pub(super) fn new(raft: Raft, network: QuorumNetwork, disk_space: Arc<DiskSpace>) -> Self {
+        Self {
+            raft,
+            network,
+            disk_space,
+            pending: None,
+            active: (0, clock::now()),
+            inherited: None,
+        }
+    }
+
+    /// Runs until the consensus ends on this node. Every heartbeat changes the metrics, so silence needs no timer.
+    pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+        let mut metrics = self.raft.metrics();
+        let mut active = self.network.view.active_controller();
+        loop {
+            let now = metrics.borrow_and_update().clone();
+            let situation = self.situation(&now);
+            let requested = self.review(&now, situation.as_ref());
+            if let Some(step) = situation.and_then(|it| it.next_step(requested.as_ref())) {
+                if let (Step::SetVoters(_), Some(pending)) = (&step, &mut self.pending) {
+                    pending.proposed = requested.or(pending.proposed.take());
+                }
+                let lease = self.network.lease.limit();
+                // A step that takes longer goes on; the next one waits until it is committed.
+                if let Ok(Err(error)) = timeout(lease, self.take(step, &now)).await {
+                    tracing::warn!(%error, "the members of the quorum were not changed");
+                    sleep(lease).await;
+                }
+                metrics.mark_changed();
+            }
+            let deadline = self.pending.as_ref().map(|pending| pending.deadline);
+            tokio::select! {
+                biased;
+                Some(request) = requests.recv() => self.accept(request).await,
+                changed = metrics.changed() => if changed.is_err() { return },
+                Ok(()) = active.changed() => {}
+                () = self.network.roster.newcomer.notified() => {}
+                () = sleep_until(deadline.unwrap_or_else(clock::now)), if deadline.is_some() => {}
+            }
+        }
+    }
+
+    /// `None` unless this node may take a step.
+    fn situation(&mut self, metrics: &Metrics) -> Option<Situation> {
+        let QuorumNetwork {
+            roster,
+            view,
+            lease,
+            ..
+        } = &self.network;
+        let leads = metrics.state == ServerState::Leader && view.is_active();
+        if !leads || !is_membership_applied(metrics) {
+            return None;
+        }
+        let stored = &metrics.membership_config;
+        let membership = stored.membership().clone();
+        if self.active.0 != metrics.current_term {
+            self.active = (metrics.current_term, clock::now());
+            self.inherited = match membership.get_joint_config().as_slice() {
+                [old, new] => Some((old ^ new, clock::now())),
+                _ => None,
+            };
+        }
+        let mut live = roster.live();
+        live.insert(roster.id, Some(roster.profile(true)));
+        let near_end = metrics.last_log_index.unwrap_or(0).saturating_sub(MAX_LAG);
+        let caught_up = metrics.replication.iter().flatten().filter(|(_, matched)| {
+            *matched >= stored.log_id() && matched.is_some_and(|it| it.index >= near_end)
+        });
+        let expired = membership.learner_ids().filter(|id| {
+            let since = roster.last_heard(*id).unwrap_or(self.active.1);
+            since.max(self.active.1).elapsed() > lease.limit() * LEARNER_LEASES
+        });
+        Some(Situation {
+            leader: roster.id,
+            live,
+            caught_up: caught_up.map(|(id, _)| *id).collect(),
+            expired: expired.collect(),
+            is_first_entry: !is_past_first(*stored.log_id()),
+            is_compacted: is_past_first(metrics.purged),
+            membership,
+        })
+    }
+
+    async fn accept(&mut self, request: Request) {
+        let deadline = clock::now() + request.timeout;
+        match self.admit(&request.change).await {
+            // Fails only if the requester has stopped waiting.
+            Err(error) => drop(request.reply.send(Err(error))),
+            Ok(()) => {
+                self.pending = Some(Pending {
+                    request,
+                    deadline,
+                    reason: "The quorum did not agree in time.".to_owned(),
+                    proposed: None,
+                });
+            }
+        }
+    }
+
+    async fn admit(&self, change: &VoterChange) -> Outcome {
+        if !self.network.view.is_active() {
+            return Err(VoterChangeError::NotLeader);
+        }
+        if self.pending.is_some() {
+            let text = "Another change of the voters is under way.";
+            return Err(VoterChangeError::TimedOut(text.to_owned()));
+        }
+        match change {
+            VoterChange::Add { voter, .. } if !self.network.view.is_voter(voter.id) => {
+                if self.network.roster.settings.own.port == 0 {
+                    let text = "The active controller needs a controller listener first.";
+                    return Err(VoterChangeError::Invalid(text.to_owned()));
+                }
+                let address = (voter.host.clone(), voter.port);
+                let client = self.network.client(raft_id(voter.id), Some(address));
+                client.ping().await.map(drop).map_err(|error| {
+                    VoterChangeError::TimedOut(format!(
+                        "Controller {voter} cannot be added: {error}"
+                    ))
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Answers the pending request if its outcome is known. Returns the voters to propose for it, if it is time.
+    fn review(&mut self, metrics: &Metrics, situation: Option<&Situation>) -> Option<Ids> {
+        let mut pending = self.pending.take()?;
+        let change = &pending.request.change;
+        let sets = metrics.membership_config.membership().get_joint_config();
+        let mut granted = None;
+        let outcome = if pending.proposed.is_some() && pending.proposed.as_ref() == sets.last() {
+            pending.reason = "The change has begun, but is not committed yet.".to_owned();
+            (sets.len() == 1 && is_membership_applied(metrics)).then_some(Ok(()))
+        } else {
+            match situation.map(|situation| situation.judge(change)) {
+                None if metrics.state == ServerState::Leader => None,
+                None => Some(Err(VoterChangeError::NotLeader)),
+                Some(Verdict::Refuse(_)) if self.is_resent(change, sets) => Some(Ok(())),
+                Some(Verdict::Refuse(error)) => Some(Err(error)),
+                Some(Verdict::Wait(reason)) => {
+                    pending.reason = reason;
+                    None
+                }
+                Some(Verdict::Grant(goal)) => {
+                    granted = Some(goal);
+                    None
+                }
+            }
+        };
+        if outcome.is_none() && clock::now() < pending.deadline {
+            self.pending = Some(pending);
+            return granted;
+        }
+        let outcome = outcome.unwrap_or(Err(VoterChangeError::TimedOut(pending.reason)));
+        // Fails only if the requester has stopped waiting.
+        let _ = pending.request.reply.send(outcome);
+        None
+    }
+
+    /// Whether this is the change that the leader before began: a broker forwards an open request to each new leader.
+    fn is_resent(&mut self, change: &VoterChange, sets: &[Ids]) -> bool {
+        let (id, is_added) = match change {
+            VoterChange::Add { voter, .. } => (raft_id(voter.id), true),
+            VoterChange::Remove { id, .. } => (raft_id(*id), false),
+        };
+        let is_done = sets.iter().all(|set| set.contains(&id) == is_added);
+        let limit = self.network.lease.limit() * RESEND_LEASES;
+        self.inherited
+            .take_if(|(ids, at)| is_done && ids.contains(&id) && at.elapsed() < limit)
+            .is_some()
+    }
+
+    async fn take(&self, step: Step, before: &Metrics) -> Result<(), StepError> {
+        self.disk_space.reserve(entry_bytes(MAX_MEMBERS), false)?;
+        let change = match step {
+            Step::Compact => return self.compact(before).await,
+            Step::SetMembers(details) => {
+                let members = details.into_iter().map(|(id, it)| (id, Member(Some(it))));
+                ChangeMembers::SetNodes(members.collect())
+            }
+            Step::RemoveLearners(ids) => ChangeMembers::RemoveNodes(ids),
+            Step::SetVoters(ids) => ChangeMembers::ReplaceAllVoters(ids),
+        };
+        // Those who leave are not retained, and become learners in a later step: with the last entry uncommitted they
+        // could no longer stand for election, but would refuse their votes to shorter logs.
+        let mut changed = pin!(self.raft.change_membership(change, false));
+        let mut metrics = self.raft.metrics();
+        let previous = before.membership_config.log_id();
+        // Not polled past its first entry: openraft would end a joint membership by itself.
+        tokio::select! {
+            biased;
+            appended = metrics.wait_for(|now| now.membership_config.log_id() != previous) => drop(appended?),
+            result = &mut changed => drop(result?),
+        }
+        metrics.wait_for(is_membership_applied).await?;
+        Ok(())
+    }
+
+    async fn compact(&self, before: &Metrics) -> Result<(), StepError> {
+        let mut metrics = self.raft.metrics();
+        if !is_past_first(before.snapshot) {
+            self.raft.trigger().snapshot().await?;
+            metrics.wait_for(|now| is_past_first(now.snapshot)).await?;
+        }
+        let last = before.last_log_index.unwrap_or(0);
+        self.raft.trigger().purge_log(last).await?;
+        metrics.wait_for(|now| is_past_first(now.purged)).await?;
+        Ok(())
+    }
+}
+
+fn is_past_first(log_id: Option<LogId>) -> bool {
+    log_id.is_some_and(|log_id| log_id.index > 0)
+}

@@ -174,8 +174,11 @@ fn session_by_id_repeats_that_the_topic_was_replaced() {
             let found = &reply.responses[0];
             assert_eq!(found.topic_id, id);
             let code = found.partitions[0].error_code;
-            let expected = [code::INCONSISTENT_TOPIC_ID, code::UNKNOWN_TOPIC_ID];
-            assert!(expected.contains(&code), "epoch {epoch}: {reply:?}");
+            assert_eq!(
+                code,
+                code::INCONSISTENT_TOPIC_ID,
+                "epoch {epoch}: {reply:?}"
+            );
         }
         // Without a session the old id is unknown.
         let reply = connection
@@ -185,6 +188,20 @@ fn session_by_id_repeats_that_the_topic_was_replaced() {
             reply.responses[0].partitions[0].error_code,
             code::UNKNOWN_TOPIC_ID
         );
+    });
+}
+
+#[test]
+fn session_by_id_knows_a_deleted_topic_by_its_name() {
+    for_each_broker(|broker| {
+        let id = create_topic(broker, "session-gone", 1);
+        let mut connection = connect(broker);
+        let opened = connection.call(15, &by_id(id).with_session_epoch(0));
+        let request = none().with_session_id(opened.unwrap().session_id);
+        delete_topic(broker, "session-gone");
+        let reply = connection.call(15, &request.with_session_epoch(1)).unwrap();
+        let error = reply.responses[0].partitions[0].error_code;
+        assert_eq!(error, code::UNKNOWN_TOPIC_OR_PARTITION);
     });
 }
 

@@ -100,13 +100,14 @@ pub struct SessionAnswer {
 impl FetchSessionCache {
     /// Finds out what a request means, and moves its session to the next epoch.
     ///
-    /// `name_of` returns the name of a topic id, for sessions that met the id before the topic.
+    /// `name_of` returns the name of a topic id. A session keeps the first name it learns, which
+    /// tells a topic that was replaced from one that was never known.
     ///
     /// # Errors
     /// [`SessionError`] when the request does not fit its session; the session stays as it was.
     pub fn begin(
         &self,
-        request: SessionRequest,
+        mut request: SessionRequest,
         now_ms: i64,
         name_of: impl Fn(Uuid) -> Option<Arc<str>>,
     ) -> Result<FetchContext, SessionError> {
@@ -117,7 +118,12 @@ impl FetchSessionCache {
                     self.remove(request.session_id);
                 }
                 return Ok(match full {
-                    FetchEpoch::Initial => FetchContext::Full(request.targets),
+                    FetchEpoch::Initial => {
+                        for target in &mut request.targets {
+                            target.resolve_name(&name_of);
+                        }
+                        FetchContext::Full(request.targets)
+                    }
                     _ => FetchContext::Sessionless(request.targets),
                 });
             }

@@ -43,6 +43,15 @@ pub struct FetchTarget {
     pub log_start_offset: i64,
 }
 
+impl FetchTarget {
+    /// Looks up the name of a topic given by id, unless it has one.
+    pub(super) fn resolve_name(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
+        if let (None, TopicRef::Id(id)) = (&self.topic_name, &self.key.topic) {
+            self.topic_name = name_of(*id);
+        }
+    }
+}
+
 /// What a response says of one partition, as far as a session looks at it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionResult {
@@ -158,11 +167,7 @@ impl FetchSession {
     /// Gives names to topics that were not known yet when the session was made.
     pub fn resolve_names(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
         for remembered in self.partitions.values_mut() {
-            if let (None, TopicRef::Id(id)) =
-                (&remembered.target.topic_name, &remembered.target.key.topic)
-            {
-                remembered.target.topic_name = name_of(*id);
-            }
+            remembered.target.resolve_name(&name_of);
         }
     }
 

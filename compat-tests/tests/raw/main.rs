@@ -3,6 +3,7 @@
 //! One file a subject. A test is one expectation, verified on Apache Kafka by running it there too;
 //! see the crate's documentation for `BROKER`, which chooses the broker.
 
+mod acls;
 mod bad_input;
 mod compare;
 mod connections;

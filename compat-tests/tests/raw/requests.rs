@@ -60,6 +60,10 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
                     .with_include_authorized_operations(version >= 3),
             ),
         )],
+        ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => vec![(
+            "no authorizer",
+            crate::acls::request(key, crate::acls::READ),
+        )],
         ApiKey::ListGroups => list_groups(version),
         ApiKey::ApiVersions => api_versions(version),
         ApiKey::InitProducerId => init_producer_id(version),

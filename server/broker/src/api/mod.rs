@@ -5,6 +5,7 @@
 //! of the broker (`from_broker.rs` lists them), the [`RequestContext`] and the decoded request.
 
 // The families.
+mod acls;
 mod cluster;
 mod configs;
 mod controller;

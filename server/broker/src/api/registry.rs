@@ -9,7 +9,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
 
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
-use super::{api_versions, cluster, configs, controller, envelope, groups, records, topics};
+use super::{acls, api_versions, cluster, configs, controller, envelope, groups, records, topics};
 use crate::node::Broker;
 
 const FAMILIES: &[&[ApiEntry]] = &[
@@ -17,6 +17,7 @@ const FAMILIES: &[&[ApiEntry]] = &[
     groups::APIS,
     topics::APIS,
     configs::APIS,
+    acls::APIS,
     cluster::APIS,
     controller::APIS,
     PROTOCOL,

@@ -1,10 +1,11 @@
 //! Topics that are made because somebody asks for them: `auto.create.topics.enable`, and Kafka's internal topics.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig};
-use highwater_host::task;
+use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use kafka_protocol::ResponseError;
@@ -13,12 +14,18 @@ use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::{CreateTopicsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
 use super::controller_channel::{ChannelError, ControllerChannel};
 use super::internal_topics::ClusterSize;
 
 /// How long the controller may take, as in Kafka.
 const TIMEOUT_MS: i32 = 30_000;
+
+/// How long a creation is waited for. It counts from the creation's start, so that a controller that is away does not
+/// delay every request.
+const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// A topic as it is made without being described: Kafka's internal ones by their own settings, others by the defaults
 /// of this broker.
@@ -72,7 +79,16 @@ pub struct AutoTopicCreation {
     channel: ControllerChannel,
     config: Arc<DynamicConfig>,
     cluster: Option<ClusterSize>,
-    in_flight: Arc<Mutex<HashSet<String>>>,
+    metadata: Option<Arc<MetadataPublisher>>,
+    in_flight: Arc<Mutex<HashMap<String, InFlight>>>,
+}
+
+/// A creation that has begun.
+#[derive(Debug, Clone)]
+struct InFlight {
+    /// Closed when the creation has ended.
+    ended: watch::Receiver<()>,
+    deadline: Instant,
 }
 
 impl AutoTopicCreation {
@@ -82,45 +98,80 @@ impl AutoTopicCreation {
             channel,
             config,
             cluster: None,
+            metadata: None,
             in_flight: Arc::default(),
         }
     }
 
-    /// Lets the brokers in `metadata` decide the replication factor of internal topics where none is configured.
+    /// Lets the brokers in `metadata` decide the replication factor of internal topics where none is configured, and
+    /// has a creation last until its topic is there.
     pub fn in_cluster(mut self, metadata: Arc<MetadataPublisher>) -> Self {
+        self.metadata = Some(Arc::clone(&metadata));
         self.cluster = Some(ClusterSize::new(metadata));
         self
     }
 
     /// Begins to make topics and does not wait; those that are being made already are left out. Failures are logged.
     pub fn create_in_background(&self, names: &[&str]) {
-        let new: Vec<String> = {
-            let mut in_flight = self.in_flight.lock();
-            names
-                .iter()
-                .filter(|name| in_flight.insert((**name).to_owned()))
-                .map(|name| (*name).to_owned())
-                .collect()
-        };
-        if new.is_empty() {
-            return;
+        self.begin(names);
+    }
+
+    /// Begins as [`create_in_background`](Self::create_in_background), at once. The future completes when each topic is
+    /// in this node's metadata, was refused, or takes too long.
+    pub fn create_and_wait(&self, names: &[&str]) -> impl Future<Output = ()> + use<> {
+        let creations = self.begin(names);
+        async move {
+            for mut creation in creations {
+                // The caller finds the outcome in the metadata.
+                let _ = timeout_at(creation.deadline, creation.ended.changed()).await;
+            }
         }
-        let creation = self.clone();
-        task::spawn(async move {
-            let created = creation.create(&new).await;
-            {
-                let mut in_flight = creation.in_flight.lock();
-                for name in &new {
-                    in_flight.remove(name);
-                }
-            }
-            match created {
-                Ok(results) => results.iter().for_each(log_result),
-                Err(error) => {
-                    tracing::warn!(topics = ?new, %error, "automatic topic creation failed")
-                }
-            }
+    }
+
+    fn begin(&self, names: &[&str]) -> Vec<InFlight> {
+        let (running, ended) = watch::channel(());
+        let deadline = clock::now() + MAX_WAIT;
+        let own = InFlight { ended, deadline };
+        let (mut new, mut creations) = (Vec::new(), Vec::new());
+        let mut in_flight = self.in_flight.lock();
+        for &name in names {
+            let creation = in_flight.entry(name.to_owned()).or_insert_with(|| {
+                new.push(name.to_owned());
+                own.clone()
+            });
+            creations.push(creation.clone());
+        }
+        drop(in_flight);
+        if !new.is_empty() {
+            let this = self.clone();
+            task::spawn(async move {
+                this.complete(&new, deadline).await;
+                drop(running);
+            });
+        }
+        creations
+    }
+
+    async fn complete(&self, names: &[String], deadline: Instant) {
+        let mut results = self.create(names).await.unwrap_or_else(|error| {
+            tracing::warn!(topics = ?names, %error, "automatic topic creation failed");
+            Vec::new()
         });
+        results.iter().for_each(log_result);
+        results.retain(|result| refusal(result).is_none());
+        if let Some(metadata) = &self.metadata {
+            // The controller's answer can overtake its records. A topic that is deleted at once may never be seen.
+            let arrived = metadata.wait_for(|image| {
+                results
+                    .iter()
+                    .all(|topic| image.topic(&topic.name).is_some())
+            });
+            let _ = timeout_at(deadline, arrived).await;
+        }
+        let mut in_flight = self.in_flight.lock();
+        for name in names {
+            in_flight.remove(name);
+        }
     }
 
     /// Makes a topic and waits until it is there, or was there already.

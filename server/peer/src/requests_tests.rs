@@ -10,7 +10,7 @@ use highwater_client::fake_node::{FakeNode, Received};
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_network::NetworkMetrics;
-use highwater_replication::cluster::records::{Endpoint, FeatureRange};
+use highwater_replication::cluster::records::{Endpoint, FeatureRange, TopicRecord};
 use highwater_replication::cluster::registration::{
     ControllerRegistrationRequest as Registration, register_controller,
 };
@@ -147,6 +147,51 @@ async fn topics_on_demand_are_described_by_this_broker() {
     topics.ensure("there").await.unwrap();
     let refused = topics.ensure("bad name").await.unwrap_err();
     assert!(matches!(refused, AutoTopicError::Refused(_)), "{refused}");
+}
+
+#[tokio::test]
+async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever() {
+    let requests = Arc::new(AtomicI64::new(0));
+    let counted = Arc::clone(&requests);
+    let fixture = fixture(move |received| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        let name = received.body::<CreateTopicsRequest>().topics.remove(0).name;
+        let result = CreatableTopicResult::default().with_name(name);
+        received.answer(&CreateTopicsResponse::default().with_topics(vec![result]))
+    })
+    .await;
+    // Connects while the clock still runs.
+    let publisher = fixture.handle.publisher();
+    let topics =
+        AutoTopicCreation::new(fixture.channel.clone(), config()).in_cluster(Arc::clone(publisher));
+    topics.ensure("first").await.unwrap();
+
+    // A paused clock does not jump while a blocking task runs.
+    tokio::time::pause();
+    let (hold_clock, held) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || held.recv());
+    let waiting =
+        ["orders", "orders", "lost"].map(|name| tokio::spawn(topics.create_and_wait(&[name])));
+    while requests.load(Ordering::Relaxed) < 3 {
+        tokio::task::yield_now().await;
+    }
+    // Answers come in order, so those before this one are in.
+    topics.ensure("last").await.unwrap();
+    assert!(!waiting.iter().any(|task| task.is_finished()));
+    assert_eq!(requests.load(Ordering::Relaxed), 4);
+
+    let record = TopicRecord {
+        name: "orders".to_owned(),
+        topic_id: Uuid::from_u128(7),
+    };
+    let (image, delta) = publisher.image().apply(&[record.into()], 0, 1).unwrap();
+    publisher.publish(&Arc::new(image), &delta);
+    let [first, second, lost] = waiting;
+    first.await.unwrap();
+    second.await.unwrap();
+    assert!(!lost.is_finished());
+    drop(hold_clock);
+    lost.await.unwrap();
 }
 
 #[tokio::test]

@@ -44,11 +44,14 @@ fn metadata_creates_only_when_allowed() {
         for _ in 0..3 {
             assert_eq!(ask(&mut connection, "topics-forbidden", false), unknown);
         }
-        assert_eq!(
-            ask(&mut connection, "topics-auto", true),
-            unknown,
-            "the first answer"
-        );
+        let asked = std::time::Instant::now();
+        let first = ask(&mut connection, "topics-auto", true);
+        if broker.kind() == compat_tests::broker::BrokerKind::ApacheKafka {
+            assert_eq!(first, unknown);
+        } else if asked.elapsed() < Duration::from_secs(2) {
+            // Highwater waits that long for the topic.
+            assert_eq!(first, code::NONE);
+        }
         eventually(Duration::from_secs(10), "the topic is created", || {
             (ask(&mut connection, "topics-auto", true) == code::NONE).then_some(())
         });
@@ -86,7 +89,7 @@ fn too_few_brokers_for_automatic_creation_fail_that_topic_alone() {
             (ask()[0] == code::NONE).then_some(())
         });
         for _ in 0..3 {
-            // Creation goes on behind the answer: it never says what is wrong with it.
+            // The answer never says why the creation failed.
             assert_eq!(ask(), [code::NONE, code::UNKNOWN_TOPIC_OR_PARTITION]);
         }
     });

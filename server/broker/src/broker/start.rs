@@ -350,6 +350,7 @@ fn broker(
             config: Arc::clone(&config),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),
+            stop: stop.clone(),
         }),
         controller: Arc::new(ControllerPart {
             controller: controller.clone(),

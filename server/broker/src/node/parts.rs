@@ -33,6 +33,7 @@ pub(crate) struct ClusterPart {
     pub(crate) config: Arc<DynamicConfig>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,
+    pub(crate) stop: StopFlag,
 }
 
 /// For the APIs that brokers and other controllers call on a controller.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
-use highwater_wire::{CloseReason, Reply};
+use highwater_wire::{CloseReason, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
@@ -30,18 +30,66 @@ const BY_ID_FROM: i16 = 12;
 const TOP_LEVEL_ERROR_FROM: i16 = 13;
 const CLUSTER_OPERATIONS_VERSIONS: std::ops::RangeInclusive<i16> = 8..=10;
 
-/// Handles a Metadata request.
-pub(super) fn handle(part: &ClusterPart, ctx: &RequestContext, request: MetadataRequest) -> Reply {
+/// Handles a Metadata request. One that has topics created waits for them, where Apache Kafka answers that they are
+/// unknown: some clients give up on that.
+pub(super) fn handle(
+    part: &Arc<ClusterPart>,
+    ctx: &RequestContext,
+    request: MetadataRequest,
+) -> Reply {
     if ctx.api_version < NULL_IS_ALL_FROM && request.topics.is_none() {
         return Reply::Close(CloseReason::MalformedRequest);
     }
     if let Some(error) = invalid_request(ctx.api_version, &request) {
         return refuse(ctx, &request, error);
     }
+    let response = describe(part, ctx, &request);
+    let unknown = response
+        .topics
+        .iter()
+        .filter(|topic| topic.error_code == ResponseError::UnknownTopicOrPartition.code());
+    let unknown: Vec<&str> = unknown
+        .filter_map(|topic| Some(topic.name.as_ref()?.as_str()))
+        .collect();
+    // Versions below 4 cannot say that they do not want it; the field is true for them.
+    if unknown.is_empty()
+        || !request.allow_auto_topic_creation
+        || !part.config.current().auto_create_topics_enable
+    {
+        return answer(ctx, &response).into();
+    }
+    let created = part.auto_topics.create_and_wait(&unknown);
+    let (part, ctx) = (Arc::clone(part), ctx.clone());
+    Reply::Parked(Box::pin(async move {
+        part.stop.until_set(created).await;
+        answer(&ctx, &describe(&part, &ctx, &request))
+    }))
+}
+
+/// Counts the errors of the response that is sent, and encodes it.
+fn answer(ctx: &RequestContext, response: &MetadataResponse) -> ResponseBody {
+    for topic in &response.topics {
+        let codes = topic
+            .partitions
+            .iter()
+            .map(|partition| partition.error_code);
+        codes
+            .chain([topic.error_code])
+            .filter(|code| *code != 0)
+            .filter_map(ResponseError::try_from_code)
+            .for_each(|error| ctx.count_error(error));
+    }
+    ctx.encode(response)
+}
+
+fn describe(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    request: &MetadataRequest,
+) -> MetadataResponse {
     let image = part.controller.image();
     let nodes = nodes(&part.controller, ctx, &image, false);
     let view = View {
-        part,
         ctx,
         reachable: reachable(&nodes),
         image: &image,
@@ -55,7 +103,7 @@ pub(super) fn handle(part: &ClusterPart, ctx: &RequestContext, request: Metadata
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_nil()) => {
             view.topics_by_id(topics)
         }
-        Some(topics) => view.topics_by_name(topics, request.allow_auto_topic_creation),
+        Some(topics) => view.topics_by_name(topics),
     };
     let brokers = nodes.into_iter().map(|node| {
         MetadataResponseBroker::default()
@@ -74,7 +122,7 @@ pub(super) fn handle(part: &ClusterPart, ctx: &RequestContext, request: Metadata
     {
         response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
     }
-    ctx.encode(&response).into()
+    response
 }
 
 /// What is wrong with the request as a whole.
@@ -113,7 +161,6 @@ fn refuse(ctx: &RequestContext, request: &MetadataRequest, error: ResponseError)
 
 /// The image as one client sees it.
 struct View<'a> {
-    part: &'a ClusterPart,
     ctx: &'a RequestContext,
     image: &'a Arc<ClusterImage>,
     /// Brokers that this client can reach.
@@ -133,7 +180,6 @@ impl View<'_> {
             match self.image.topic_by_id(TopicId(id)) {
                 Some(topic) => known.push(self.topic(topic)),
                 None => {
-                    self.ctx.count_error(ResponseError::UnknownTopicId);
                     let topic = MetadataResponseTopic::default()
                         .with_name(None)
                         .with_topic_id(id);
@@ -145,17 +191,13 @@ impl View<'_> {
         unknown
     }
 
-    fn topics_by_name(
-        &self,
-        topics: &[MetadataRequestTopic],
-        may_create: bool,
-    ) -> Vec<MetadataResponseTopic> {
+    fn topics_by_name(&self, topics: &[MetadataRequestTopic]) -> Vec<MetadataResponseTopic> {
         let mut asked = HashSet::new();
         let names = topics
             .iter()
             .filter_map(|topic| topic.name.as_ref())
             .filter(|name| asked.insert(name.as_str()));
-        let (mut known, mut absent, mut to_create) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut known, mut absent) = (Vec::new(), Vec::new());
         for name in names {
             if let Some(topic) = self.image.topic(name) {
                 known.push(self.topic(topic));
@@ -163,23 +205,15 @@ impl View<'_> {
             }
             let error = match topic_name::validate(name) {
                 Err(_) => ResponseError::InvalidTopicException,
-                Ok(()) => {
-                    to_create.push(name.as_str());
-                    ResponseError::UnknownTopicOrPartition
-                }
+                Ok(()) => ResponseError::UnknownTopicOrPartition,
             };
             absent.push(self.absent_topic(name, error));
-        }
-        // Versions below 4 cannot say that they do not want it; the field is true for them.
-        if may_create && self.part.config.current().auto_create_topics_enable {
-            self.part.auto_topics.create_in_background(&to_create);
         }
         known.append(&mut absent);
         known
     }
 
     fn absent_topic(&self, name: &TopicName, error: ResponseError) -> MetadataResponseTopic {
-        self.ctx.count_error(error);
         let topic = MetadataResponseTopic::default()
             .with_error_code(error.code())
             .with_name(Some(name.clone()))
@@ -231,9 +265,6 @@ impl View<'_> {
             if replicas.len() + isr.len() < all && error.is_none() {
                 error = Some(ResponseError::ReplicaNotAvailable);
             }
-        }
-        if let Some(error) = error {
-            self.ctx.count_error(error);
         }
         MetadataResponsePartition::default()
             .with_error_code(error.map_or(0, |error| error.code()))

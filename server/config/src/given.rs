@@ -23,11 +23,22 @@ impl Given {
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
         let environment: BTreeMap<String, String> = environment.into_iter().collect();
+        let entries = environment_properties(environment.clone());
+        Self::read_with(file, entries, overrides, &environment)
+    }
+
+    /// As [`read`](Self::read), with `entries` over the file; the environment serves only config providers.
+    pub(crate) fn read_with(
+        file: Option<&Path>,
+        entries: Vec<(String, String)>,
+        overrides: &[String],
+        environment: &BTreeMap<String, String>,
+    ) -> Result<Self, ConfigError> {
         let mut properties = file
             .map(read_properties_file)
             .transpose()?
             .unwrap_or_default();
-        for (key, value) in environment_properties(environment.clone()) {
+        for (key, value) in entries {
             properties.push(Property::new(key, value));
         }
         for text in overrides {

@@ -82,6 +82,20 @@ impl StaticConfig {
         Self::checked(in_container(given.entries()), given)
     }
 
+    /// As [`StaticConfig::load`], but variables set no keys: only config providers see them.
+    ///
+    /// # Errors
+    /// As [`StaticConfig::load`].
+    pub fn load_file(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (String, String)>,
+        overrides: &[String],
+    ) -> Result<Self, ConfigError> {
+        let environment = environment.into_iter().collect();
+        let given = Given::read_with(file, Vec::new(), overrides, &environment)?;
+        Self::checked(given.entries(), given)
+    }
+
     /// A configuration of these entries, checked as [`StaticConfig::load`] does.
     ///
     /// # Errors

@@ -49,8 +49,6 @@ impl SettingsArguments {
         &self,
         variables: impl Iterator<Item = (OsString, OsString)>,
     ) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>)> {
-        let variables =
-            variables.filter(|(name, _)| !(self.without_variables && is_config_variable(name)));
         let variables = text_variables(variables)?;
         let mut file = self.file.clone();
         if self.container && file.is_none() {
@@ -58,6 +56,7 @@ impl SettingsArguments {
         }
         let load = match self.container {
             true => StaticConfig::load_in_container,
+            false if self.without_variables => StaticConfig::load_file,
             false => StaticConfig::load,
         };
         let loaded = load(file.as_deref(), variables.clone(), &self.overrides).and_then(|config| {
@@ -95,7 +94,7 @@ impl SettingsArguments {
             .iter()
             .filter(sets_key)
             .min_by_key(|(name, _)| name.len())?;
-        (!is_overridden).then(|| variable.0.clone())
+        (!is_overridden && !self.without_variables).then(|| variable.0.clone())
     }
 }
 

@@ -158,6 +158,18 @@ fn any_text_is_a_cluster_id() {
 }
 
 #[test]
+fn a_config_provider_sees_the_variables_that_set_no_keys() {
+    let kafka = Installation::new();
+    kafka.set("config.providers=env");
+    kafka.set(
+        "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+    );
+    kafka.set("'log.dirs=${env:KAFKA_DATA}'");
+    let told = kafka.exits(1, &format!("KAFKA_DATA=there {INFO}"));
+    assert_eq!(told, "Found problem:\n  there does not exist\n\n");
+}
+
+#[test]
 fn a_refused_format_writes_nothing() {
     let kafka = Installation::new();
     let refused = |options: &str, expected: &str| {
@@ -268,6 +280,8 @@ fn features_and_endpoints_are_described_and_changed() {
     );
     assert_eq!(cluster(0, "list-endpoints"), expected);
     assert!(cluster(0, "api-versions").contains("\n\tProduce(0): 0 to "));
+    let served = kafka.exits(0, "bin/kafka-cluster.sh api-versions -C $CONTROLLER");
+    assert!(served.contains("\tEnvelope(58): 0 [usable: 0]"), "{served}");
     assert!(cluster(1, "unregister -i 7").contains("BrokerIdNotRegisteredException"));
     assert!(cluster(0, "unregister-controller -i 7").contains("does not support"));
     assert_eq!(

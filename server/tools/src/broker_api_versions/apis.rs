@@ -86,3 +86,19 @@ pub(super) const APIS: &[Api] = &[
     (93, "StreamsGroupTopologyDescriptionUpdate", 0, 0),
     (94, "UnregisterController", 0, 0),
 ];
+
+/// Those of controllers alone, which are listed only where they are served.
+pub(super) const CONTROLLER_APIS: &[Api] = &[
+    (52, "Vote", 0, 2),
+    (53, "BeginQuorumEpoch", 0, 1),
+    (54, "EndQuorumEpoch", 0, 1),
+    (56, "AlterPartition", 2, 3),
+    (58, "Envelope", 0, 0),
+    (59, "FetchSnapshot", 0, 1),
+    (62, "BrokerRegistration", 0, 4),
+    (63, "BrokerHeartbeat", 0, 2),
+    (67, "AllocateProducerIds", 0, 0),
+    (70, "ControllerRegistration", 0, 0),
+    (73, "AssignReplicasToDirs", 0, 0),
+    (82, "UpdateRaftVoter", 0, 0),
+];

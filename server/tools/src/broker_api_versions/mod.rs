@@ -11,7 +11,7 @@ use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use self::apis::APIS;
+use self::apis::{APIS, CONTROLLER_APIS};
 use crate::cluster_options::ClusterOptions;
 use crate::error::ToolError;
 
@@ -68,9 +68,15 @@ fn versions(answer: &ApiVersionsResponse) -> String {
     let served: BTreeMap<_, _> = served
         .map(|api| (api.api_key, (api.min_version, api.max_version)))
         .collect();
-    let known = APIS.iter().map(|&(key, name, min, max)| {
-        (key, line(key, name, served.get(&key).copied(), (min, max)))
-    });
+    let of_controller = CONTROLLER_APIS
+        .iter()
+        .filter(|api| served.contains_key(&api.0));
+    let known = APIS
+        .iter()
+        .chain(of_controller)
+        .map(|&(key, name, min, max)| {
+            (key, line(key, name, served.get(&key).copied(), (min, max)))
+        });
     let mut lines: BTreeMap<_, _> = known.collect();
     for (&key, &range) in &served {
         let unknown = || format!("UNKNOWN({key}): {}", range_text(range));

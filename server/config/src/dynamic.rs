@@ -13,9 +13,7 @@ use crate::key::{Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
 use crate::providers::CONFIG_PROVIDERS;
-use crate::reconfiguration::{
-    LISTENER_KEYS, check_listeners, check_thread_counts, without_listeners,
-};
+use crate::reconfiguration::{LISTENER_KEYS, check_listeners, without_listeners};
 use crate::static_config::StaticConfig;
 
 /// Whom a change at run time concerns.
@@ -145,7 +143,7 @@ impl DynamicConfig {
             .map_err(|error| error.to_string())
     }
 
-    /// Judges a change that concerns this node by the listeners and thread counts that it runs with. `entries` replaces
+    /// Judges a change that concerns this node by the listeners that it runs with. `entries` replaces
     /// `all_brokers` or `this_broker`, as `scope` says.
     ///
     /// # Errors
@@ -161,7 +159,7 @@ impl DynamicConfig {
         let old_this = usable(this_broker, DynamicScope::Broker);
         let (all, mut this) = match scope {
             DynamicScope::AllBrokers => (usable(entries, scope), old_this.clone()),
-            DynamicScope::Broker => (old_all.clone(), usable(entries, scope)),
+            DynamicScope::Broker => (old_all, usable(entries, scope)),
         };
         // Stored listeners that no longer fit the file must not block other changes.
         if LISTENER_KEYS
@@ -170,10 +168,8 @@ impl DynamicConfig {
         {
             this = without_listeners(this);
         }
-        let base = self.base.entries();
-        let before = Layers(vec![&old_this, &old_all, base]);
         self.build(&all, &this)
-            .and_then(|_| check_thread_counts(&before, &Layers(vec![&this, &all, base])))
+            .map(drop)
             .map_err(|error| error.to_string())
     }
 

@@ -8,33 +8,6 @@ use crate::listeners::ListenerConfig;
 /// The keys that open and close listeners.
 pub const LISTENER_KEYS: [&str; 2] = ["listeners", "listener.security.protocol.map"];
 
-const THREAD_COUNTS: [&str; 6] = [
-    "background.threads",
-    "log.cleaner.threads",
-    "num.io.threads",
-    "num.network.threads",
-    "num.recovery.threads.per.data.dir",
-    "num.replica.fetchers",
-];
-
-/// As in Kafka, one change at most halves or doubles a number of threads.
-pub(crate) fn check_thread_counts(
-    before: &Layers<'_>,
-    after: &Layers<'_>,
-) -> Result<(), ConfigError> {
-    for key in THREAD_COUNTS {
-        let (old, new): (i64, i64) = (before.get(key)?, after.get(key)?);
-        let (least, most) = ((old / 2).max(1), (old * 2).max(1));
-        if new != old && !(least..=most).contains(&new) {
-            let expected = format!(
-                "{least} to {most} is expected, between half and double the current value {old}"
-            );
-            return Err(ConfigError::invalid(key, &new.to_string(), expected));
-        }
-    }
-    Ok(())
-}
-
 /// Others know the advertised listeners, the controller's and the one between brokers from the node's registration, so
 /// those stay as `base`, the static entries, has them.
 pub(crate) fn check_listeners(base: &Entries, changed: &BrokerConfig) -> Result<(), ConfigError> {

@@ -66,19 +66,8 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
 }
 
 #[test]
-fn thread_counts_are_at_most_halved_or_doubled() {
-    for key in THREAD_COUNTS {
-        let config = node(&format!("{key}=4"));
-        let accepted: Vec<_> = (0..10)
-            .filter(|count| judge(&config, &format!("{key}={count}")).is_ok())
-            .collect();
-        assert_eq!(accepted, [2, 3, 4, 5, 6, 7, 8], "{key}");
-        let count = |count: i32| entries(&format!("{key}={count}"));
-        assert_eq!(
-            config.validate_for_node(Broker, &count(16), &count(8), &Entries::new()),
-            Ok(())
-        );
-    }
+fn a_thread_count_changes_by_any_step() {
+    assert_eq!(judge(&node(""), "num.replica.fetchers=3"), Ok(()));
     assert_eq!(
         judge(&node(""), "listener.name.plaintext.num.network.threads=4"),
         Ok(())

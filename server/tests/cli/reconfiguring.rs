@@ -110,7 +110,7 @@ fn producers_expire_and_the_cleaner_wakes_as_the_new_values_say() {
 }
 
 #[test]
-fn a_broker_judges_its_own_listeners_and_threads_and_follows_them() {
+fn a_broker_judges_its_own_listeners_and_follows_them() {
     let controller = EmbeddedBroker::start_with(&[
         ("node.id", "9"),
         ("process.roles", "controller"),
@@ -140,7 +140,7 @@ fn a_broker_judges_its_own_listeners_and_threads_and_follows_them() {
     };
     let broker = start();
     let changes = [
-        ["1", "num.replica.fetchers", "1"],
+        ["1", "listeners", "PLAINTEXT://127.0.0.2:0"],
         ["", "min.insync.replicas", "2"],
     ];
     assert_eq!(refused_of(&broker.bootstrap_servers(), &changes), ["1"]);
@@ -148,6 +148,7 @@ fn a_broker_judges_its_own_listeners_and_threads_and_follows_them() {
     until(|| config().topic_defaults.get("min.insync.replicas") == Some(&"2".to_owned()));
     assert_eq!(config().num_replica_fetchers, 4);
     set(&broker, "num.replica.fetchers=8").unwrap();
+    until(|| config().num_replica_fetchers == 8);
 
     let ((_held, first), (_held_too, second)) = (reserve_port(), reserve_port());
     let listen = |address| {

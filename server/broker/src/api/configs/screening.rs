@@ -1,4 +1,4 @@
-//! What a broker checks before it forwards changes: only it knows its own listeners and thread counts.
+//! What a broker checks before it forwards changes: only it knows its own listeners.
 
 use std::time::Duration;
 

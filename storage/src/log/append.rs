@@ -213,8 +213,8 @@ impl Log {
         Ok(())
     }
 
-    /// Writes behind the published end. After an error the file is cut back; if even that fails, the next append
-    /// overwrites what was left, and a stop in between counts as unclean.
+    /// Writes behind the published end. After an error the file is cut back, and once more before the next append,
+    /// roll or close.
     fn write(
         &self,
         writer: &mut Writer,
@@ -228,7 +228,10 @@ impl Log {
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
             self.location().log_dir.note_error(error);
-            writer.tail_is_dirty = active.truncate_unpublished().is_err();
+            writer.tail_is_dirty = true;
+            if let Err(error) = active.truncate_unpublished() {
+                tracing::debug!(topic_partition = %self.topic_partition, %error, "the rest of a failed append stays for now");
+            }
         })
     }
 

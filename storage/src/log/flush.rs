@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 
-use super::Log;
+use super::{Log, Writer};
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::log_config::LogConfig;
@@ -88,6 +88,21 @@ impl Log {
         let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
         self.on_synced(&path, unless_absent(sync()))?;
         self.is_topic_id_synced.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Removes the rest of a failed append for good. No flush comes for a segment without new records, and recovery
+    /// cuts only the last one.
+    pub(super) fn settle_tail(
+        &self,
+        writer: &mut Writer,
+        active: &Segment,
+    ) -> Result<(), StorageError> {
+        if writer.tail_is_dirty {
+            active.truncate_unpublished()?;
+            self.sync(active)?;
+            writer.tail_is_dirty = false;
+        }
         Ok(())
     }
 
@@ -217,10 +232,7 @@ impl Log {
         {
             let mut writer = self.writer.lock();
             let active = self.active_segment()?;
-            if writer.tail_is_dirty {
-                active.truncate_unpublished()?;
-                writer.tail_is_dirty = false;
-            }
+            self.settle_tail(&mut writer, &active)?;
             if let Some(max) = writer.index_builder.max_timestamp() {
                 active.time_index.maybe_append(max);
             }

@@ -115,7 +115,7 @@ struct Writer {
     index_builder: IndexBuilder,
     roll_clock: RollClock,
     producers: ProducerStateManager,
-    /// A failed append may have left bytes behind the published end.
+    /// A failed append may have left bytes behind the published end, in the file or only on disk.
     tail_is_dirty: bool,
     /// Since when appended records wait for `flush.ms`.
     unflushed_since_ms: Option<i64>,

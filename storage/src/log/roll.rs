@@ -47,6 +47,7 @@ impl Log {
         if old.size() == 0 && old.base_offset() == base_offset {
             return Ok(old);
         }
+        self.settle_tail(writer, &old)?;
         let new = Arc::new(Segment::create(&self.location().dir, base_offset, config)?);
         if let Some(max) = writer.index_builder.max_timestamp() {
             old.time_index.maybe_append(max);

@@ -190,6 +190,12 @@ impl Segment {
         self.log
             .set_len(u64::from(size))
             .map_err(|error| StorageError::io("cut", self.path(), error))?;
+        // Otherwise a power cut could bring the tail back when later segments follow it.
+        self.log
+            .sync()
+            .map_err(|(SyncError::NotTried(error) | SyncError::Failed(error))| {
+                StorageError::io("flush", self.path(), error)
+            })?;
         self.size = AtomicU32::new(size);
         self.appended_from = self.appended_from.min(size);
         *self.max_timestamp.get_mut() = None;

@@ -185,3 +185,37 @@ fn reserved_space_is_there_when_the_disk_is_full() {
     let error = log.reserve_space(100_000).expect_err("the disk is full");
     assert!(error.is_storage_full(), "{error}");
 }
+
+#[test]
+fn the_rest_of_a_refused_append_is_off_the_disk_before_its_segment_ends() {
+    struct Full;
+    impl highwater_host::Host for Full {
+        fn write_vectored_at(
+            &self,
+            _: &std::fs::File,
+            _: &[std::io::IoSlice<'_>],
+            _: u64,
+        ) -> std::io::Result<usize> {
+            Err(std::io::ErrorKind::StorageFull.into())
+        }
+    }
+    let endings: [fn(&Log); 2] = [
+        |log| log.close().expect("closed"),
+        |log| {
+            let config = log.config.load_full();
+            log.roll(&mut log.writer.lock(), &config, NOW_MS)
+                .expect("rolled");
+        },
+    ];
+    for end in endings {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        append(&log, &batch(0, 3)).expect("appended");
+        log.flush().expect("flushed");
+        let full = highwater_host::enter(Arc::new(Full));
+        assert!(is_full(append(&log, &batch(3, 3))));
+        drop(full);
+        let segment = log.active_segment().expect("open").path();
+        assert!(highwater_host::testing::Syncs::during(|| end(&log)).contains(&segment));
+    }
+}

@@ -24,6 +24,8 @@ use crate::story::{self, Kind};
 const INVARIANT: &str = "one history";
 /// Enough to elect a controller and to register with it.
 const SETTLING: Duration = Duration::from_secs(5);
+/// How long a new cluster waits for a voter that is away.
+const ALL_VOTERS_WAIT: Duration = Duration::from_secs(20);
 
 /// Begins with a cluster that was whole and has been stopped.
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
@@ -70,6 +72,9 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     };
     forgetful.iter().for_each(start);
     if rng.u8(..4) != 0 {
+        if is_emptied && intact.iter().any(|node| node.plan.is_controller) {
+            sleep(ALL_VOTERS_WAIT);
+        }
         sleep(SETTLING);
         create_topic(cluster, "early", 1);
         // The second history may be the longer one.

@@ -30,6 +30,10 @@ const HEARTBEATS_IN_LEASE: u32 = 4;
 const LEAVING_LEASES: u32 = 3;
 /// Leases for which a leader that hands over is silent. If nobody takes over, a follower may need its entries.
 const HAND_OVER_LEASES: u32 = 5;
+/// Election timeouts for which a new cluster waits for all its voters, before a majority is enough.
+const ALL_VOTERS_TIMEOUTS: u32 = 20;
+/// The limit of that wait: brokers give up their registration after a minute.
+const MAX_ALL_VOTERS_WAIT: Duration = Duration::from_secs(30);
 
 /// When a leader, or a candidate that this node votes for, was last heard from.
 #[derive(Debug)]
@@ -95,8 +99,8 @@ impl Electorate {
             && has_only_begun(self.store.last_log_id())
     }
 
-    /// Whether a majority is not enough. Empty nodes cannot tell a new cluster from one that they are to join, whose
-    /// only node with data is the one that does not answer.
+    /// Whether a majority is not enough at first. Empty nodes cannot tell a new cluster from one that they are to join,
+    /// whose only node with data is the one that does not answer.
     pub(super) fn needs_all_voters(&self, last_log_id: Option<LogId>) -> bool {
         self.is_first_election(last_log_id) && !self.is_declared_new
     }
@@ -140,6 +144,8 @@ impl ElectionTimer {
         let started = clock::now();
         // A veto holds until the log changes, also if its sender stops.
         let mut vetoed = None;
+        // A node that starts just after the first election gets a veto too, and then the leader's entries.
+        let mut warning_due = None;
         let mut due = self.next_due();
         loop {
             sleep_until(due).await;
@@ -159,13 +165,15 @@ impl ElectionTimer {
             };
             if outcome == PreVote::Vetoed {
                 vetoed = Some(last_log_id);
-                if self.electorate.store.may_lack_entries() {
-                    tracing::warn!(
-                        "this controller has no metadata, but the cluster is not new: waiting for an active controller, \
-                         as is normal for a new one. If a majority of the voters have lost their metadata there will \
-                         be none; {RECOVERY_HINT}"
-                    );
-                }
+                warning_due = Some(clock::now() + self.election_timeout * 3);
+            }
+            if warning_due.take_if(|due| *due <= clock::now()).is_some()
+                && self.electorate.store.may_lack_entries()
+            {
+                tracing::warn!(
+                    "this controller has no metadata, but the cluster is not new: waiting for an active controller. \
+                     If a majority of the voters have lost their metadata there will be none; {RECOVERY_HINT}"
+                );
             }
             if outcome == PreVote::Granted
                 && self.lease_end() <= clock::now()
@@ -224,7 +232,9 @@ impl ElectionTimer {
         started: Instant,
     ) -> PreVote {
         let membership = self.electorate.roster.membership();
-        let needs_all = self.electorate.needs_all_voters(last_log_id);
+        let wait = (self.election_timeout * ALL_VOTERS_TIMEOUTS).min(MAX_ALL_VOTERS_WAIT);
+        let needs_all =
+            self.electorate.needs_all_voters(last_log_id) && clock::now() < started + wait;
         let mut asked = JoinSet::new();
         // Those without a vote have a veto too: this log may be a backup from before they became voters.
         for other in self.electorate.roster.others() {

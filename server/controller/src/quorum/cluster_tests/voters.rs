@@ -50,6 +50,15 @@ fn two_empty_nodes_wait_for_the_one_with_data() {
 }
 
 #[test]
+fn a_new_cluster_starts_without_a_voter_that_stays_away() {
+    let mut cluster = Cluster::stopped(|_| {});
+    cluster.run_with(&[2, 3], THREE);
+    create(&cluster, "a");
+    cluster.run_with(&[1], THREE);
+    assert_quorum(cluster, THREE);
+}
+
+#[test]
 fn metadata_from_before_the_quorums_log_reaches_new_voters() {
     let mut cluster = cluster_of(&[1]);
     cluster.stop_all();

@@ -98,7 +98,8 @@ async fn serve(
         }
     };
     print_ready(&current, &running, &web, &cluster_id, began.elapsed());
-    if arguments.settings.container {
+    // Set-ups written for Kafka's images and start script wait for its lines.
+    if arguments.settings.container || arguments.settings.without_variables {
         print(&container::started_lines(&current));
     }
 

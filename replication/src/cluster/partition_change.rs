@@ -206,6 +206,14 @@ impl<'a> PartitionChangeBuilder<'a> {
             return;
         }
         let stays = |id: &&BrokerId| !self.target_removing.contains(id);
+        // The replica that is about to lead is needed until the others have copied it.
+        if self
+            .begins_anew
+            .or(self.unclean_leader)
+            .is_some_and(|leader| !stays(&&leader))
+        {
+            return;
+        }
         let isr: Vec<BrokerId> = self.target_isr.iter().filter(stays).copied().collect();
         let replicas: Vec<BrokerId> = self.target_replicas.iter().filter(stays).copied().collect();
         let in_sync = |id: &BrokerId| isr.contains(id) || self.rules.is_observer(*id);

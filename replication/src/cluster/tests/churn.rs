@@ -240,6 +240,21 @@ fn live(start: ClusterImage, events: &[Event]) {
     assert_eq!(restored.topic("t"), image.topic("t"));
 }
 
+#[test]
+fn an_unclean_election_does_not_remove_the_replica_that_it_elects() {
+    let events = [
+        Event::Fence(1),
+        Event::Restart(2, false),
+        Event::Reassign(0, 0b10000),
+        Event::Reassign(0, 0b01000),
+        Event::Unregister(3),
+        Event::Elect(ElectionType::Unclean),
+        Event::Restart(4, false),
+        Event::Elect(ElectionType::Unclean),
+    ];
+    live(without_elr(&cluster_of(&[1, 2, 3, 4, 5])), &events);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 

@@ -126,7 +126,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(error) => return called.refuse(&error),
     };
     match command {
-        Command::Start(arguments) => start::start(&arguments),
+        Command::Start(arguments) => start::start(&arguments, || Ok(())),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::Health(arguments) => health::health(&arguments),
         Command::RecoverMetadata(arguments) => recover_metadata::recover_metadata(&arguments),
@@ -140,11 +140,12 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Completions { shell } => print(&completions::script(shell)),
         Command::Tool(tool) => tool.run(),
         Command::NodeScript(script) => {
-            let start = |settings| {
-                start::start(&StartArguments {
+            let start = |settings, on_opened| {
+                let arguments = StartArguments {
                     settings,
                     ..StartArguments::default()
-                })
+                };
+                start::start(&arguments, on_opened)
             };
             script.run(called.script(), start).unwrap_or_else(|error| {
                 // Without the program's name, as Kafka's scripts print it.

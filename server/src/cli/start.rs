@@ -18,16 +18,21 @@ use crate::runtime;
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
 const CLUSTER_ID_VARIABLE: &str = "CLUSTER_ID";
 
-/// Starts the broker, serves until a signal ends it, and returns the exit code.
-pub(super) fn start(arguments: &StartArguments) -> ExitCode {
+/// Starts the broker, serves until a signal ends it, and returns the exit code. `on_opened` is called once the node
+/// has its addresses and directories.
+pub(super) fn start(arguments: &StartArguments, on_opened: fn() -> anyhow::Result<()>) -> ExitCode {
     let began = Instant::now();
-    match run(arguments, began) {
+    match run(arguments, began, on_opened) {
         Ok(code) => code,
         Err(error) => failed(&error),
     }
 }
 
-fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
+fn run(
+    arguments: &StartArguments,
+    began: Instant,
+    on_opened: fn() -> anyhow::Result<()>,
+) -> anyhow::Result<ExitCode> {
     let variable = |name: &str| std::env::var(name).ok();
     logging::begin(arguments, variable).map_err(anyhow::Error::msg)?;
     let (config, notices) = arguments.settings.load(std::env::vars_os())?;
@@ -46,7 +51,13 @@ fn run(arguments: &StartArguments, began: Instant) -> anyhow::Result<ExitCode> {
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
     let runtime = runtime::build()?;
-    let code = runtime.block_on(serve(arguments, config, cluster_id.as_deref(), began))?;
+    let code = runtime.block_on(serve(
+        arguments,
+        config,
+        cluster_id.as_deref(),
+        began,
+        on_opened,
+    ))?;
     runtime.shutdown_background();
     Ok(code)
 }
@@ -64,6 +75,7 @@ async fn serve(
     config: Arc<DynamicConfig>,
     cluster_id: Option<&str>,
     began: Instant,
+    on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
     let mut signals = StopSignals::listen()?;
     if arguments.until_stdin_closes {
@@ -80,6 +92,7 @@ async fn serve(
     for dir in &dirs.formatted {
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
+    on_opened()?;
     let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.
     let cancelled = async {

@@ -206,6 +206,20 @@ fn a_directory_is_added_beside_a_formatted_one() {
 }
 
 #[test]
+fn a_daemon_starts_right_after_a_stop_and_not_beside_another() {
+    let kafka = Installation::new();
+    let start = format!("{START} -daemon server.properties");
+    kafka.exits(0, &start);
+    let refused = kafka.exits(1, &start);
+    assert!(refused.contains("the daemon has ended"), "{refused}");
+    kafka.exits(0, &format!("{STOP} && {start}"));
+    kafka.exits(0, "bin/kafka-topics.sh --bootstrap-server $BROKER --list");
+    kafka.exits(0, STOP);
+    let printed = kafka.exits(0, "cat logs/kafkaServer.out");
+    assert_eq!(printed.matches("Kafka Server started").count(), 1);
+}
+
+#[test]
 fn only_selected_nodes_that_hold_their_pid_file_are_stopped() {
     let kafka = Installation::new();
     let mut node = kafka.start();
@@ -216,7 +230,10 @@ fn only_selected_nodes_that_hold_their_pid_file_are_stopped() {
     assert_eq!(node.wait().0.code(), Some(0));
 
     let mut node = kafka.start();
-    kafka.exits(0, &format!("SIGNAL=9 {STOP} --node-id=1"));
+    kafka.exits(
+        0,
+        &format!("cp pids/*.pid left && SIGNAL=9 {STOP} --node-id=1"),
+    );
     assert_eq!(node.wait().0.signal(), Some(9));
 
     // As if a node that was started in another way had got the pid of the killed one.
@@ -226,7 +243,7 @@ fn only_selected_nodes_that_hold_their_pid_file_are_stopped() {
     let pid = other.pid();
     kafka.exits(
         0,
-        &format!("mv pids/*.pid pids/{pid}-a.pid && echo {pid} > pids/foreign.pid"),
+        &format!("mv left pids/{pid}-a.pid && echo {pid} > pids/foreign.pid"),
     );
     kafka.exits(1, &format!("SIGNAL=KILL {STOP}"));
     assert_eq!(kafka.exits(0, "ls pids"), "foreign.pid\n");

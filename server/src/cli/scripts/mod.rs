@@ -34,7 +34,7 @@ impl NodeScript {
     pub(super) fn run(
         self,
         called_as: Option<&Path>,
-        start: impl FnOnce(SettingsArguments) -> ExitCode,
+        start: impl FnOnce(SettingsArguments, fn() -> anyhow::Result<()>) -> ExitCode,
     ) -> anyhow::Result<ExitCode> {
         match self {
             Self::Storage(command) => storage::run(command, &mut io::stdout()),

@@ -36,7 +36,7 @@ pub(crate) struct ServerStartArguments {
 pub(super) fn run(
     arguments: &ServerStartArguments,
     called_as: Option<&Path>,
-    start: impl FnOnce(SettingsArguments) -> ExitCode,
+    start: impl FnOnce(SettingsArguments, fn() -> anyhow::Result<()>) -> ExitCode,
 ) -> anyhow::Result<ExitCode> {
     let settings =
         SettingsArguments::of_script(arguments.file.clone(), arguments.overrides.clone());
@@ -64,20 +64,29 @@ pub(super) fn run(
             None
         }
     };
-    if arguments.detached {
-        rustix::process::setsid().context("cannot leave the terminal")?;
-        rustix::io::write(io::stdin(), &[0]).context("cannot report to the parent")?;
+    if !arguments.detached {
+        return Ok(start(settings, || Ok(())));
     }
-    Ok(start(settings))
+    rustix::process::setsid().context("cannot leave the terminal")?;
+    Ok(start(settings, report_to_parent))
 }
 
-/// Returns when the daemon can be stopped. Readiness is not waited for: it may need nodes that are started next.
+fn report_to_parent() -> anyhow::Result<()> {
+    // Only now: after a refused start, the output is still that of the node that runs.
+    if rustix::fs::fstat(io::stdout())?.st_size > 0 {
+        rustix::fs::ftruncate(io::stdout(), 0).context("cannot empty kafkaServer.out")?;
+    }
+    rustix::io::write(io::stdin(), &[0]).context("cannot report to the parent")?;
+    Ok(())
+}
+
+/// Returns when the daemon has its addresses and directories. Readiness may need nodes that are started next.
 fn spawn_daemon(arguments: &ServerStartArguments, log_dir: &Path) -> anyhow::Result<()> {
     let log = log_dir.join("server.log");
     let open = || {
         fs::create_dir_all(log_dir)?;
-        let stderr = File::options().create(true).append(true).open(&log)?;
-        io::Result::Ok((File::create(log_dir.join("kafkaServer.out"))?, stderr))
+        let append = |path: &Path| File::options().create(true).append(true).open(path);
+        io::Result::Ok((append(&log_dir.join("kafkaServer.out"))?, append(&log)?))
     };
     let (stdout, stderr) = open().with_context(|| {
         let dir = log_dir.display();

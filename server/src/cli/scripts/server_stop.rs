@@ -1,7 +1,9 @@
-//! `kafka-server-stop.sh`: signals nodes and, like Kafka's, does not wait for them.
+//! `kafka-server-stop.sh`: signals nodes and waits for their end. Kafka's does not wait, but no start of a JVM
+//! comes early enough to find the directories still locked.
 
 use std::io::Write;
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
@@ -9,6 +11,10 @@ use rustix::io::Errno;
 use rustix::process::{Signal, kill_process};
 
 use super::pid_file::{Node, PidDir};
+
+const MAX_WAIT: Duration = Duration::from_secs(30);
+/// No portable call waits for a process that is not a child.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Args)]
 #[command(after_help = "The variable SIGNAL names the signal [default: TERM].")]
@@ -60,16 +66,29 @@ pub(super) fn run(
             "When both node-id and process-role are provided, the value for node-id will take precedence"
         )?;
     }
-    let running = PidDir::open()?.running()?;
+    let dir = PidDir::open()?;
+    let mut running = dir.running()?;
     if running.is_empty() {
         writeln!(out, "No kafka server to stop")?;
         return Ok(ExitCode::FAILURE);
     }
-    for (pid, node) in running.iter().filter(|(_, node)| arguments.selects(node)) {
+    running.retain(|(_, node)| arguments.selects(node));
+    for (pid, node) in &running {
         match kill_process(*pid, signal) {
             // It has just stopped.
             Err(Errno::SRCH) => {}
             sent => sent.with_context(|| format!("cannot signal node {}", node.id))?,
+        }
+    }
+    if [Signal::TERM, Signal::INT, Signal::KILL].contains(&signal) {
+        let deadline = Instant::now() + MAX_WAIT;
+        while !running.is_empty() && Instant::now() < deadline {
+            std::thread::sleep(CHECK_INTERVAL);
+            let left = dir.running()?;
+            running.retain(|(pid, _)| left.iter().any(|(other, _)| other == pid));
+        }
+        for (_, node) in running {
+            writeln!(out, "Node {} is still stopping", node.id)?;
         }
     }
     Ok(ExitCode::SUCCESS)

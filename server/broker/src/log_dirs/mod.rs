@@ -97,8 +97,8 @@ pub enum LogDirError {
     },
     /// There are records, but nothing that says which topics they are of.
     #[error(
-        "{partition} holds records, but __cluster_metadata-0, the log that tells the topics, is missing or empty in all \
-         of log.dirs: put it back, or name its directory as metadata.log.dir; to begin anew, use an empty directory",
+        "{partition} holds records, but __cluster_metadata-0, the log that tells the topics, is missing or empty in \
+         metadata.log.dir and log.dirs: put it back, or name its directory as metadata.log.dir; to begin anew, use an empty directory",
         partition = partition.display()
     )]
     MetadataLost {

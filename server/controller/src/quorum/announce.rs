@@ -80,7 +80,8 @@ fn explain(electorate: &Electorate) {
     } else if electorate.needs_all_voters(electorate.store.last_log_id()) {
         tracing::warn!(
             ?voters,
-            "waiting for all voters: a new cluster starts only when each has confirmed that it has no metadata"
+            "waiting for all voters: if the missing ones stay away, a majority of empty nodes starts a new cluster \
+             without them. To join an existing cluster, start its controllers now"
         );
     } else if !listed.is_empty() && listed != voters {
         tracing::warn!(

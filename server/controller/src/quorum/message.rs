@@ -22,6 +22,8 @@ pub(super) const QUORUM_API_VERSION: i16 = 0;
 
 /// The target of a ping to a bootstrap server, whose id is not known.
 pub(super) const ANY_NODE: u64 = u64::MAX;
+/// The end of the refusal of a node with another cluster id.
+pub(super) const OTHER_CLUSTER_HINT: &str = "a new node needs the cluster's id as CLUSTER_ID or from `storage format`, on empty directories";
 
 /// A message, with whom it is from and for: an address may lead to another node than the sender believes.
 #[derive(Serialize, Deserialize)]

@@ -39,6 +39,15 @@ pub(super) fn prepare(
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
     let is_declared_new =
         settings.voters.is_empty() && matches!(initial, Some(InitialControllers::Listed(_)));
+    if store.is_empty()
+        && initial.is_none()
+        && let Some((host, port)) = foreign_bootstrap_server(settings)
+    {
+        tracing::warn!(
+            "this node is a cluster of its own. To join one at {host}:{port}, format empty directories with \
+             --no-initial-controllers"
+        );
+    }
     let first = first_membership(settings, initial, replica.was_lost());
     // Until it has voted or received anything, a node may be given other settings.
     let is_unused = store.may_lack_entries()
@@ -112,6 +121,17 @@ fn first_membership(
         None if settings.is_quorum_of_one() => alone,
         _ => Membership::default(),
     }
+}
+
+/// The only bootstrap server, unless it is plainly this node.
+fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)> {
+    let own = &settings.own;
+    let ([], [server]) = (&settings.voters[..], &settings.bootstrap_servers[..]) else {
+        return None;
+    };
+    let is_own = [0, server.1].contains(&own.port)
+        && ["localhost", "127.0.0.1", &own.host].contains(&server.0.as_str());
+    (!is_own).then_some(server)
 }
 
 fn listed(settings: &QuorumSettings) -> Ids {

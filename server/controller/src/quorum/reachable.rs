@@ -10,6 +10,8 @@ use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use parking_lot::Mutex;
 
+use super::message::OTHER_CLUSTER_HINT;
+
 /// Which controllers answer, so that the log reports it once when it changes. None is known at first. The flag says
 /// whether the last failure was a refusal.
 #[derive(Clone, Default)]
@@ -26,14 +28,20 @@ impl Reachable {
         if let Some(error) = failure {
             // The reason for a refusal is news, also after a silence.
             let is_refused = error.kind() == io::ErrorKind::PermissionDenied;
-            if std::mem::replace(was_refused, is_refused) != is_refused {
+            let has_changed = std::mem::replace(was_refused, is_refused) != is_refused;
+            if has_changed {
                 outage.end();
             }
             let now = clock::now();
             outage.expire(Self::FORGET_AFTER, now);
             let level = outage.on_failure(now);
             drop(outages);
-            log_at!(level, %controller, %error, "controller does not answer");
+            // A controller that is stopping refuses too, which is no reason to warn.
+            if has_changed && is_refused && error.to_string().contains(OTHER_CLUSTER_HINT) {
+                tracing::warn!(%controller, %error, "controller refuses this node");
+            } else {
+                log_at!(level, %controller, %error, "controller does not answer");
+            }
         } else if outage.end() || is_new {
             drop(outages);
             tracing::info!(%controller, "controller answers");

@@ -19,8 +19,8 @@ use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
 use super::member::entry_bytes;
 use super::message::{
-    ANY_NODE, Answer, Envelope, Message, QUORUM_API_VERSION, ResponderInfo, SenderInfo,
-    take_optional,
+    ANY_NODE, Answer, Envelope, Message, OTHER_CLUSTER_HINT, QUORUM_API_VERSION, ResponderInfo,
+    SenderInfo, take_optional,
 };
 use super::reconfigure::Request;
 use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote};
@@ -173,7 +173,7 @@ impl QuorumServer {
     ) -> Answer {
         if *envelope.cluster_id != *self.cluster_id {
             return Answer::Refused(format!(
-                "this is cluster {}, not {}: a new node needs the cluster's id as CLUSTER_ID, on empty directories",
+                "this is cluster {}, not {}: {OTHER_CLUSTER_HINT}",
                 self.cluster_id, envelope.cluster_id
             ));
         }
@@ -246,8 +246,9 @@ impl QuorumServer {
     /// Refuses a message of another history. If its sender leads, this node can never follow, and fails.
     fn refuse_history(&self, envelope: &Envelope, extent: &str) -> Answer {
         let reason = format!(
-            "controller {} has another history than controller {} from {extent} on, as after controllers were emptied or \
-             restored from a backup; {RECOVERY_HINT}",
+            "controller {} has another history than controller {} from {extent} on. If new nodes have started a cluster \
+             of their own, empty them and start them while the old ones run. If controllers were emptied or restored \
+             from a backup, {RECOVERY_HINT}",
             envelope.sender, self.electorate.node
         );
         if matches!(

@@ -12,21 +12,24 @@ import org.testcontainers.utility.DockerImageName;
 
 /** Starts an image with each of Testcontainers' Kafka classes, and prints a record that went through it. */
 public class RoundTrip {
+    /** The library runs its start script as soon as the file exists. With any image, Docker may still be writing it. */
+    static final int ATTEMPTS = 3;
+
     @SuppressWarnings("deprecation")
     public static void main(String[] arguments) throws Exception {
         var image = DockerImageName.parse(arguments[0]);
         try (var kafka = new KafkaContainer(image.asCompatibleSubstituteFor("apache/kafka"))) {
-            kafka.start();
+            kafka.withStartupAttempts(ATTEMPTS).start();
             roundTrip(kafka.getBootstrapServers(), "apache");
             System.out.print(kafka.execInContainer("highwater", "health", "--container").getStdout());
         }
         var confluent = image.asCompatibleSubstituteFor("confluentinc/cp-kafka");
         try (var kafka = new ConfluentKafkaContainer(confluent)) {
-            kafka.start();
+            kafka.withStartupAttempts(ATTEMPTS).start();
             roundTrip(kafka.getBootstrapServers(), "confluent");
         }
         try (var kafka = new org.testcontainers.containers.KafkaContainer(confluent)) {
-            kafka.start();
+            kafka.withStartupAttempts(ATTEMPTS).start();
             roundTrip(kafka.getBootstrapServers(), "deprecated");
         }
     }

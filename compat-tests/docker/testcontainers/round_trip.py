@@ -6,9 +6,20 @@ from confluent_kafka import Consumer, Producer
 from testcontainers.community.kafka import KafkaContainer
 
 
-def round_trip(kafka, value):
+def start(kafka):
     try:
         kafka.start(timeout=60)
+    except (RuntimeError, TimeoutError):
+        # The library runs its start script as soon as the file exists. With any image, it may still be empty.
+        if any(kafka.get_logs()):
+            raise
+        kafka.get_wrapped_container().remove(force=True, v=True)
+        kafka.start(timeout=60)
+
+
+def round_trip(kafka, value):
+    try:
+        start(kafka)
         settings = {"bootstrap.servers": kafka.get_bootstrap_server()}
         producer = Producer(settings)
         producer.produce("greetings", value)

@@ -241,6 +241,14 @@ async fn a_controller_is_registered_with_each_that_does_not_know_it() {
         }
         quorum.set_active_controller(active);
     };
+    let voter = |id| highwater_config::QuorumVoter {
+        id,
+        host: "localhost".to_owned(),
+        port: 9093,
+    };
+    let mut voters = fixture._node.quorum.voter_set().borrow().clone();
+    voters.voters.extend([voter(NODE_ID), voter(NODE_ID + 100)]);
+    fixture._node.quorum.set_voters(voters);
     let registering = tokio::spawn(keep_registered(
         registration.clone(),
         fixture.channel.clone(),

@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 39] = [
+const APIS: [(&str, &str, Option<&str>); 42] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -160,6 +160,9 @@ const APIS: [(&str, &str, Option<&str>); 39] = [
     ("DeleteRecords(21)", "0 to 2", None),
     ("InitProducerId(22)", "0 to 5", None),
     ("OffsetForLeaderEpoch(23)", "2 to 4", None),
+    ("DescribeAcls(29)", "1 to 3", None),
+    ("CreateAcls(30)", "1 to 3", None),
+    ("DeleteAcls(31)", "1 to 3", None),
     ("DescribeConfigs(32)", "1 to 4", None),
     ("AlterConfigs(33)", "0 to 2", None),
     ("AlterReplicaLogDirs(34)", "1 to 2", None),

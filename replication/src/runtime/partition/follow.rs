@@ -96,15 +96,19 @@ impl Partition {
                 self.log.truncate_fully_and_start_at(sent.fetch_offset)?;
             }
             self.maybe_restart_at_batch(records, leader_log_start_offset)?;
+            let follow_log_start = || {
+                follower_log_start_offset(leader_log_start_offset, self.offsets())
+                    .map(|offset| self.log.follow_log_start_offset(offset))
+                    .transpose()
+            };
+            // Also first: after an unclean election, what lies below the leader's start may differ from what it had.
+            follow_log_start()?;
             let appended = self.append_records(sent.leader_epoch, records, now_ms)?;
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
             if next != self.log.high_watermark() {
                 self.log.set_high_watermark(next);
             }
-            if let Some(offset) = follower_log_start_offset(leader_log_start_offset, self.offsets())
-            {
-                self.log.follow_log_start_offset(offset)?;
-            }
+            follow_log_start()?;
             (appended, (next > before).then_some(next))
         };
         if let Some(high_watermark) = moved_to {

@@ -148,3 +148,23 @@ async fn a_high_watermark_beside_a_divergence_is_not_taken() {
     let log = pair.following.partition.log();
     assert_eq!(log.log_start_offset(), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_the_leader_has_deleted_goes_before_its_records_are_appended() {
+    let pair = Pair::new();
+    write(&pair.following, &[(0, 1, 8)]);
+    let partition = &pair.following.partition;
+    partition.log().set_high_watermark(8);
+    pair.following.become_as(leadership(Some(B3), 3, 3, ALL));
+    let sent = FetchPosition {
+        fetch_offset: 8,
+        leader_epoch: LeaderEpoch(3),
+        last_fetched_epoch: Some(LeaderEpoch(1)),
+    };
+    // A refused append shows what happened before it.
+    let mut damaged = batch(8, 3, 1).to_vec();
+    *damaged.last_mut().expect("a batch") ^= 1;
+    let appended = partition.append_as_follower(sent, &damaged.into(), 9, 8, NOW_MS);
+    assert!(appended.is_err());
+    assert_eq!(partition.log().log_start_offset(), 8);
+}

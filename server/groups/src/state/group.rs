@@ -83,6 +83,8 @@ pub struct Group {
     pub(super) pending_joins: BTreeMap<MemberId, i64>,
     /// Members that have not asked for the assignment of this generation yet.
     pub(super) pending_syncs: BTreeSet<MemberId>,
+    /// The assignment of this generation is appended, and not committed yet.
+    pub(super) is_storing_assignment: bool,
     /// How many members support each protocol.
     pub(super) supported_protocols: HashMap<Arc<str>, usize>,
     /// How many members have a JoinGroup parked.
@@ -112,6 +114,7 @@ impl Group {
             static_members: HashMap::new(),
             pending_joins: BTreeMap::new(),
             pending_syncs: BTreeSet::new(),
+            is_storing_assignment: false,
             supported_protocols: HashMap::new(),
             awaiting_join: 0,
             subscribed_topics: None,
@@ -150,6 +153,7 @@ impl Group {
     pub(super) fn transition_to(&mut self, state: GroupState, wall_ms: i64) {
         self.previous_state = Some(self.state);
         self.state = state;
+        self.is_storing_assignment = false;
         self.state_timestamp_ms = Some(wall_ms);
     }
 

@@ -84,7 +84,9 @@ impl Group {
             GroupState::CompletingRebalance => {
                 self.park_sync(step, &request.member_id, token);
                 self.on_sync_received(step, &request.member_id);
-                if self.is_leader(&request.member_id) {
+                // Members get the first assignment. A second one would be what the next coordinator loads.
+                if self.is_leader(&request.member_id) && !self.is_storing_assignment {
+                    self.is_storing_assignment = true;
                     self.append_assignment(step, request.assignments);
                 }
             }

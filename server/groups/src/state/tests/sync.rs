@@ -154,3 +154,19 @@ fn a_second_parked_sync_of_one_member_sends_the_first_away() {
     h.sync("g", "a", 3, &[("b", "B")]);
     assert_eq!(h.synced(second).assignment, "B");
 }
+
+#[test]
+fn a_leader_that_syncs_again_does_not_replace_the_stored_assignment() {
+    let mut h = Harness::without_delay();
+    h.stable("g", &["a", "b"]);
+    h.join(request("g", "a"));
+    h.join(request("g", "b"));
+    h.holds_commits = true;
+    h.sync("g", "a", 3, &[("a", "first")]);
+    let again = h.sync("g", "a", 3, &[("a", "second")]);
+    h.commit();
+    assert_eq!(h.synced(again).assignment, "first");
+    h.restart();
+    let after_restart = h.sync("g", "a", 3, &[]);
+    assert_eq!(h.synced(after_restart).assignment, "first");
+}

@@ -64,10 +64,13 @@ pub(super) fn prepare(
         store.sync_always()?;
     }
     let last = store.last_log_id();
-    store.recover(
-        snapshot.as_ref().and_then(|meta| meta.last_log_id),
-        Entry::new_membership(LogId::default(), first),
-    )?;
+    let in_snapshot = snapshot.as_ref().and_then(|meta| meta.last_log_id);
+    store.recover(in_snapshot, Entry::new_membership(LogId::default(), first))?;
+    // The consensus would count such entries as this node's, in elections too.
+    assert!(
+        is_alone || store.purged() <= in_snapshot.max(store.applied().last_applied),
+        "entries of the quorum's log were purged that no snapshot has"
+    );
     if store.last_log_id() != last {
         membership = newest_membership(store, snapshot.as_ref())?;
     }

@@ -263,6 +263,8 @@ impl PartitionHistory {
             let checkpoints = files::checkpoints(dir, &self.name);
             let flushed_offset = checkpoints
                 .recovery_point
+                // A power cut may undo the rename by which the copy of a move counts.
+                .filter(|_| dir.ends_with(self.name.to_string()))
                 // At or below the first segment it vouches for no record.
                 .filter(|point| files::base_offsets(dir).first() < Some(point))
                 .map_or(0, |point| point.min(tail.end_offset));

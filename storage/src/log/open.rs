@@ -1,7 +1,6 @@
 //! Opening a log: recovers its segments, then makes epochs and producers agree with them.
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::sync::{Arc, OnceLock};
@@ -193,9 +192,10 @@ impl OpenLog {
                 self.truncate_at(segment, damage, &mut later)
             };
             let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
-            if later.front().is_some_and(|next| {
-                self.is_lost_in_crash(&segment, tail.next_offset..next.base_offset())
-            }) {
+            if later
+                .front()
+                .is_some_and(|next| self.is_lost_in_crash(&segment, tail.next_offset, next))
+            {
                 keep_segments(
                     dir,
                     later.drain(..),
@@ -230,14 +230,15 @@ impl OpenLog {
         ))
     }
 
-    /// Whether the offsets in the `gap` after `segment` were written but never flushed. The log must end before them,
+    /// Whether the offsets from `end_offset` up to `next` were written but never flushed. The log must end before them,
     /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
-    fn is_lost_in_crash(&self, segment: &Segment, gap: Range<i64>) -> bool {
+    fn is_lost_in_crash(&self, segment: &Segment, end_offset: i64, next: &Segment) -> bool {
+        let gap = end_offset..next.base_offset();
         let checkpoint = &self.log_dir.recovery_points;
         // A log that a checkpoint lacks is younger than it. Without any checkpoint, only compaction explains an empty
-        // segment, and nothing a gap in the metadata.
+        // segment beside a gap, and nothing a gap in the metadata.
         let is_new = !checkpoint.is_empty()
-            || (segment.size() == 0 && !self.config.cleanup_policy.compact)
+            || (segment.size().min(next.size()) == 0 && !self.config.cleanup_policy.compact)
             || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
         let recovery_point = checkpoint
             .get(&self.topic_partition)

@@ -59,6 +59,16 @@ impl Exposure {
         known.allows_unclean_election |= new.allows_unclean_election;
     }
 
+    /// Some committed records of the topic are left on so few nodes; with 0 they are given up.
+    pub(crate) fn limit_copies(&self, name: &str, copies: usize) {
+        let guarantee = Guarantee {
+            min_insync_replicas: copies.max(1),
+            is_flushed: true,
+            allows_unclean_election: copies == 0,
+        };
+        self.declare_topic(name, guarantee);
+    }
+
     pub(crate) fn on_start(&self, node: i32, now_ms: u64) {
         self.0.lock().starts.insert(node, now_ms);
     }

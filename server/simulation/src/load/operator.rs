@@ -11,7 +11,6 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 use super::client::{Client, Outcome, TIMEOUT_MS, check};
 use super::context::Context;
 use super::topics::OFFSETS_TOPIC;
-use crate::exposure::Guarantee;
 
 /// A partition gets its election when it has no leader at two looks in a row.
 const LOOK_EVERY: Duration = Duration::from_secs(4);
@@ -25,7 +24,7 @@ pub(super) async fn run(context: Arc<Context>) {
         for (topic, index) in &before & &offline {
             // With every broker up, the most complete replica is elected, and nothing more may be lost.
             if !context.is_paused() {
-                allow_loss(&context, topic);
+                context.exposure.limit_copies(topic, 0);
             }
             if request_election(&mut client, Election::Unclean, topic, index)
                 .await
@@ -71,16 +70,6 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
     waiting
 }
 
-fn allow_loss(context: &Context, topic: &str) {
-    // The weakest declaration counts, so this one changes nothing else.
-    let guarantee = Guarantee {
-        min_insync_replicas: usize::MAX,
-        is_flushed: true,
-        allows_unclean_election: true,
-    };
-    context.exposure.declare_topic(topic, guarantee);
-}
-
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Election {
     Preferred = 0,
@@ -94,7 +83,7 @@ pub(super) async fn elect(
     index: i32,
 ) -> Outcome<()> {
     if matches!(election, Election::Unclean) {
-        allow_loss(&client.context, topic);
+        client.context.exposure.limit_copies(topic, 0);
     }
     request_election(client, election, topic, index).await
 }

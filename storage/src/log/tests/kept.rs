@@ -326,3 +326,11 @@ fn an_emptied_segment_leaves_no_hole_before_the_first_checkpoint() {
     stopped.change(0, Vec::clear);
     assert_eq!(end_of(&stopped.start_and_lose_nothing()), 0);
 }
+
+#[test]
+fn a_lost_tail_before_an_empty_segment_leaves_no_hole_before_the_first_checkpoint() {
+    let stopped = Stopped::after(|_, _| ());
+    stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
+    stopped.change(1, Vec::clear);
+    assert_eq!(end_of(&stopped.start()), 4);
+}

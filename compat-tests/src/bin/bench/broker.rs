@@ -1,157 +1,340 @@
-//! A broker process that the benchmark starts, stops, kills and starts again on the same data.
+//! The brokers under measurement, one or three, and their topics.
 
+use std::collections::HashSet;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
-use compat_tests::raw::Connection;
+use compat_tests::cluster::{Cluster, ClusterOptions};
+use compat_tests::raw::{Connection, list_offsets_request, s, topic_name};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest};
+use rustix::process::Signal;
+
+use crate::load::Topic;
+use crate::process::Used;
 
 /// Heap of Apache Kafka, which its own start script also takes.
 const KAFKA_HEAP_MIB: u32 = 1024;
+/// How long brokers may take for anything but a load.
+const PATIENCE: Duration = Duration::from_secs(300);
 
-/// A broker under measurement.
+/// Which brokers a workload wants to be given.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Setup {
+    /// One that has run the earlier workloads too, and is warm.
+    Shared,
+    /// A new one on an empty directory in each round.
+    Fresh,
+    /// Three that have run the earlier workloads too.
+    SharedCluster,
+    /// Three for the rounds of this workload, with the usual timeouts.
+    OwnCluster,
+}
+
+/// An idle JVM goes on compiling and collecting, so it is stopped while it is not its turn.
+fn is_paused_between_turns(kind: BrokerKind, setup: Setup) -> bool {
+    kind == BrokerKind::ApacheKafka && matches!(setup, Setup::Shared | Setup::SharedCluster)
+}
+
+fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str)> {
+    let mut properties = vec![
+        ("auto.create.topics.enable", "false"),
+        ("broker.heartbeat.interval.ms", "2000"),
+        ("broker.session.timeout.ms", "9000"),
+        ("replica.lag.time.max.ms", "30000"),
+        ("group.initial.rebalance.delay.ms", "1000"),
+    ];
+    if kind == BrokerKind::ApacheKafka {
+        // It looks for deleted logs at this interval: 0 would keep it busy.
+        properties.push(("log.segment.delete.delay.ms", "200"));
+        // Or it deletes nothing in its first 30 s.
+        properties.push(("log.initial.task.delay.ms", "1000"));
+    }
+    if is_paused_between_turns(kind, setup) {
+        properties.push(("broker.session.timeout.ms", "3600000"));
+        properties.push(("controller.quorum.fetch.timeout.ms", "3600000"));
+    }
+    properties
+}
+
+enum Nodes {
+    One(Box<Broker>),
+    Three(Box<Cluster>),
+}
+
+/// The brokers of one product.
 pub(crate) struct Bench {
-    broker: Broker,
-    pub(crate) address: SocketAddr,
+    nodes: Nodes,
+    kind: BrokerKind,
+    setup: Setup,
     topics_made: u32,
+    /// Of each broker.
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// A topic that outlives a round.
+    pub(crate) kept: Option<Topic>,
+    /// Loads that have had their warm-up.
+    pub(crate) warmed: HashSet<String>,
+    /// For the report.
+    pub(crate) notes: Vec<String>,
+    /// For the report: reasons not to trust this round.
+    pub(crate) doubts: Vec<String>,
 }
 
 impl Bench {
-    /// Starts the broker on an empty directory; gives the time until it answered too.
-    pub(crate) fn start(kind: BrokerKind) -> Result<(Self, Duration)> {
-        let options = BrokerOptions::new()
-            .for_measurement(KAFKA_HEAP_MIB)
-            .set("log.segment.delete.delay.ms", 0)
-            .set("auto.create.topics.enable", false);
-        let broker = Broker::start(kind, options)?;
-        let ready = broker.time_to_ready();
-        Ok((
-            Self {
-                address: broker.address(),
-                broker,
-                topics_made: 0,
-            },
-            ready,
-        ))
+    /// Starts the brokers on empty directories.
+    pub(crate) fn start(kind: BrokerKind, setup: Setup) -> Result<Self> {
+        let properties = properties(kind, setup).into_iter();
+        let (addresses, nodes) = match setup {
+            Setup::Shared | Setup::Fresh => {
+                let options = BrokerOptions::new().for_measurement(KAFKA_HEAP_MIB);
+                let options = properties.fold(options, |all, (key, value)| all.set(key, value));
+                let broker = Broker::start(kind, options)?;
+                (vec![broker.address()], Nodes::One(Box::new(broker)))
+            }
+            Setup::SharedCluster | Setup::OwnCluster => {
+                let options = ClusterOptions::new().for_measurement(KAFKA_HEAP_MIB);
+                let options = properties.fold(options, |all, (key, value)| all.set(key, value));
+                let cluster = Cluster::start(kind, &options)?;
+                let addresses: Result<_> = (1..=3).map(|id| cluster.address(id)).collect();
+                (addresses?, Nodes::Three(Box::new(cluster)))
+            }
+        };
+        Ok(Self {
+            nodes,
+            kind,
+            setup,
+            topics_made: 0,
+            addresses,
+            kept: None,
+            warmed: HashSet::new(),
+            notes: Vec::new(),
+            doubts: Vec::new(),
+        })
     }
 
-    /// Which broker it is.
     pub(crate) fn kind(&self) -> BrokerKind {
-        self.broker.kind()
+        self.kind
     }
 
-    /// The data directory.
-    pub(crate) fn data_dir(&self) -> &Path {
-        self.broker.log_dir()
+    pub(crate) fn setup(&self) -> Setup {
+        self.setup
     }
 
-    /// The process id.
-    pub(crate) fn pid(&self) -> Result<u32> {
-        self.broker.id().context("the broker is not running")
+    pub(crate) fn broker(&mut self) -> Result<&mut Broker> {
+        match &mut self.nodes {
+            Nodes::One(broker) => Ok(broker),
+            Nodes::Three(_) => bail!("this workload needs a single broker"),
+        }
     }
 
-    /// Stops it in an orderly way; gives the time until its end.
+    pub(crate) fn cluster(&mut self) -> Result<&mut Cluster> {
+        match &mut self.nodes {
+            Nodes::One(_) => bail!("this workload needs a cluster"),
+            Nodes::Three(cluster) => Ok(cluster),
+        }
+    }
+
+    /// Of the brokers that run.
+    pub(crate) fn pids(&self) -> Result<Vec<u32>> {
+        match &self.nodes {
+            Nodes::One(broker) => Ok(vec![broker.id().context("the broker is not running")?]),
+            Nodes::Three(cluster) => {
+                let pid = |id| cluster.node(id)?.id().context("a node is not running");
+                cluster.awake_brokers().into_iter().map(pid).collect()
+            }
+        }
+    }
+
+    pub(crate) fn used(&self) -> Result<Used> {
+        Used::by(&self.pids()?)
+    }
+
+    pub(crate) fn ends_of_logs(&self) -> String {
+        const LINES: usize = 10;
+        match &self.nodes {
+            Nodes::One(broker) => {
+                let log = broker.log();
+                let lines: Vec<&str> = log.lines().collect();
+                lines[lines.len().saturating_sub(LINES)..].join("\n")
+            }
+            Nodes::Three(cluster) => cluster.ends_of_logs(LINES),
+        }
+    }
+
+    /// Ends this product's turn.
+    pub(crate) fn pause(&self) -> Result<()> {
+        self.signal_if_paused_between_turns(Signal::STOP)
+    }
+
+    /// Begins this product's turn.
+    pub(crate) fn resume(&self) -> Result<()> {
+        self.signal_if_paused_between_turns(Signal::CONT)
+    }
+
+    fn signal_if_paused_between_turns(&self, signal: Signal) -> Result<()> {
+        match &self.nodes {
+            _ if !is_paused_between_turns(self.kind, self.setup) => Ok(()),
+            Nodes::One(broker) => broker.signal(signal),
+            Nodes::Three(cluster) => (1..=3).try_for_each(|id| cluster.node(id)?.signal(signal)),
+        }
+    }
+
+    /// Stops a single broker in an orderly way; gives the time until its end.
     pub(crate) fn stop(&mut self) -> Result<Duration> {
         let began = Instant::now();
-        self.broker.stop()?;
+        self.broker()?.stop()?;
         Ok(began.elapsed())
     }
 
-    /// Kills it as a power cut would, the page cache aside.
-    pub(crate) fn kill(&mut self) -> Result<()> {
-        self.broker.kill()
-    }
-
-    /// Starts it again on the same data; gives the time until `topics` are served.
-    pub(crate) fn start_again(&mut self, topics: &[String]) -> Result<Duration> {
+    /// Starts a single broker again on the same data; gives the time until `topics` are served.
+    pub(crate) fn start_again(&mut self, topics: &[Topic]) -> Result<Duration> {
         let began = Instant::now();
-        self.broker.start_again()?;
-        self.wait_for(topics)?;
+        self.broker()?.start_again()?;
+        self.count_records(topics)?;
         Ok(began.elapsed())
     }
 
-    fn wait_for(&self, topics: &[String]) -> Result<()> {
-        let began = Instant::now();
-        while !self.broker.serves(topics.iter().map(String::as_str))? {
-            ensure!(
-                began.elapsed() < Duration::from_secs(300),
-                "topics never got leaders"
-            );
-            std::thread::sleep(Duration::from_millis(1));
+    /// Waits until a single broker tells the end offset of every partition, and gives their sum.
+    pub(crate) fn count_records(&self, topics: &[Topic]) -> Result<i64> {
+        let mut connection = Connection::open(self.addresses[0])?;
+        let mut records = 0;
+        for topic in topics {
+            let mut request = list_offsets_request(&topic.name, 0, -1);
+            let first = request.topics[0].partitions.remove(0);
+            let all = (0..topic.partitions).map(|i| first.clone().with_partition_index(i as i32));
+            request.topics[0].partitions.extend(all);
+            wait_until("the partitions are served", || {
+                let reply = connection.call(7, &request)?;
+                let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
+                let sum: Option<i64> = partitions
+                    .map(|p| (p.error_code == 0).then_some(p.offset))
+                    .sum();
+                records += sum.unwrap_or(0);
+                Ok(sum.is_some())
+            })?;
+        }
+        Ok(records)
+    }
+
+    /// The folder of a partition of a single broker.
+    pub(crate) fn partition_dir(&mut self, topic: &Topic, partition: usize) -> Result<PathBuf> {
+        Ok(self
+            .broker()?
+            .log_dir()
+            .join(format!("{}-{partition}", topic.name)))
+    }
+
+    /// Creates a topic with a replica on each broker, and waits until it is served.
+    pub(crate) fn create_topic(
+        &mut self,
+        partitions: usize,
+        config: &[(&str, &str)],
+    ) -> Result<Topic> {
+        let name = format!("bench-{}", self.topics_made);
+        self.topics_made += 1;
+        let topic = Topic {
+            name,
+            partitions,
+            leaders: self.addresses.clone(),
+        };
+        if let Nodes::Three(cluster) = &self.nodes {
+            let in_turn: [&[i32]; 3] = [&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]];
+            let assignment: Vec<&[i32]> = in_turn.into_iter().cycle().take(partitions).collect();
+            cluster.create_topic(&topic.name, &assignment, config);
+            return Ok(topic);
+        }
+        let configs = config.iter().map(|(key, value)| {
+            CreatableTopicConfig::default()
+                .with_name(s(key))
+                .with_value(Some(s(value)))
+        });
+        let creatable = CreatableTopic::default()
+            .with_name(topic_name(&topic.name))
+            .with_num_partitions(partitions as i32)
+            .with_replication_factor(1)
+            .with_configs(configs.collect());
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![creatable])
+            .with_timeout_ms(60_000);
+        for created in Connection::open(self.addresses[0])?
+            .call(7, &request)?
+            .topics
+        {
+            ensure!(created.error_code == 0, "create: {created:?}");
+        }
+        self.count_records(std::slice::from_ref(&topic))?;
+        Ok(topic)
+    }
+
+    /// Creates so many partitions in topics of at most `in_each`.
+    pub(crate) fn create_topics(
+        &mut self,
+        partitions: usize,
+        in_each: usize,
+    ) -> Result<Vec<Topic>> {
+        let firsts = (0..partitions).step_by(in_each);
+        firsts
+            .map(|first| self.create_topic(in_each.min(partitions - first), &[]))
+            .collect()
+    }
+
+    /// Deletes topics and waits until their folders are gone.
+    pub(crate) fn delete_topics(&self, topics: &[Topic]) -> Result<()> {
+        let request = DeleteTopicsRequest::default()
+            .with_topic_names(topics.iter().map(|topic| topic_name(&topic.name)).collect())
+            .with_timeout_ms(60_000);
+        for deleted in Connection::open(self.addresses[0])?
+            .call(5, &request)?
+            .responses
+        {
+            ensure!(deleted.error_code == 0, "delete: {deleted:?}");
+        }
+        let dirs: Vec<&Path> = match &self.nodes {
+            Nodes::One(broker) => vec![broker.log_dir()],
+            Nodes::Three(cluster) => (1..=3).map(|id| cluster.data(id)).collect::<Result<_>>()?,
+        };
+        let prefixes: Vec<String> = topics
+            .iter()
+            .map(|topic| format!("{}-", topic.name))
+            .collect();
+        // Twice, because a listing can miss a folder that is being renamed.
+        for dir in dirs.repeat(2) {
+            wait_until("the folders of deleted topics are gone", || {
+                for entry in fs::read_dir(dir)? {
+                    let name = entry?.file_name().to_string_lossy().into_owned();
+                    if self.kind == BrokerKind::Highwater && name.ends_with("-delete") {
+                        // It has closed the log, and would remove the folder only seconds later.
+                        fs::remove_dir_all(dir.join(name))?;
+                    } else if prefixes.iter().any(|prefix| name.starts_with(prefix)) {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            })?;
         }
         Ok(())
     }
 
-    /// Creates topics with new names and gives the names once they are served.
-    pub(crate) fn create_topics(
-        &mut self,
-        count: usize,
-        partitions: i32,
-        config: &[(&str, &str)],
-    ) -> Result<Vec<String>> {
-        let names: Vec<String> = (0..count)
-            .map(|i| format!("bench-{}-{i}", self.topics_made))
-            .collect();
-        self.topics_made += 1;
-        for name in &names {
-            let configs = config.iter().map(|(key, value)| {
-                CreatableTopicConfig::default()
-                    .with_name(StrBytes::from_string((*key).to_owned()))
-                    .with_value(Some(StrBytes::from_string((*value).to_owned())))
-            });
-            let topic = CreatableTopic::default()
-                .with_name(topic_name(name))
-                .with_num_partitions(partitions)
-                .with_replication_factor(1)
-                .with_configs(configs.collect());
-            let request = CreateTopicsRequest::default()
-                .with_topics(vec![topic])
-                .with_timeout_ms(60_000);
-            let reply = Connection::open(self.address)?.call(7, &request)?;
-            for topic in &reply.topics {
-                ensure!(topic.error_code == 0, "create {name}: {topic:?}");
-            }
-        }
-        self.wait_for(&names)?;
-        Ok(names)
-    }
-
-    /// Deletes topics and waits until their directories are gone.
-    pub(crate) fn delete_topics(&mut self, names: &[String]) -> Result<()> {
-        for name in names {
-            let request = DeleteTopicsRequest::default()
-                .with_topic_names(vec![topic_name(name)])
-                .with_timeout_ms(60_000);
-            let reply = Connection::open(self.address)?.call(5, &request)?;
-            for topic in &reply.responses {
-                ensure!(topic.error_code == 0, "delete {name}: {topic:?}");
-            }
-        }
-        let began = Instant::now();
-        while began.elapsed() < Duration::from_secs(90) {
-            let left = fs::read_dir(self.data_dir())?.flatten().filter(|entry| {
-                let dir = entry.file_name();
-                let dir = dir.to_string_lossy();
-                names
-                    .iter()
-                    .any(|name| dir.starts_with(&format!("{name}-")))
-            });
-            if left.count() == 0 {
-                return Ok(());
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        bail!("the directories of deleted topics are still there after 90 s")
+    pub(crate) fn delete_kept(&mut self) -> Result<()> {
+        self.kept
+            .take()
+            .map_or(Ok(()), |topic| self.delete_topics(&[topic]))
     }
 }
 
-/// A topic's name as the codec wants it.
-pub(crate) fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
+/// Looks less often as time passes, so that it is late by 1 ms or 2 % at most.
+pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
+    let began = Instant::now();
+    while !holds()? {
+        ensure!(
+            began.elapsed() < PATIENCE,
+            "not within {PATIENCE:?}: {what}"
+        );
+        std::thread::sleep((began.elapsed() / 50).max(Duration::from_millis(1)));
+    }
+    Ok(())
 }

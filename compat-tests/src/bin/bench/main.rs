@@ -3,30 +3,32 @@
 //! `cargo run --release -p compat-tests --bin bench -- --help`
 //!
 //! Highwater is built for release, or taken from `HIGHWATER_BIN`; `TMPDIR` says where data directories
-//! are made. It measures and asserts nothing. Compare figures of one run only: the two brokers are measured
-//! next to each other, round by round, and a ratio is the quotient of the two medians.
+//! are made. A workload that fails is an error, a goal that is missed is not. `docs/benchmarks.md` has the method.
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
 mod broker;
-mod clusters;
-mod idle;
+mod goal;
 mod load;
+mod page_cache;
 mod plan;
 mod process;
 mod report;
-mod restarts;
+mod runner;
+mod settings;
+mod sparse_log;
+mod warm_up;
 mod workloads;
 
-use std::time::Duration;
+use std::num::{NonZeroU32, NonZeroUsize};
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use broker::Bench;
 use clap::{Parser, ValueEnum};
-use clusters::ClusterWorkload;
 use compat_tests::broker::BrokerKind;
-use plan::{ALL, Setup, Workload};
-use report::{Report, figure};
-use workloads::Settings;
+use plan::Workload;
+use report::{Report, Section};
+use runner::Runner;
+use settings::Settings;
 
 /// Which broker.
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -41,16 +43,31 @@ struct Arguments {
     /// Run only these workloads (a part of the name is enough); all without it.
     #[arg(long)]
     only: Vec<String>,
+    /// Leave out these workloads (a part of the name is enough).
+    #[arg(long)]
+    skip: Vec<String>,
+    /// Take --only and --skip as whole names.
+    #[arg(long)]
+    exact: bool,
+    /// Run only what goals need, and Apache Kafka only where a goal is a ratio to it.
+    #[arg(long)]
+    goals: bool,
     /// Measured rounds of each workload; each has its own number without it.
     #[arg(long)]
-    rounds: Option<usize>,
-    /// Length of one measured window of a load.
-    #[arg(long, default_value_t = 3.0)]
-    seconds: f64,
-    /// Length of the round before the measured ones of a load: compilers take their time.
-    #[arg(long, default_value_t = 12.0)]
+    rounds: Option<NonZeroUsize>,
+    /// Length of one measured window of a load; each has its own without it.
+    #[arg(long, value_parser = positive)]
+    seconds: Option<f64>,
+    /// The longest that a load warms up a JVM; the first load of a cluster gets up to five times as long.
+    #[arg(long, default_value_t = 20.0)]
     warm_up_seconds: f64,
-    /// Print a Markdown table at the end.
+    /// Requests a second of the open loop; without it, the most that Apache Kafka holds.
+    #[arg(long)]
+    rate: Option<NonZeroU32>,
+    /// Multiplies amounts of data, partitions and clients, for a quick trial.
+    #[arg(long, default_value_t = 1.0, value_parser = positive)]
+    scale: f64,
+    /// Print Markdown tables, and one of everything at the end.
     #[arg(long)]
     markdown: bool,
     /// Measure one broker alone.
@@ -61,129 +78,100 @@ struct Arguments {
     list: bool,
 }
 
+fn positive(text: &str) -> Result<f64> {
+    let number: f64 = text.parse()?;
+    ensure!(
+        number > 0.0 && number <= 1e6,
+        "it must be above 0 and at most a million"
+    );
+    Ok(number)
+}
+
+impl Arguments {
+    fn chosen(&self) -> Vec<Workload> {
+        let all = plan::all();
+        let references = all
+            .iter()
+            .flat_map(|w| &w.goals)
+            .filter_map(|goal| goal.other_workload());
+        let references: Vec<&str> = references.collect();
+        let is_chosen = |workload: &Workload| {
+            let names = |text: &String| {
+                workload.name == text || (!self.exact && workload.name.contains(text))
+            };
+            (self.only.is_empty() || self.only.iter().any(names))
+                && !self.skip.iter().any(names)
+                && (!self.goals
+                    || !workload.goals.is_empty()
+                    || references.contains(&workload.name))
+        };
+        all.into_iter().filter(is_chosen).collect()
+    }
+
+    fn products(&self, workload: &Workload) -> &'static [BrokerKind] {
+        let has_ratio = workload.goals.iter().any(|goal| goal.is_ratio());
+        match self.product {
+            Some(Product::Highwater) => &[BrokerKind::Highwater],
+            Some(Product::Kafka) => &[BrokerKind::ApacheKafka],
+            None if self.goals && !has_ratio => &[BrokerKind::Highwater],
+            None => &[BrokerKind::Highwater, BrokerKind::ApacheKafka],
+        }
+    }
+}
+
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
-    let chosen: Vec<&Workload> = ALL
-        .iter()
-        .filter(|w| arguments.only.is_empty() || arguments.only.iter().any(|o| w.name.contains(o)))
-        .collect();
-    let chosen_clusters: Vec<&ClusterWorkload> = clusters::ALL
-        .iter()
-        .filter(|w| arguments.only.is_empty() || arguments.only.iter().any(|o| w.name.contains(o)))
-        .collect();
+    let chosen = arguments.chosen();
     if arguments.list {
-        let names = chosen.iter().map(|workload| workload.name);
-        let cluster_names = chosen_clusters.iter().map(|workload| workload.name);
-        names
-            .chain(cluster_names)
-            .for_each(|name| println!("{name}"));
+        chosen
+            .iter()
+            .for_each(|workload| println!("{}", workload.name));
         return Ok(());
     }
     ensure!(
-        !(chosen.is_empty() && chosen_clusters.is_empty()),
+        !chosen.is_empty(),
         "no workload has such a name; see --list"
     );
-    let products = match arguments.product {
-        Some(Product::Highwater) => vec![BrokerKind::Highwater],
-        Some(Product::Kafka) => vec![BrokerKind::ApacheKafka],
-        None => vec![BrokerKind::Highwater, BrokerKind::ApacheKafka],
-    };
-    let settings = Settings {
-        measured: Duration::from_secs_f64(arguments.seconds),
-        max_bytes: 2 << 30,
-    };
-    let warm_up = Settings {
-        measured: Duration::from_secs_f64(arguments.warm_up_seconds),
-        max_bytes: 8 << 30,
-    };
+    let warm_up = Duration::try_from_secs_f64(arguments.warm_up_seconds)?;
+    process::raise_open_file_limit()?;
+    let has_kafka = !matches!(arguments.product, Some(Product::Highwater));
+    let mut runner = Runner::new(arguments.rate.is_none() && has_kafka);
     let mut report = Report::default();
-    let mut shared: Vec<Bench> = Vec::new();
-    for workload in chosen {
-        let rounds = arguments.rounds.unwrap_or(workload.rounds);
-        eprintln!("{}: {rounds} rounds", workload.name);
-        let result = match workload.setup {
-            Setup::Fresh => {
-                shared.clear();
-                fresh(workload, rounds, &products, &settings, &mut report)
-            }
-            Setup::Shared => {
-                if shared.is_empty() {
-                    for product in &products {
-                        shared.push(Bench::start(*product)?.0);
-                    }
-                }
-                alternate(
-                    workload,
-                    rounds,
-                    &mut shared,
-                    [&warm_up, &settings],
-                    &mut report,
-                )
-            }
+    let mut failed = Vec::new();
+    let began = Instant::now();
+    for workload in &chosen {
+        let rounds = arguments.rounds.map_or(workload.rounds, NonZeroUsize::get);
+        eprintln!(
+            "[{} s] {}: {rounds} rounds",
+            began.elapsed().as_secs(),
+            workload.name
+        );
+        let settings = Settings {
+            measured: Duration::from_secs_f64(arguments.seconds.unwrap_or(workload.seconds)),
+            warm_up,
+            rate: arguments
+                .rate
+                .map_or(Settings::DEFAULT_RATE, NonZeroU32::get),
+            scale: arguments.scale,
         };
-        if let Err(error) = result {
-            eprintln!("{} failed: {error:#}", workload.name);
-            shared.clear();
+        let mut section = Section::new(workload.name, &workload.goals);
+        if arguments.scale != 1.0 {
+            section
+                .doubts
+                .push(format!("sizes are scaled by {}", arguments.scale));
         }
-        println!("{}", report.table(Some(workload.name), false));
+        let products = arguments.products(workload);
+        if let Err(error) = runner.run(workload, products, rounds, settings, &mut section) {
+            section.doubts.push(format!("failed: {error:#}"));
+            failed.push(workload.name);
+        }
+        report.push(section);
+        println!("{}", report.table(Some(workload.name), arguments.markdown));
     }
-    drop(shared);
-    clusters::run(
-        &chosen_clusters,
-        arguments.rounds,
-        &products,
-        [&warm_up, &settings],
-        &mut report,
-    );
-    if arguments.markdown {
+    if arguments.markdown && chosen.len() > 1 {
         println!("{}", report.table(None, true));
     }
-    Ok(())
-}
-
-/// Rounds in which each broker runs in turn; both stay up, one of them idle.
-fn alternate(
-    workload: &Workload,
-    rounds: usize,
-    brokers: &mut [Bench],
-    [warm_up, settings]: [&Settings; 2],
-    report: &mut Report,
-) -> Result<()> {
-    // One round for the compilers and allocators.
-    for broker in &mut *brokers {
-        (workload.run)(broker, warm_up)?;
-    }
-    for round in 0..rounds {
-        for i in 0..brokers.len() {
-            let at = (i + round) % brokers.len();
-            let broker = &mut brokers[at];
-            let figures = (workload.run)(broker, settings)?;
-            report.add(workload.name, broker.kind(), round, figures);
-        }
-    }
-    Ok(())
-}
-
-fn fresh(
-    workload: &Workload,
-    rounds: usize,
-    products: &[BrokerKind],
-    settings: &Settings,
-    report: &mut Report,
-) -> Result<()> {
-    for round in 0..rounds {
-        for product in products {
-            let (mut broker, ready) = Bench::start(*product)?;
-            let mut figures = (workload.run)(&mut broker, settings)?;
-            if workload.name == "ready-empty" {
-                figures.push(figure(
-                    "ready after start",
-                    "ms",
-                    ready.as_secs_f64() * 1000.0,
-                ));
-            }
-            report.add(workload.name, *product, round, figures);
-        }
-    }
+    eprintln!("[{} s] done", began.elapsed().as_secs());
+    ensure!(failed.is_empty(), "failed: {}", failed.join(", "));
     Ok(())
 }

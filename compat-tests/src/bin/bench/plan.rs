@@ -1,107 +1,227 @@
-//! The workloads of one broker, by name.
+//! The workloads by name, and their goals.
 
 use anyhow::Result;
 
-use crate::broker::Bench;
+use crate::broker::Setup::{Fresh, OwnCluster, Shared, SharedCluster};
+use crate::broker::{Bench, Setup};
+use crate::goal::Base::{self, Kafka, Unit};
+use crate::goal::{Goal, at_least, at_most};
+use crate::load::produce::ProduceLoad;
 use crate::report::Figure;
-use crate::workloads::{self, Settings};
+use crate::settings::Settings;
+use crate::workloads::{clusters, fetch, idle, many_clients, open_loop, produce, restarts, size};
 
-/// Which broker a workload wants to be given.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Setup {
-    /// One that has run the earlier workloads too, and is warm.
-    Shared,
-    /// A new process on an empty directory.
-    Fresh,
-}
+type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
 
 /// One line of the plan.
 pub(crate) struct Workload {
     pub(crate) name: &'static str,
     pub(crate) setup: Setup,
-    /// Rounds when the command line names none.
+    /// When the command line names none.
     pub(crate) rounds: usize,
-    pub(crate) run: fn(&mut Bench, &Settings) -> Result<Vec<Figure>>,
+    /// Of a window, when the command line names none.
+    pub(crate) seconds: f64,
+    /// Whether it needs the rate of the open loop.
+    pub(crate) is_paced: bool,
+    pub(crate) goals: Vec<Goal>,
+    pub(crate) run: Box<Round>,
 }
 
-/// Everything, in the order in which it runs.
-pub(crate) const ALL: &[Workload] = &[
+fn workload(
+    name: &'static str,
+    setup: Setup,
+    run: impl Fn(&mut Bench, &Settings) -> Result<Vec<Figure>> + 'static,
+) -> Workload {
     Workload {
-        name: "ready-empty",
-        setup: Setup::Fresh,
+        name,
+        setup,
         rounds: 3,
-        run: workloads::ready_empty,
-    },
-    Workload {
-        name: "produce-64k",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: workloads::produce_64k,
-    },
-    Workload {
-        name: "produce-1k",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: workloads::produce_1k,
-    },
-    Workload {
-        name: "produce-1k-one",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: workloads::produce_1k_one,
-    },
-    Workload {
-        name: "fetch-fresh",
-        setup: Setup::Shared,
-        rounds: 5,
-        run: workloads::fetch_fresh,
-    },
-    Workload {
-        name: "fetch-old",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::fetch_old,
-    },
-    Workload {
-        name: "idle-connections",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::idle_connections,
-    },
-    Workload {
-        name: "idle-consumers",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::idle_consumers,
-    },
-    Workload {
-        name: "parked-consumers",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::idle::parked_consumers,
-    },
-    Workload {
-        name: "partitions-1000",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::partitions_1000,
-    },
-    Workload {
-        name: "partitions-10000",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: crate::restarts::partitions_10000,
-    },
-    Workload {
-        name: "memory-steady",
-        setup: Setup::Fresh,
-        rounds: 1,
-        run: workloads::memory_steady,
-    },
-    Workload {
-        name: "ready-after-kill",
-        setup: Setup::Fresh,
-        rounds: 2,
-        run: crate::restarts::ready_after_kill,
-    },
-];
+        seconds: 10.0,
+        is_paced: false,
+        goals: Vec::new(),
+        run: Box::new(run),
+    }
+}
+
+/// A workload whose function has a further parameter.
+fn with<T: Copy + 'static>(
+    name: &'static str,
+    setup: Setup,
+    run: fn(&mut Bench, &Settings, T) -> Result<Vec<Figure>>,
+    parameter: T,
+) -> Workload {
+    workload(name, setup, move |bench, settings| {
+        run(bench, settings, parameter)
+    })
+}
+
+impl Workload {
+    fn rounds(self, rounds: usize) -> Self {
+        Self { rounds, ..self }
+    }
+
+    fn seconds(self, seconds: f64) -> Self {
+        Self { seconds, ..self }
+    }
+
+    fn goal(mut self, goal: Goal) -> Self {
+        self.goals.push(goal);
+        self
+    }
+}
+
+/// Everything, in the order in which it runs: those that share brokers follow each other.
+pub(crate) fn all() -> Vec<Workload> {
+    let parts = [
+        one_broker(),
+        three_brokers(),
+        recoveries(),
+        sizes(),
+        without_goals(),
+    ];
+    parts.into_iter().flatten().collect()
+}
+
+fn one_broker() -> Vec<Workload> {
+    let produce = |name, load| with(name, Shared, produce::closed_loop, load);
+    let small = ProduceLoad::new(1 << 10, 4, 8);
+    // Small requests come first, since they warm a JVM soonest.
+    vec![
+        produce("produce-1k-one", ProduceLoad::new(1 << 10, 1, 1))
+            .seconds(5.0)
+            .goal(at_most("p50", 0.55, Kafka))
+            .goal(at_most("p99", 0.6, Kafka))
+            .goal(at_most("p999", 0.25, Kafka))
+            .goal(at_most("broker CPU", 0.4, Kafka)),
+        produce("produce-1k", small),
+        produce(
+            "produce-1k-6-partitions",
+            ProduceLoad {
+                partitions: 6,
+                ..small
+            },
+        )
+        .goal(at_least("requests", 8.0, Kafka))
+        .goal(at_most("broker CPU", 0.1, Kafka)),
+        produce("produce-64k", ProduceLoad::new(64 << 10, 4, 8))
+            .goal(at_least("throughput", 3.0, Kafka))
+            .goal(at_most("broker CPU", 0.25, Kafka)),
+        with("fetch-fresh", Shared, fetch::from_cache, 2)
+            .seconds(3.0)
+            .goal(at_least("throughput", 1.2, Kafka))
+            .goal(at_most("broker CPU", 0.6, Kafka)),
+        with("fetch-6-cached", Shared, fetch::from_cache, 6)
+            .seconds(3.0)
+            .goal(at_least("throughput", 2.0, Kafka)),
+        workload("fetch-6-disk", Shared, fetch::from_disk).goal(at_least("throughput", 2.0, Kafka)),
+        workload("fetch-old", Shared, fetch::beside_producer)
+            .seconds(1.0)
+            .goal(at_least("throughput", 1.5, Kafka))
+            .goal(at_most("produce beside it p999", 1.0, Kafka)),
+        workload("many-clients", Shared, many_clients::run)
+            .rounds(1)
+            .seconds(5.0)
+            .goal(at_most("broker CPU", 0.3, Kafka))
+            .goal(at_most("memory", 100.0, Unit)),
+    ]
+}
+
+fn three_brokers() -> Vec<Workload> {
+    let produce = |name, load| with(name, SharedCluster, produce::closed_loop, load);
+    let paced = |name, times| Workload {
+        is_paced: true,
+        ..with(name, SharedCluster, open_loop::at_rate, times)
+    };
+    vec![
+        produce("cluster-produce-1k-one", ProduceLoad::new(1 << 10, 1, 1)),
+        produce("cluster-produce-64k", ProduceLoad::new(64 << 10, 4, 8))
+            .goal(at_least("throughput", 10.0, Kafka))
+            .goal(at_most("broker CPU", 0.07, Kafka)),
+        produce(
+            "cluster-produce-16k-one-connection",
+            ProduceLoad::new(16 << 10, 1, 8),
+        ),
+        paced("cluster-open-loop-1x", 1)
+            .goal(at_most("p99", 0.1, Kafka))
+            .goal(at_most("p999", 0.1, Kafka))
+            .goal(at_most("p999", 10.0, Base::Figure("p50"))),
+        paced("cluster-open-loop-3x", 3)
+            .goal(at_most("p99", 10_000.0, Unit))
+            .goal(at_most("p99 of the worst second", 50_000.0, Unit)),
+    ]
+}
+
+fn recoveries() -> Vec<Workload> {
+    let killed = |workload: Workload| {
+        workload
+            .rounds(2)
+            .goal(at_most("ready, 4.5 GiB", 300.0, Unit))
+            .goal(at_most(
+                "ready, 4.5 GiB",
+                2.0,
+                Base::Figure("ready, 0.5 GiB"),
+            ))
+    };
+    vec![
+        killed(workload(
+            "ready-after-kill",
+            Fresh,
+            restarts::ready_after_kill,
+        )),
+        killed(workload(
+            "ready-after-kill-at-once",
+            Fresh,
+            restarts::ready_after_kill_at_once,
+        )),
+        workload("cold-scan", Fresh, restarts::cold_scan).goal(at_most(
+            "start with recovery",
+            1.5,
+            Base::Figure("plain reading"),
+        )),
+    ]
+}
+
+/// A request costs about the same at any size; start and stop grow no faster than the number of segments.
+fn sizes() -> Vec<Workload> {
+    const ONE: &str = "size-1-partition";
+    const HUNDRED: &str = "size-100-partitions";
+    let hundred_times = |smaller, workload: Workload| {
+        workload
+            .goal(at_most("fetch p50", 2.0, Base::Workload(ONE)))
+            .goal(at_most("offset by time p50", 2.0, Base::Workload(ONE)))
+            .goal(at_most("append p50", 2.0, Base::Workload(ONE)))
+            .goal(at_most("stop", 100.0, Base::Workload(smaller)))
+            .goal(at_most("start", 100.0, Base::Workload(smaller)))
+    };
+    let all = [
+        with(ONE, Fresh, size::partitions, 1),
+        hundred_times(ONE, with(HUNDRED, Fresh, size::partitions, 100)),
+        hundred_times(
+            HUNDRED,
+            with("size-10000-partitions", Fresh, size::partitions, 10_000),
+        ),
+        hundred_times(ONE, workload("size-100-gb", Fresh, size::huge_log)),
+    ];
+    all.map(|workload| workload.rounds(2).seconds(0.5)).into()
+}
+
+fn without_goals() -> Vec<Workload> {
+    vec![
+        workload("ready-empty", Fresh, idle::ready_empty).seconds(3.0),
+        workload("idle-connections", Fresh, idle::connections).rounds(1),
+        // As clients wait by default, and longer than the window.
+        with("idle-consumers", Fresh, idle::long_poll, 500).rounds(1),
+        with("parked-consumers", Fresh, idle::long_poll, 25_000).rounds(1),
+        with("partitions-1000", Fresh, restarts::partitions, 1000).rounds(2),
+        with("partitions-10000", Fresh, restarts::partitions, 10_000).rounds(1),
+        workload("memory-steady", Fresh, produce::memory_steady).rounds(1),
+        workload("cluster-fail-over", OwnCluster, clusters::fail_over).rounds(5),
+        workload("cluster-catch-up", OwnCluster, clusters::catch_up).rounds(2),
+        workload(
+            "cluster-1000-partitions",
+            OwnCluster,
+            clusters::many_partitions,
+        )
+        .rounds(1),
+    ]
+}

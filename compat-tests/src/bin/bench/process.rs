@@ -1,51 +1,108 @@
-//! What a process has used, from /proc.
+//! What processes have used, from /proc.
 
 use std::fs;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rustix::process::{Resource, getrlimit, setrlimit};
 
-/// CPU time, user and system, of the whole process so far.
-pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+pub(crate) const MIB: f64 = (1 << 20) as f64;
+
+/// The sum over some processes.
+#[derive(Default, Clone, Copy)]
+pub(crate) struct Used {
+    /// User and system.
+    pub(crate) cpu_seconds: f64,
+    /// Anonymous resident memory.
+    pub(crate) memory_mib: f64,
+    /// What was not in the page cache.
+    pub(crate) disk_read_bytes: f64,
+    /// Of the whole machine: writeback belongs to no process.
+    pub(crate) disk_written_bytes: f64,
+}
+
+impl Used {
+    /// Since the processes began.
+    pub(crate) fn by(pids: &[u32]) -> Result<Self> {
+        let mut all = Self {
+            disk_written_bytes: vmstat_bytes("nr_written")? as f64,
+            ..Self::default()
+        };
+        for pid in pids {
+            all.cpu_seconds += cpu_seconds(&fs::read_to_string(format!("/proc/{pid}/stat"))?)?;
+            all.memory_mib += field(&format!("/proc/{pid}/status"), "RssAnon:")? as f64 / 1024.0;
+            all.disk_read_bytes += field(&format!("/proc/{pid}/io"), "read_bytes:")? as f64;
+        }
+        Ok(all)
+    }
+
+    /// What was added after `before`, with the memory as it is now.
+    pub(crate) fn since(self, before: Self) -> Self {
+        Self {
+            cpu_seconds: self.cpu_seconds - before.cpu_seconds,
+            memory_mib: self.memory_mib,
+            disk_read_bytes: self.disk_read_bytes - before.disk_read_bytes,
+            disk_written_bytes: self.disk_written_bytes - before.disk_written_bytes,
+        }
+    }
+}
+
+fn cpu_seconds(stat: &str) -> Result<f64> {
     let after_name = stat.rsplit_once(')').context("stat has no command name")?.1;
-    let fields: Vec<&str> = after_name.split_whitespace().collect();
-    let ticks = |i: usize| -> Result<u64> {
-        fields
-            .get(i)
-            .context("stat is short")?
-            .parse()
-            .context("stat is no number")
-    };
-    let ticks_per_second = rustix::param::clock_ticks_per_second();
-    Ok(Duration::from_millis(
-        (ticks(11)? + ticks(12)?) * 1000 / ticks_per_second,
-    ))
+    let mut fields = after_name.split_whitespace().skip(11);
+    let mut ticks = || -> Result<f64> { Ok(fields.next().context("stat is short")?.parse()?) };
+    Ok((ticks()? + ticks()?) / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// Anonymous resident memory in bytes.
-pub(crate) fn anonymous_bytes(pid: u32) -> Result<u64> {
-    status_kib(pid, "RssAnon:").map(|kib| kib * 1024)
+fn field(path: &str, name: &str) -> Result<usize> {
+    let text = fs::read_to_string(path)?;
+    let value = text
+        .split_whitespace()
+        .skip_while(|word| *word != name)
+        .nth(1);
+    Ok(value
+        .with_context(|| format!("{path} has no {name}"))?
+        .parse()?)
 }
 
-fn status_kib(pid: u32, name: &str) -> Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix(name))
-        .context("no such line")?;
-    line.trim()
-        .trim_end_matches(" kB")
-        .parse()
-        .context("status is no number")
+/// One of the kernel's counts of pages.
+pub(crate) fn vmstat_bytes(name: &str) -> Result<usize> {
+    Ok(field("/proc/vmstat", name)? * rustix::param::page_size())
 }
 
-/// Bytes that the process has really read from its disks.
-pub(crate) fn disk_read_bytes(pid: u32) -> Result<u64> {
-    let io = fs::read_to_string(format!("/proc/{pid}/io"))?;
-    let line = io
-        .lines()
-        .find_map(|line| line.strip_prefix("read_bytes:"))
-        .context("no line")?;
-    line.trim().parse().context("io is no number")
+/// CPU time of the threads in which JVMs compile.
+pub(crate) fn compiler_seconds(pids: &[u32]) -> Result<f64> {
+    let mut seconds = 0.0;
+    for pid in pids {
+        for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+            // A thread may have ended meanwhile.
+            if let Ok(stat) = fs::read_to_string(thread?.path().join("stat"))
+                && stat.contains(" CompilerThre")
+            {
+                seconds += cpu_seconds(&stat)?;
+            }
+        }
+    }
+    Ok(seconds)
+}
+
+/// Whether one of the processes has a segment of `topic` mapped.
+pub(crate) fn maps_segment_of(pids: &[u32], topic: &str) -> Result<bool> {
+    let folder = format!("/{topic}-");
+    for pid in pids {
+        let maps = fs::read_to_string(format!("/proc/{pid}/maps"))?;
+        if maps
+            .lines()
+            .any(|line| line.contains(&folder) && line.ends_with(".log"))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Thousands of connections need more than the usual 1,024.
+pub(crate) fn raise_open_file_limit() -> Result<()> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    Ok(setrlimit(Resource::Nofile, limit)?)
 }

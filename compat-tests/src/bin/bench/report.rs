@@ -1,135 +1,231 @@
-//! Medians over rounds and the table.
-
-use std::collections::BTreeMap;
-use std::fmt::Write;
+//! Medians and ranges over rounds, verdicts, and the table.
 
 use compat_tests::broker::BrokerKind;
+
+use crate::goal::{Base, Goal};
+
+const HEADINGS: [&str; 7] = [
+    "work",
+    "figure",
+    "Highwater",
+    "Apache Kafka",
+    "ratio",
+    "goal",
+    "result",
+];
+type Line = [String; HEADINGS.len()];
 
 /// One measured figure.
 #[derive(Debug, Clone)]
 pub(crate) struct Figure {
-    pub(crate) name: &'static str,
-    pub(crate) unit: &'static str,
-    pub(crate) value: f64,
+    name: String,
+    unit: &'static str,
+    value: f64,
 }
 
 /// Shorthand.
-pub(crate) fn figure(name: &'static str, unit: &'static str, value: f64) -> Figure {
-    Figure { name, unit, value }
+pub(crate) fn figure(name: impl Into<String>, unit: &'static str, value: f64) -> Figure {
+    Figure {
+        name: name.into(),
+        unit,
+        value,
+    }
+}
+
+/// A figure's value in each round, sorted.
+#[derive(Default)]
+struct Rounds(Vec<f64>);
+
+impl Rounds {
+    fn add(&mut self, value: f64) {
+        if value.is_finite() {
+            self.0.insert(self.0.partition_point(|v| *v < value), value);
+        }
+    }
+
+    fn median(&self) -> Option<f64> {
+        let last = self.0.len().checked_sub(1)?;
+        Some((self.0[last / 2] + self.0[last.div_ceil(2)]) / 2.0)
+    }
+
+    fn text(&self) -> String {
+        let median = number(self.median());
+        let [least, most] = [self.0.first(), self.0.last()].map(|v| number(v.copied()));
+        if least == most {
+            median
+        } else {
+            format!("{median} ({least}–{most})")
+        }
+    }
 }
 
 #[derive(Default)]
 struct Row {
+    name: String,
     unit: &'static str,
-    /// By round.
-    highwater: BTreeMap<usize, f64>,
-    kafka: BTreeMap<usize, f64>,
+    highwater: Rounds,
+    kafka: Rounds,
+}
+
+/// The outcome of one workload.
+#[derive(Default)]
+pub(crate) struct Section {
+    name: &'static str,
+    goals: Vec<Goal>,
+    rows: Vec<Row>,
+    pub(crate) notes: Vec<String>,
+    /// Reasons not to trust the figures.
+    pub(crate) doubts: Vec<String>,
+}
+
+impl Section {
+    pub(crate) fn new(name: &'static str, goals: &[Goal]) -> Self {
+        Self {
+            name,
+            goals: goals.to_vec(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the figures of a round; a name that repeats counts as a further round.
+    pub(crate) fn add(&mut self, kind: BrokerKind, figures: Vec<Figure>) {
+        for Figure { name, unit, value } in figures {
+            let at = self.rows.iter().position(|row| row.name == name);
+            let at = at.unwrap_or_else(|| {
+                self.rows.push(Row {
+                    name,
+                    unit,
+                    ..Row::default()
+                });
+                self.rows.len() - 1
+            });
+            match kind {
+                BrokerKind::Highwater => self.rows[at].highwater.add(value),
+                BrokerKind::ApacheKafka => self.rows[at].kafka.add(value),
+            }
+        }
+    }
+
+    fn row(&self, name: &str) -> Option<&Row> {
+        self.rows.iter().find(|row| row.name == name)
+    }
 }
 
 /// All figures of a run.
 #[derive(Default)]
 pub(crate) struct Report {
-    rows: Vec<((&'static str, &'static str), Row)>,
+    sections: Vec<Section>,
 }
 
 impl Report {
-    /// Adds the figures of one round of one workload on one broker.
-    pub(crate) fn add(
-        &mut self,
-        workload: &'static str,
-        kind: BrokerKind,
-        round: usize,
-        figures: Vec<Figure>,
-    ) {
-        for figure in figures {
-            let key = (workload, figure.name);
-            let at = self
-                .rows
-                .iter()
-                .position(|(k, _)| *k == key)
-                .unwrap_or_else(|| {
-                    self.rows.push((
-                        key,
-                        Row {
-                            unit: figure.unit,
-                            ..Row::default()
-                        },
-                    ));
-                    self.rows.len() - 1
-                });
-            let row = &mut self.rows[at].1;
-            match kind {
-                BrokerKind::Highwater => row.highwater.insert(round, figure.value),
-                BrokerKind::ApacheKafka => row.kafka.insert(round, figure.value),
-            };
+    pub(crate) fn push(&mut self, mut section: Section) {
+        for goal in &section.goals {
+            if !section.rows.is_empty() && section.row(goal.figure).is_none() {
+                section
+                    .doubts
+                    .push(format!("{} has a goal and was not measured", goal.figure));
+            }
         }
+        self.sections.push(section);
     }
 
-    /// The rows of one workload, or all, as text or as a Markdown table.
+    /// The rows and notes of one workload, or of all, as text or as Markdown.
     pub(crate) fn table(&self, only: Option<&str>, markdown: bool) -> String {
-        let mut out = String::new();
-        let mut lines =
-            vec![["work", "figure", "Highwater", "Apache Kafka", "ratio"].map(str::to_owned)];
-        let mut last = "";
-        for ((workload, name), row) in &self.rows {
-            if only.is_some_and(|only| only != *workload) {
-                continue;
+        let mut lines = vec![HEADINGS.map(str::to_owned)];
+        let mut notes = String::new();
+        for section in self
+            .sections
+            .iter()
+            .filter(|s| only.is_none_or(|only| only == s.name))
+        {
+            for (i, row) in section.rows.iter().enumerate() {
+                lines.push(self.line(if i == 0 { section.name } else { "" }, section, row));
             }
-            let shown = if *workload == last { "" } else { workload };
-            last = workload;
-            let ours = median(row.highwater.values().copied());
-            let theirs = median(row.kafka.values().copied());
-            let both = ours.zip(theirs.filter(|theirs| *theirs > 0.0));
-            lines.push([
-                shown.to_owned(),
-                format!("{name}, {}", row.unit),
-                number(ours),
-                number(theirs),
-                number(both.map(|(ours, theirs)| ours / theirs)),
-            ]);
-        }
-        if markdown {
-            for (i, line) in lines.iter().enumerate() {
-                let _ = writeln!(out, "| {} |", line.join(" | "));
-                if i == 0 {
-                    out.push_str("|---|---|---:|---:|---:|\n");
-                }
+            for note in section.notes.iter().chain(&section.doubts) {
+                notes += &format!("- {}: {note}\n", section.name);
             }
-            return out;
         }
-        let width = |column: usize| {
-            lines
-                .iter()
-                .map(|line| line[column].len())
-                .max()
-                .unwrap_or(0)
+        let table = if markdown {
+            as_markdown(&lines)
+        } else {
+            as_text(&lines)
         };
-        let widths = [width(0), width(1), width(2), width(3), width(4)];
-        for line in &lines {
-            let _ = writeln!(
-                out,
-                "{:<w0$}  {:<w1$}  {:>w2$}  {:>w3$}  {:>w4$}",
-                line[0],
-                line[1],
-                line[2],
-                line[3],
-                line[4],
-                w0 = widths[0],
-                w1 = widths[1],
-                w2 = widths[2],
-                w3 = widths[3],
-                w4 = widths[4],
-            );
-        }
-        out
+        format!("{table}\n{notes}")
+    }
+
+    fn line(&self, work: &str, section: &Section, row: &Row) -> Line {
+        let both = row
+            .highwater
+            .median()
+            .zip(row.kafka.median().filter(|theirs| *theirs > 0.0));
+        let goals = section.goals.iter().filter(|goal| goal.figure == row.name);
+        let doubt = if section.doubts.is_empty() {
+            ""
+        } else {
+            " (in doubt)"
+        };
+        let verdict = |goal| match self.is_met(goal, section, row) {
+            Some(true) => format!("met{doubt}"),
+            Some(false) => format!("not met{doubt}"),
+            None => "–".to_owned(),
+        };
+        [
+            work.to_owned(),
+            format!("{}, {}", row.name, row.unit),
+            row.highwater.text(),
+            row.kafka.text(),
+            number(both.map(|(ours, theirs)| ours / theirs)),
+            goals
+                .clone()
+                .map(Goal::to_string)
+                .collect::<Vec<_>>()
+                .join("; "),
+            goals.map(verdict).collect::<Vec<_>>().join("; "),
+        ]
+    }
+
+    /// `None` when one of the two sides was not measured.
+    fn is_met(&self, goal: &Goal, section: &Section, row: &Row) -> Option<bool> {
+        let base = match goal.base {
+            Base::Unit => 1.0,
+            Base::Kafka => row.kafka.median()?,
+            Base::Figure(name) => section.row(name)?.highwater.median()?,
+            Base::Workload(name) => {
+                let other = self.sections.iter().find(|other| other.name == name)?;
+                other.row(&row.name)?.highwater.median()?
+            }
+        };
+        Some(goal.is_met(row.highwater.median()?, base))
     }
 }
 
-fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
-    let mut values: Vec<f64> = values.filter(|v| v.is_finite()).collect();
-    values.sort_unstable_by(f64::total_cmp);
-    let last = values.len().checked_sub(1)?;
-    Some((values[last / 2] + values[last.div_ceil(2)]) / 2.0)
+fn as_markdown(lines: &[Line]) -> String {
+    let mut lines: Vec<String> = lines
+        .iter()
+        .map(|line| format!("| {} |\n", line.join(" | ")))
+        .collect();
+    lines.insert(1, "|---|---|---:|---:|---:|---|---|\n".to_owned());
+    lines.concat()
+}
+
+fn as_text(lines: &[Line]) -> String {
+    let cell = |(column, text): (usize, &String)| {
+        let width = lines
+            .iter()
+            .map(|line| line[column].chars().count())
+            .max()
+            .unwrap_or(0);
+        match column {
+            2..=4 => format!("{text:>width$}  "),
+            _ => format!("{text:<width$}  "),
+        }
+    };
+    let padded = lines
+        .iter()
+        .map(|line| line.iter().enumerate().map(cell).collect::<String>());
+    padded
+        .map(|line| line.trim_end().to_owned() + "\n")
+        .collect()
 }
 
 fn number(value: Option<f64>) -> String {
@@ -147,6 +243,49 @@ fn number(value: Option<f64>) -> String {
         }
         Some(v) if v.abs() >= 100.0 => format!("{v:.0}"),
         Some(v) if v.abs() >= 10.0 => format!("{v:.1}"),
+        Some(v) if v != 0.0 && v.abs() < 1.0 => format!("{v:.3}"),
         Some(v) => format!("{v:.2}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::goal::{at_least, at_most};
+
+    fn section(name: &'static str, goals: &[Goal], ours: &[f64], theirs: &[f64]) -> Section {
+        let figures = |values: &[f64]| values.iter().map(|v| figure("p99", "µs", *v)).collect();
+        let mut section = Section::new(name, goals);
+        section.add(BrokerKind::Highwater, figures(ours));
+        section.add(BrokerKind::ApacheKafka, figures(theirs));
+        section
+    }
+
+    #[test]
+    fn medians_are_judged_and_ranges_shown() {
+        let goals = [
+            at_most("p99", 0.1, Base::Kafka),
+            at_least("p99", 201.0, Base::Unit),
+        ];
+        let mut report = Report::default();
+        report.push(section("a", &goals, &[900.0, 100.0, 200.0], &[4000.0]));
+        let line =
+            "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | ratio ≤ 0.1; ≥ 201 | met; not met |";
+        assert_eq!(report.table(None, true).lines().nth(2), Some(line));
+    }
+
+    #[test]
+    fn what_is_missing_or_doubtful_is_not_simply_met() {
+        let goals = [
+            at_most("p99", 1.0, Base::Kafka),
+            at_most("p99", 2.0, Base::Workload("a")),
+            at_most("p50", 1.0, Base::Unit),
+        ];
+        let mut report = Report::default();
+        report.push(section("a", &[], &[100.0], &[]));
+        report.push(section("b", &goals, &[150.0], &[f64::NAN]));
+        let table = report.table(Some("b"), true);
+        let end = "| –; met (in doubt) |\n\n- b: p50 has a goal and was not measured\n";
+        assert!(table.ends_with(end), "{table}");
     }
 }

@@ -1,0 +1,14 @@
+//! The load: requests encoded once, one blocking socket and one thread a connection.
+
+pub(crate) mod consumer;
+mod coordinator;
+pub(crate) mod fetch;
+pub(crate) mod paced;
+pub(crate) mod produce;
+mod samples;
+mod topic;
+mod window;
+
+pub(crate) use samples::Samples;
+pub(crate) use topic::Topic;
+pub(crate) use window::{Length, LoadThread, Measured, join, run_window};

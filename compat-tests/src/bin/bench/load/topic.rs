@@ -1,0 +1,21 @@
+//! Where a load goes.
+
+use std::net::SocketAddr;
+
+use anyhow::Result;
+use compat_tests::raw::Connection;
+
+#[derive(Clone)]
+pub(crate) struct Topic {
+    pub(crate) name: String,
+    pub(crate) partitions: usize,
+    /// They lead the partitions in turn.
+    pub(crate) leaders: Vec<SocketAddr>,
+}
+
+impl Topic {
+    /// A connection to the leader of a partition.
+    pub(crate) fn connect(&self, partition: usize) -> Result<Connection> {
+        Connection::open(self.leaders[partition % self.leaders.len()])
+    }
+}

@@ -1,0 +1,93 @@
+//! Starts brokers and gives the products their turns.
+
+use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use anyhow::{Context, Result, anyhow};
+use compat_tests::broker::BrokerKind;
+
+use crate::broker::{Bench, Setup};
+use crate::plan::Workload;
+use crate::report::Section;
+use crate::settings::Settings;
+use crate::workloads::open_loop;
+
+/// Keeps shared brokers from one workload to the next, so that a JVM is started and warmed once.
+pub(crate) struct Runner {
+    shared: HashMap<BrokerKind, Bench>,
+    searches_rate: bool,
+    found_rate: Option<u32>,
+}
+
+impl Runner {
+    pub(crate) fn new(searches_rate: bool) -> Self {
+        Self {
+            shared: HashMap::new(),
+            searches_rate,
+            found_rate: None,
+        }
+    }
+
+    /// Runs the rounds of a workload; `section` keeps those before a failure.
+    pub(crate) fn run(
+        &mut self,
+        workload: &Workload,
+        products: &[BrokerKind],
+        rounds: usize,
+        mut settings: Settings,
+        section: &mut Section,
+    ) -> Result<()> {
+        let setup = workload.setup;
+        self.shared.retain(|_, bench| bench.setup() == setup);
+        if workload.is_paced && self.searches_rate {
+            settings.rate = match self.found_rate {
+                Some(rate) => rate,
+                None => self.turn(BrokerKind::ApacheKafka, setup, section, |bench| {
+                    open_loop::highest_rate(bench, &settings)
+                })?,
+            };
+            self.found_rate = Some(settings.rate);
+        }
+        for round in 0..rounds {
+            for &kind in products.iter().cycle().skip(round).take(products.len()) {
+                let figures = self.turn(kind, setup, section, |bench| {
+                    (workload.run)(bench, &settings)
+                })?;
+                section.add(kind, figures);
+            }
+        }
+        if setup == Setup::OwnCluster {
+            self.shared.clear();
+        }
+        Ok(())
+    }
+
+    /// A failure costs this product's brokers, not the other's warm ones.
+    fn turn<T>(
+        &mut self,
+        kind: BrokerKind,
+        setup: Setup,
+        section: &mut Section,
+        work: impl FnOnce(&mut Bench) -> Result<T>,
+    ) -> Result<T> {
+        let mut bench = match self.shared.remove(&kind) {
+            Some(kept) => kept,
+            None => Bench::start(kind, setup)?,
+        };
+        bench.resume()?;
+        // The harness of the tests panics when a cluster does not get where it should.
+        let result = catch_unwind(AssertUnwindSafe(|| work(&mut bench)));
+        let result = result.unwrap_or_else(|_| Err(anyhow!("a panic")));
+        let named = |text| format!("{kind}: {text}");
+        section.notes.extend(bench.notes.drain(..).map(named));
+        section.doubts.extend(bench.doubts.drain(..).map(named));
+        let outcome = result
+            .inspect_err(|_| eprintln!("{}", bench.ends_of_logs()))
+            .context(kind)?;
+        if setup != Setup::Fresh {
+            bench.pause()?;
+            self.shared.insert(kind, bench);
+        }
+        Ok(outcome)
+    }
+}

@@ -1,0 +1,95 @@
+//! Runs a load until a JVM has stopped getting faster.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use compat_tests::broker::BrokerKind;
+
+use crate::broker::Bench;
+use crate::load::{Length, Measured};
+use crate::process::compiler_seconds;
+
+const LEAST_SLICE: Duration = Duration::from_secs(2);
+/// A smaller gain in speed, or share of the compilers in the CPU time, counts as none.
+const NEGLIGIBLE: f64 = 0.05;
+
+struct Slice {
+    /// Requests for a second of the brokers' CPU, which the disk disturbs less than it does the rate.
+    speed: f64,
+    compiler_share: f64,
+}
+
+/// Speed alone also stands still while the compilers work through their queue.
+fn is_warm(slices: &[Slice]) -> bool {
+    let Some((earlier, [a, b])) = slices.split_last_chunk() else {
+        return false;
+    };
+    let best = earlier.iter().map(|slice| slice.speed).fold(0.0, f64::max);
+    a.speed.max(b.speed) < best * (1.0 + NEGLIGIBLE) && b.compiler_share < NEGLIGIBLE
+}
+
+/// Warms these brokers with the load called `name`, unless that was done before.
+pub(crate) fn warm_up(
+    bench: &mut Bench,
+    name: &str,
+    cap: Duration,
+    mut load: impl FnMut(&mut Bench, Length) -> Result<Measured>,
+) -> Result<()> {
+    if cap.is_zero() || !bench.warmed.insert(name.to_owned()) {
+        return Ok(());
+    }
+    if bench.kind() == BrokerKind::Highwater {
+        return load(bench, Length::of(cap.min(LEAST_SLICE) / 4)).map(drop);
+    }
+    let length = Length::of((cap / 10).max(LEAST_SLICE).min(cap));
+    let pids = bench.pids()?;
+    let began = Instant::now();
+    let mut slices = Vec::new();
+    loop {
+        let (before, compiled) = (bench.used()?, compiler_seconds(&pids)?);
+        let measured = load(bench, length)?;
+        let compiler_share =
+            (compiler_seconds(&pids)? - compiled) / bench.used()?.since(before).cpu_seconds;
+        // A load that runs by itself at a fixed rate counts no requests.
+        let speed = measured.samples.latencies.count().max(1) as f64 / measured.used.cpu_seconds;
+        slices.push(Slice {
+            speed,
+            compiler_share,
+        });
+        let outcome = if is_warm(&slices) {
+            "warm"
+        } else if began.elapsed() >= cap {
+            "warm-up hit its cap"
+        } else {
+            continue;
+        };
+        let last = slices[slices.len().saturating_sub(3)..].iter();
+        let gains: Vec<f64> = last.map(|slice| slice.speed / slices[0].speed).collect();
+        bench.notes.push(format!(
+            "{outcome} after {} s of {name}; last slices {gains:.2?} × the first, compilers {:.0} % of the CPU",
+            began.elapsed().as_secs(),
+            compiler_share * 100.0,
+        ));
+        return Ok(());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warm_is_two_slices_without_gain_and_idle_compilers() {
+        let warm = |speeds: &[f64], compiler_share| {
+            let slices = speeds.iter().map(|&speed| Slice {
+                speed,
+                compiler_share,
+            });
+            is_warm(&slices.collect::<Vec<_>>())
+        };
+        assert!(warm(&[50.0, 100.0, 104.0, 98.0], 0.01));
+        assert!(!warm(&[50.0, 100.0, 104.0, 98.0], 0.3));
+        assert!(!warm(&[50.0, 100.0, 104.0, 108.0], 0.01));
+        assert!(!warm(&[100.0, 100.0], 0.01));
+    }
+}

@@ -1,0 +1,81 @@
+//! Three brokers of which one is lost or behind, and what idle replicas cost.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use compat_tests::cluster::Cluster;
+use compat_tests::raw::Batch;
+
+use crate::broker::{Bench, wait_until};
+use crate::load::produce::{self, STORED_BATCH_BYTES, fill};
+use crate::load::{Length, Topic, run_window};
+use crate::report::{Figure, figure};
+use crate::settings::Settings;
+
+/// From the `kill -9` of a leader to the first write that another one acknowledges.
+pub(crate) fn fail_over(bench: &mut Bench, _: &Settings) -> Result<Vec<Figure>> {
+    let topic = bench.create_topic(1, &[])?;
+    let cluster = bench.cluster()?;
+    let frame = produce::frame(&topic, 0, Batch::of_size(1 << 10).encode())?;
+    let append = |cluster: &Cluster, id| produce::append(&mut cluster.connect(id)?, &frame);
+    append(cluster, 1)?;
+    let began = Instant::now();
+    cluster.kill(1)?;
+    wait_until("another broker takes over", || {
+        Ok((2..=3).any(|id| append(cluster, id).is_ok()))
+    })?;
+    let took = began.elapsed();
+    start_until_in_sync(cluster, 1, &topic)?;
+    Ok(vec![figure(
+        "first acknowledged write",
+        "ms",
+        took.as_secs_f64() * 1000.0,
+    )])
+}
+
+fn start_until_in_sync(cluster: &mut Cluster, id: i32, topic: &Topic) -> Result<()> {
+    cluster.start_again(id)?;
+    (0..topic.partitions as i32).try_for_each(|partition| {
+        wait_until("the follower is in sync", || {
+            Ok(cluster
+                .partition(2, &topic.name, partition)?
+                .isr
+                .contains(&id))
+        })
+    })
+}
+
+/// A follower was down while the others took 2 GiB: from its start until it is in sync.
+pub(crate) fn catch_up(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+    let topic = bench.create_topic(2, &[])?;
+    bench.cluster()?.stop(3)?;
+    fill(&topic, STORED_BATCH_BYTES, settings.scaled(2 << 30))?;
+    let before = bench.used()?;
+    let began = Instant::now();
+    start_until_in_sync(bench.cluster()?, 3, &topic)?;
+    let took = began.elapsed();
+    // The follower's process began at zero.
+    let used = bench.used()?.since(before);
+    bench.delete_topics(&[topic])?;
+    Ok(vec![
+        figure("in sync after", "s", took.as_secs_f64()),
+        figure("CPU of all brokers", "s", used.cpu_seconds),
+    ])
+}
+
+pub(crate) fn many_partitions(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+    let began = Instant::now();
+    let topic = bench.create_topic(settings.scaled(1000), &[])?;
+    let created = began.elapsed();
+    let length = Length {
+        lead_in: Duration::from_secs(2),
+        ..settings.length()
+    };
+    let measured = run_window(length, Vec::new(), &bench.pids()?)?;
+    bench.delete_topics(&[topic])?;
+    Ok(vec![
+        figure("create until in sync", "s", created.as_secs_f64()),
+        measured.cpu_share("idle CPU of all brokers"),
+        figure("memory of all brokers", "MiB", measured.used.memory_mib),
+    ])
+}

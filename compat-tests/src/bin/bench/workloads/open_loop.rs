@@ -1,0 +1,130 @@
+//! Latency of replicated writes at a fixed rate.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use super::produce;
+use crate::broker::Bench;
+use crate::load::produce::ProduceLoad;
+use crate::load::{Length, paced, run_window};
+use crate::page_cache;
+use crate::report::{Figure, figure};
+use crate::settings::Settings;
+
+/// One partition and one connection a broker.
+const LOAD: ProduceLoad = ProduceLoad::new(10 << 10, 3, 1);
+/// A rate is held when no second's median is above this: a queue that grows passes it soon, a short stall does not.
+const HELD_US: f64 = 50_000.0;
+const SEARCH_STEPS: usize = 5;
+const SEARCH_WINDOW: Duration = Duration::from_secs(3);
+
+pub(crate) fn at_rate(bench: &mut Bench, settings: &Settings, times: u32) -> Result<Vec<Figure>> {
+    produce::warm(bench, settings, LOAD)?;
+    let rate = settings.rate.saturating_mul(times);
+    let topic = bench.create_topic(LOAD.partitions, &[])?;
+    let threads = paced::threads(&topic, LOAD.batch_bytes, rate)?;
+    page_cache::settle()?;
+    // At such rates it takes minutes until the kernel writes back. With these pages it begins after a third of the
+    // window, unless the brokers write theirs out sooner.
+    let requests = f64::from(rate) * settings.measured.as_secs_f64();
+    let window_bytes = requests as usize * LOAD.batch_bytes * bench.addresses.len();
+    let missing = page_cache::room_until_writeback()?.saturating_sub(window_bytes / 3);
+    let dirty_pages = page_cache::dirty(settings.scaled(missing).min(missing))?;
+    let mut measured = run_window(settings.length(), threads, &bench.pids()?)?;
+    drop(dirty_pages);
+    bench.delete_topics(&[topic])?;
+
+    let samples = &mut measured.samples;
+    let mut all = samples.all_paced();
+    if all.percentile_us(0.5) > HELD_US {
+        bench
+            .doubts
+            .push(format!("did not hold {rate} requests/s in a round"));
+    }
+    let mut figures = vec![figure("requests", "1/s", f64::from(rate))];
+    figures.extend(all.figures(""));
+    figures.extend([
+        figure(
+            "p99 of the worst second",
+            "µs",
+            samples.worst_second_us(0.99),
+        ),
+        figure("slowest", "µs", all.percentile_us(1.0)),
+        figure(
+            "sent late p50",
+            "µs",
+            samples.send_delays.percentile_us(0.5),
+        ),
+        figure(
+            "sent late p999",
+            "µs",
+            samples.send_delays.percentile_us(0.999),
+        ),
+        figure(
+            "broker CPU",
+            "µs a request",
+            measured.used.cpu_seconds * 1e6 / requests,
+        ),
+        measured.written_back(),
+    ]);
+    Ok(figures)
+}
+
+/// The most requests a second that these brokers hold.
+pub(crate) fn highest_rate(bench: &mut Bench, settings: &Settings) -> Result<u32> {
+    produce::warm(bench, settings, LOAD)?;
+    let length = Length {
+        measured: settings.measured.min(SEARCH_WINDOW),
+        ..settings.length()
+    };
+    let saturating = ProduceLoad {
+        in_flight: 8,
+        ..LOAD
+    };
+    let capacity = produce::window(bench, length, saturating)?.requests_per_second();
+    let topic = bench.create_topic(LOAD.partitions, &[])?;
+    let mut tried = Vec::new();
+    let found = bisect((capacity * 1.25) as u32, |rate| {
+        let mut measured =
+            run_window(length, paced::threads(&topic, LOAD.batch_bytes, rate)?, &[])?;
+        let is_held = measured.samples.worst_second_us(0.5) <= HELD_US;
+        tried.push(format!(
+            "{rate} {}",
+            if is_held { "held" } else { "not held" }
+        ));
+        Ok(is_held)
+    })?;
+    bench.delete_topics(&[topic])?;
+    bench.notes.push(format!(
+        "{capacity:.0} requests/s in a closed loop; {}",
+        tried.join(", ")
+    ));
+    found.context("no rate was held; give one with --rate")
+}
+
+/// The highest rate below `too_high` that was tried and held.
+fn bisect(mut too_high: u32, mut holds: impl FnMut(u32) -> Result<bool>) -> Result<Option<u32>> {
+    let mut held = None;
+    for _ in 0..SEARCH_STEPS {
+        let rate = too_high.midpoint(held.unwrap_or(0)).max(1);
+        if holds(rate)? {
+            held = Some(rate);
+        } else {
+            too_high = rate;
+        }
+    }
+    Ok(held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_ends_just_below_the_limit() -> Result<()> {
+        assert_eq!(bisect(1600, |rate| Ok(rate <= 1170))?, Some(1150));
+        assert_eq!(bisect(1600, |_| Ok(false))?, None);
+        Ok(())
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::produce;
 use crate::broker::Bench;
@@ -100,7 +100,12 @@ pub(crate) fn highest_rate(bench: &mut Bench, settings: &Settings) -> Result<u32
         "{capacity:.0} requests/s in a closed loop; {}",
         tried.join(", ")
     ));
-    found.context("no rate was held; give one with --rate")
+    Ok(found.unwrap_or_else(|| {
+        bench
+            .doubts
+            .push("held no rate; going on at half of the closed loop's".to_owned());
+        (capacity as u32 / 2).max(1)
+    }))
 }
 
 /// The highest rate below `too_high` that was tried and held.

@@ -53,6 +53,9 @@ fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str
         properties.push(("log.segment.delete.delay.ms", "200"));
         // Or it deletes nothing in its first 30 s.
         properties.push(("log.initial.task.delay.ms", "1000"));
+    } else {
+        // It looks only every 5 s, so the benchmark removes deleted logs itself.
+        properties.push(("log.segment.delete.delay.ms", "3600000"));
     }
     if is_paused_between_turns(kind, setup) {
         properties.push(("broker.session.timeout.ms", "3600000"));
@@ -307,7 +310,7 @@ impl Bench {
                 for entry in fs::read_dir(dir)? {
                     let name = entry?.file_name().to_string_lossy().into_owned();
                     if self.kind == BrokerKind::Highwater && name.ends_with("-delete") {
-                        // It has closed the log, and would remove the folder only seconds later.
+                        // The broker closes a log before it renames the folder.
                         fs::remove_dir_all(dir.join(name))?;
                     } else if prefixes.iter().any(|prefix| name.starts_with(prefix)) {
                         return Ok(false);

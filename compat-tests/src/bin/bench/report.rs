@@ -188,7 +188,7 @@ impl Report {
     fn is_met(&self, goal: &Goal, section: &Section, row: &Row) -> Option<bool> {
         let base = match goal.base {
             Base::Unit => 1.0,
-            Base::Kafka => row.kafka.median()?,
+            Base::Kafka => row.kafka.median().filter(|theirs| *theirs > 0.0)?,
             Base::Figure(name) => section.row(name)?.highwater.median()?,
             Base::Workload(name) => {
                 let other = self.sections.iter().find(|other| other.name == name)?;

@@ -1,0 +1,48 @@
+//! A cluster inside this process.
+
+use std::net::SocketAddr;
+
+use highwater::EmbeddedBroker;
+use socket2::{Domain, Socket, Type};
+
+/// Runs `work` with the address of broker 1 of so many. That one is also the only controller.
+pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {
+    // Bound and not listening: the controller can take the port, and nobody else is given it.
+    let reserved = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    reserved.set_reuse_address(true).unwrap();
+    reserved
+        .bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())
+        .unwrap();
+    let controller = reserved.local_addr().unwrap().as_socket().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let start = |id: i32| {
+        let dir = folder.path().join(id.to_string());
+        std::fs::create_dir(&dir).unwrap();
+        let identity = format!(
+            "version=1\nnode.id={id}\ncluster.id=5L6g3nShT-eMCtK--X86sw\ndirectory.id={id}L6g3nShT-eMCtK--X86sw\n"
+        );
+        std::fs::write(dir.join("meta.properties"), identity).unwrap();
+        let (roles, further_listener) = match id {
+            1 => ("broker,controller", format!(",CONTROLLER://{controller}")),
+            _ => ("broker", String::new()),
+        };
+        EmbeddedBroker::start_with(&[
+            ("node.id", &id.to_string()),
+            ("process.roles", roles),
+            ("log.dirs", &dir.to_string_lossy()),
+            (
+                "listeners",
+                &format!("PLAINTEXT://127.0.0.1:0{further_listener}"),
+            ),
+            ("controller.listener.names", "CONTROLLER"),
+            ("controller.quorum.voters", &format!("1@{controller}")),
+            ("broker.session.timeout.ms", "120000"),
+            ("min.insync.replicas", &count.to_string()),
+        ])
+        .unwrap()
+    };
+    let first = start(1);
+    // Dropped, and so stopped, before their controller.
+    let _others: Vec<_> = (2..=count).map(start).collect();
+    work(&first.bootstrap_servers());
+}

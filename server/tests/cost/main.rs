@@ -1,0 +1,122 @@
+//! Fails when produce, fetch or replication has become much more expensive. `--nocapture` shows the figures.
+//!
+//! One test alone in its process, because allocations and CPU time are the process's. CPU time counts as a multiple
+//! of what a bare server takes for the same bytes at the same moment, which takes out the machine and its load.
+
+mod allocations;
+mod bare_server;
+mod brokers;
+mod wire;
+
+use highwater_host::system::ProcessStats;
+use wire::Exchange;
+
+const SMALL_BYTES: usize = 1 << 10;
+const LARGE_BYTES: usize = 256 << 10;
+const ROUNDS: usize = 7;
+const REQUESTS: usize = 32;
+
+#[derive(Debug)]
+struct Cost {
+    /// Of the brokers, for a small request.
+    allocations: f64,
+    /// Bytes that the brokers allocate for each byte of a large request: a copy adds 1.
+    copies: f64,
+    /// For large requests, in multiples of the bare server's.
+    cpu: f64,
+}
+
+// A debug build takes 8, 27 and 110 to 200 allocations (followers fetch once or twice for a batch), makes 1, 0 and 3.2
+// copies, and needs about a third of the CPU budgets.
+const PRODUCE: Cost = Cost {
+    allocations: 12.0,
+    copies: 1.7,
+    cpu: 6.0,
+};
+const FETCH: Cost = Cost {
+    allocations: 36.0,
+    copies: 0.7,
+    cpu: 11.0,
+};
+const REPLICATED_PRODUCE: Cost = Cost {
+    allocations: 260.0,
+    copies: 3.9,
+    cpu: 33.0,
+};
+
+/// Allocations, allocated bytes and CPU seconds for one request.
+fn round(exchange: &mut Exchange) -> [f64; 3] {
+    let used = || {
+        let (count, bytes) = allocations::so_far();
+        [
+            count as f64,
+            bytes as f64,
+            ProcessStats::read().cpu_seconds.expect("CPU time"),
+        ]
+    };
+    let before = used();
+    (0..REQUESTS).for_each(|_| exchange.repeat());
+    let after = used();
+    [0, 1, 2].map(|i| (after[i] - before[i]) / REQUESTS as f64)
+}
+
+fn measure([mut small, mut large]: [Exchange; 2]) -> Cost {
+    let mut bare = bare_server::imitate(&large);
+    let rounds = [(); ROUNDS].map(|()| {
+        let [allocations, ..] = round(&mut small);
+        let [_, bytes, cpu] = round(&mut large);
+        let [.., bare_cpu] = round(&mut bare);
+        Cost {
+            allocations,
+            copies: bytes / LARGE_BYTES as f64,
+            cpu: cpu / bare_cpu,
+        }
+    });
+    // Timers and other processes add to some rounds, a regression to all. The very lowest may be the bare server's bad luck.
+    let second_lowest = |figure: fn(&Cost) -> f64| {
+        let mut values = rounds.each_ref().map(figure);
+        values.sort_by(f64::total_cmp);
+        values[1]
+    };
+    Cost {
+        allocations: second_lowest(|cost| cost.allocations),
+        copies: second_lowest(|cost| cost.copies),
+        cpu: second_lowest(|cost| cost.cpu),
+    }
+}
+
+#[test]
+fn requests_stay_within_their_budgets() {
+    allocations::leave_out_this_thread();
+    let topics = [("small", SMALL_BYTES), ("large", LARGE_BYTES)];
+    let produce = |address: &str, replicas| {
+        measure(topics.map(|(topic, bytes)| {
+            wire::create_topic(address, topic, replicas);
+            wire::produce(address, topic, bytes)
+        }))
+    };
+    let mut costs = Vec::new();
+    brokers::with(1, |address| {
+        costs.push(("produce", produce(address, 1), PRODUCE));
+        let fetches = topics.map(|(topic, bytes)| wire::fetch(address, topic, bytes));
+        costs.push(("fetch", measure(fetches), FETCH));
+    });
+    brokers::with(3, |address| {
+        costs.push((
+            "replicated produce",
+            produce(address, 3),
+            REPLICATED_PRODUCE,
+        ))
+    });
+    for (name, cost, _) in &costs {
+        eprintln!("{name}: {cost:.2?}");
+    }
+    for (name, cost, budget) in costs {
+        assert!(
+            cost.allocations <= budget.allocations
+                && cost.copies <= budget.copies
+                && cost.cpu <= budget.cpu,
+            "{name} takes {cost:.2?}, and its budget is {budget:?}"
+        );
+    }
+}

@@ -1,0 +1,146 @@
+//! A client that costs next to nothing: it sends one encoded request again and again.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use bytes::{Buf, Bytes};
+use highwater_storage::record_batch::RecordBatchBuilder;
+use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{
+    BrokerId, CreateTopicsRequest, FetchRequest, ProduceRequest, RequestHeader, ResponseHeader,
+    TopicName,
+};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A connection, a request, and the first reply to it; both frames with their length.
+pub(crate) struct Exchange {
+    stream: TcpStream,
+    pub(crate) request: Vec<u8>,
+    pub(crate) reply: Vec<u8>,
+    received: Vec<u8>,
+    /// So many bytes at the start, the error code among them, are the same in every reply.
+    constant_bytes: usize,
+}
+
+impl Exchange {
+    pub(crate) fn open(address: &str, request: Vec<u8>) -> Self {
+        let mut stream = TcpStream::connect(address).unwrap();
+        stream.set_nodelay(true).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.write_all(&request).unwrap();
+        let mut reply = vec![0; 4];
+        stream.read_exact(&mut reply).unwrap();
+        reply.resize(4 + reply.as_slice().get_u32() as usize, 0);
+        stream.read_exact(&mut reply[4..]).unwrap();
+        Self {
+            stream,
+            request,
+            received: reply.clone(),
+            reply,
+            constant_bytes: 4,
+        }
+    }
+
+    pub(crate) fn repeat(&mut self) {
+        self.stream.write_all(&self.request).unwrap();
+        self.stream.read_exact(&mut self.received).unwrap();
+        assert_eq!(
+            self.received[..self.constant_bytes],
+            self.reply[..self.constant_bytes]
+        );
+    }
+}
+
+/// Asks until the reply is good: a new cluster or partition takes a moment.
+fn until_good<R: Request>(
+    address: &str,
+    version: i16,
+    request: &R,
+    is_good: impl Fn(&R::Response) -> bool,
+) -> Exchange
+where
+    R::Response: std::fmt::Debug,
+{
+    let header = RequestHeader::default()
+        .with_request_api_key(R::KEY)
+        .with_request_api_version(version);
+    let mut body = Vec::new();
+    header
+        .encode(&mut body, R::header_version(version))
+        .unwrap();
+    request.encode(&mut body, version).unwrap();
+    let frame = [&(body.len() as u32).to_be_bytes()[..], &body].concat();
+    let began = Instant::now();
+    loop {
+        let exchange = Exchange::open(address, frame.clone());
+        let mut reply = Bytes::copy_from_slice(&exchange.reply[4..]);
+        ResponseHeader::decode(&mut reply, R::Response::header_version(version)).unwrap();
+        let reply = R::Response::decode(&mut reply, version).unwrap();
+        if is_good(&reply) {
+            return exchange;
+        }
+        assert!(began.elapsed() < PATIENCE, "{reply:?}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+fn name(topic: &'static str) -> TopicName {
+    TopicName(StrBytes::from_static_str(topic))
+}
+
+/// One partition, which broker 1 leads.
+pub(crate) fn create_topic(address: &str, topic: &'static str, replicas: i32) {
+    let assignment = CreatableReplicaAssignment::default()
+        .with_broker_ids((1..=replicas).map(BrokerId).collect());
+    let topic = CreatableTopic::default()
+        .with_name(name(topic))
+        .with_num_partitions(-1)
+        .with_replication_factor(-1)
+        .with_assignments(vec![assignment]);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+    until_good(address, 7, &request, |reply| {
+        reply.topics[0].error_code == 0
+    });
+}
+
+/// A batch of 16 records with `bytes` in all, acks=all.
+pub(crate) fn produce(address: &str, topic: &'static str, bytes: usize) -> Exchange {
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    let mut batch = RecordBatchBuilder::new();
+    for _ in 0..16 {
+        batch.append(now_ms, None, Some(&vec![7; bytes / 16]));
+    }
+    let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
+    let data = TopicProduceData::default()
+        .with_name(name(topic))
+        .with_partition_data(vec![partition]);
+    let request = ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(PATIENCE.as_millis() as i32)
+        .with_topic_data(vec![data]);
+    Exchange {
+        // Length, correlation id, tags, array, name, array, index, error.
+        constant_bytes: 4 + 4 + 1 + 1 + (1 + topic.len()) + 1 + 4 + 2,
+        ..until_good(address, 9, &request, |reply| {
+            reply.responses[0].partition_responses[0].error_code == 0
+        })
+    }
+}
+
+/// The first batch. A reply with an error would have another length.
+pub(crate) fn fetch(address: &str, topic: &'static str, bytes: usize) -> Exchange {
+    let partition = FetchPartition::default().with_partition_max_bytes(bytes as i32);
+    let topic = FetchTopic::default()
+        .with_topic(name(topic))
+        .with_partitions(vec![partition]);
+    let request = FetchRequest::default().with_topics(vec![topic]);
+    until_good(address, 12, &request, |reply| {
+        let records = reply.responses[0].partitions[0].records.as_ref();
+        records.is_some_and(|records| records.len() >= bytes)
+    })
+}

@@ -47,6 +47,8 @@ fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str
         ("broker.session.timeout.ms", "9000"),
         ("replica.lag.time.max.ms", "30000"),
         ("group.initial.rebalance.delay.ms", "1000"),
+        // With the default of 20 ms, back-to-back transactions would measure this pause.
+        ("add.partitions.to.txn.retry.backoff.ms", "1"),
     ];
     if kind == BrokerKind::ApacheKafka {
         // It looks for deleted logs at this interval: 0 would keep it busy.

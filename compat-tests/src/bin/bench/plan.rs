@@ -9,6 +9,7 @@ use crate::goal::{Goal, at_least, at_most};
 use crate::load::produce::ProduceLoad;
 use crate::report::Figure;
 use crate::settings::Settings;
+use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{clusters, fetch, idle, many_clients, open_loop, produce, restarts, size};
 
 type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
@@ -74,7 +75,9 @@ impl Workload {
 pub(crate) fn all() -> Vec<Workload> {
     let parts = [
         one_broker(),
+        transactions(Shared),
         three_brokers(),
+        transactions(SharedCluster),
         recoveries(),
         sizes(),
         without_goals(),
@@ -149,6 +152,36 @@ fn three_brokers() -> Vec<Workload> {
             .goal(at_most("p99", 10_000.0, Unit))
             .goal(at_most("p99 of the worst second", 50_000.0, Unit)),
     ]
+}
+
+/// Named by producers and records.
+fn transactions(setup: Setup) -> Vec<Workload> {
+    let cases = [
+        ("cluster-transactions-16x1", 16, 1),
+        ("cluster-transactions-16x10", 16, 10),
+        ("cluster-transactions-16x100", 16, 100),
+        ("cluster-transactions-1x1", 1, 1),
+        ("cluster-transactions-1x10", 1, 10),
+        ("cluster-transactions-1x100", 1, 100),
+    ];
+    let workloads = cases.map(|(name, producers, records)| {
+        let name = if setup == Shared {
+            name.trim_start_matches("cluster-")
+        } else {
+            name
+        };
+        with(
+            name,
+            setup,
+            transactions::run,
+            TransactionLoad { producers, records },
+        )
+        .seconds(1.5)
+        .goal(at_least("transactions", 3.0, Kafka))
+        .goal(at_most("broker CPU", 0.3, Kafka))
+        .goal(at_most("commit p99", 0.3, Kafka))
+    });
+    workloads.into()
 }
 
 fn recoveries() -> Vec<Workload> {

@@ -10,7 +10,9 @@ use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::Request;
 
 pub(super) const GROUP: i8 = 0;
-const LOADING: [ResponseError; 3] = [
+pub(super) const TRANSACTION: i8 = 1;
+const NOT_READY: [ResponseError; 4] = [
+    ResponseError::ConcurrentTransactions,
     ResponseError::CoordinatorLoadInProgress,
     ResponseError::CoordinatorNotAvailable,
     ResponseError::NotCoordinator,
@@ -38,7 +40,7 @@ pub(super) fn call_when_loaded<R: Request>(
     let began = Instant::now();
     loop {
         let reply = connection.call(version, request)?;
-        if !LOADING
+        if !NOT_READY
             .iter()
             .any(|error| error.code() == error_code(&reply))
         {

@@ -7,6 +7,7 @@ pub(crate) mod paced;
 pub(crate) mod produce;
 mod samples;
 mod topic;
+pub(crate) mod transactional;
 mod window;
 
 pub(crate) use samples::Samples;

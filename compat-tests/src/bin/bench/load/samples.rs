@@ -47,6 +47,8 @@ pub(crate) struct Samples {
     pub(crate) paced: Vec<Latencies>,
     /// How late the open loops sent.
     pub(crate) send_delays: Latencies,
+    /// Of EndTxn alone.
+    pub(crate) commits: Latencies,
 }
 
 impl Samples {
@@ -54,6 +56,7 @@ impl Samples {
         self.bytes += other.bytes;
         self.latencies.0.extend(other.latencies.0);
         self.send_delays.0.extend(other.send_delays.0);
+        self.commits.0.extend(other.commits.0);
         for (second, latencies) in other.paced.into_iter().enumerate() {
             self.paced_in(second).0.extend(latencies.0);
         }

@@ -8,3 +8,4 @@ pub(crate) mod open_loop;
 pub(crate) mod produce;
 pub(crate) mod restarts;
 pub(crate) mod size;
+pub(crate) mod transactions;

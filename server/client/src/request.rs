@@ -12,6 +12,8 @@ use super::ClientError;
 const CORRELATION_ID_POSITION: usize = 4 + 2 + 2;
 /// Bytes of the length prefix.
 const LENGTH_BYTES: usize = 4;
+/// Enough for a follower's fetch of a few partitions.
+const USUAL_REQUEST_BYTES: usize = 512;
 
 /// A request as a frame, whose correlation id is filled in when it is sent.
 pub(super) struct EncodedRequest {
@@ -34,7 +36,8 @@ impl EncodedRequest {
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
             .with_client_id(Some(client_id.clone()));
-        let mut frame = vec![0; LENGTH_BYTES];
+        let mut frame = Vec::with_capacity(USUAL_REQUEST_BYTES);
+        frame.resize(LENGTH_BYTES, 0);
         header
             .encode(&mut frame, R::header_version(version))
             .and_then(|()| request.encode(&mut frame, version))

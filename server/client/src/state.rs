@@ -17,7 +17,7 @@ use super::{ClientConfig, ClientError};
 
 /// Bytes of a response's length prefix.
 const LENGTH_BYTES: usize = 4;
-/// Space for what is read before a response's length is known.
+/// The least space for what is read before a response's length is known.
 const READ_BYTES: usize = 4 * 1024;
 /// A buffer that had to be larger than this is given back once it is empty.
 const KEPT_BUFFER_BYTES: usize = 64 * 1024;
@@ -46,6 +46,8 @@ pub(super) struct State {
     /// Who waits until the socket has taken a frame, by the number of frames up to it.
     writers: Vec<(u64, Waker)>,
     read_buffer: BytesMut,
+    /// Space for the next response: more than the last one took, so that one read gets it and finds the socket empty.
+    expected_bytes: usize,
     /// In the order they were sent; their correlation ids are consecutive.
     exchanges: VecDeque<Exchange>,
     /// How many at the front of `exchanges` have their response.
@@ -66,6 +68,7 @@ impl State {
             written: 0,
             writers: Vec::new(),
             read_buffer: BytesMut::new(),
+            expected_bytes: READ_BYTES,
             exchanges: VecDeque::new(),
             answered: 0,
             next_correlation_id: 0,
@@ -246,7 +249,7 @@ impl State {
         self.flush(cx).map_err(|error| error.to_string())?;
         loop {
             while let Some(frame) = self.next_frame(config.max_response_bytes)? {
-                self.deliver(frame)?;
+                self.deliver(frame, correlation_id)?;
             }
             if self.has_arrived(correlation_id) {
                 return Ok(());
@@ -254,6 +257,10 @@ impl State {
             let Some(stream) = &mut self.stream else {
                 return Ok(());
             };
+            if self.read_buffer.len() < LENGTH_BYTES {
+                // Not earlier: by now the last response is dropped, and its buffer is used again.
+                self.read_buffer.reserve(self.expected_bytes);
+            }
             let reading = pin!(stream.read_buf(&mut self.read_buffer));
             match reading.poll(cx) {
                 Poll::Ready(Ok(0)) => return Err("the node closed it".to_owned()),
@@ -286,11 +293,10 @@ impl State {
         Ok(())
     }
 
-    /// The next response that is here to its last byte; else makes space for it.
+    /// The next response that is here to its last byte; else makes space for it, once its length is known.
     fn next_frame(&mut self, max_response_bytes: usize) -> Result<Option<Bytes>, String> {
         let buffer = &mut self.read_buffer;
         let Some(prefix) = buffer.first_chunk::<LENGTH_BYTES>() else {
-            buffer.reserve(READ_BYTES);
             return Ok(None);
         };
         let length = i32::from_be_bytes(*prefix);
@@ -308,6 +314,7 @@ impl State {
             buffer.reserve(end - buffer.len());
             return Ok(None);
         }
+        self.expected_bytes = (end + READ_BYTES).min(KEPT_BUFFER_BYTES);
         buffer.advance(LENGTH_BYTES);
         let frame = buffer.split_to(frame_bytes).freeze();
         if buffer.is_empty() && end > KEPT_BUFFER_BYTES {
@@ -316,7 +323,8 @@ impl State {
         Ok(Some(frame))
     }
 
-    fn deliver(&mut self, frame: Bytes) -> Result<(), String> {
+    /// `polling` is the request whose task runs. A task that wakes itself also wakes another thread of the runtime.
+    fn deliver(&mut self, frame: Bytes, polling: i32) -> Result<(), String> {
         let unanswered = self.exchanges.len() - self.answered;
         let expected = self.next_correlation_id.wrapping_sub(unanswered as i32);
         let found = frame.first_chunk().map(|id| i32::from_be_bytes(*id));
@@ -330,7 +338,7 @@ impl State {
         match std::mem::replace(exchange, Exchange::Done) {
             Exchange::Waiting(waker, _) => {
                 *exchange = Exchange::Arrived(frame);
-                if let Some(waker) = waker {
+                if let Some(waker) = waker.filter(|_| expected != polling) {
                     waker.wake();
                 }
             }

@@ -379,3 +379,24 @@ async fn the_client_says_who_it_is() {
 fn fetch(number: i32) -> FetchRequest {
     FetchRequest::default().with_max_wait_ms(number)
 }
+
+#[tokio::test]
+async fn a_request_that_reads_its_own_response_does_not_wake_its_task() {
+    struct Woken(Semaphore);
+    impl std::task::Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.add_permits(1);
+        }
+    }
+    let node = node(|received| received.answer(&numbered(received))).await;
+    let (client, request) = (client(&node), BrokerHeartbeatRequest::default());
+    let woken = Arc::new(Woken(Semaphore::new(0)));
+    let waker = Arc::clone(&woken).into();
+    let mut cx = std::task::Context::from_waker(&waker);
+    let mut call = Box::pin(client.call(&request));
+    while call.as_mut().poll(&mut cx).map(Result::unwrap).is_pending() {
+        woken.0.acquire().await.unwrap().forget();
+        woken.0.forget_permits(usize::MAX);
+    }
+    assert_eq!(woken.0.available_permits(), 0);
+}

@@ -58,7 +58,8 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("replica.socket.timeout.ms", Int, Some("30000"))
         .doc("How long a follower waits for a response."),
     ConfigKey::new("replica.socket.receive.buffer.bytes", Int, Some("65536"))
-        .doc("SO_RCVBUF of a follower's connections."),
+        .default_here("-1")
+        .doc("SO_RCVBUF of a follower's connections; -1 leaves it to the operating system."),
     ConfigKey::new("replica.selector.class", Text, None)
         .one_of(&[LEADER_SELECTOR, RACK_AWARE_REPLICA_SELECTOR])
         .doc("Class that chooses the replica a consumer reads from."),

@@ -13,6 +13,8 @@ use kafka_protocol::protocol::Encodable;
 
 /// First version with flexible encoding.
 const FLEXIBLE_FROM: i16 = 12;
+/// Enough for the fields of a topic or a partition, so that encoding them allocates once.
+const USUAL_FRAME_BYTES: usize = 96;
 
 /// Encodes `response` into `writer`.
 ///
@@ -25,7 +27,7 @@ pub(super) fn encode_spliced(
 ) -> Result<()> {
     let mut splicer = Splicer { version, writer };
     let topics = std::mem::take(&mut response.responses);
-    let mut frame = Vec::new();
+    let mut frame = Vec::with_capacity(USUAL_FRAME_BYTES);
     response.encode(&mut frame, version)?;
     // What follows the empty array of topics: the tagged fields, from v12 on.
     let array_bytes = if version >= FLEXIBLE_FROM { 1 } else { 4 };
@@ -60,7 +62,7 @@ impl Splicer<'_> {
 
     fn topic(&mut self, mut topic: FetchableTopicResponse) -> Result<()> {
         let partitions = std::mem::take(&mut topic.partitions);
-        let mut frame = Vec::new();
+        let mut frame = Vec::with_capacity(USUAL_FRAME_BYTES);
         topic.encode(&mut frame, self.version)?;
         // The frame ends with the empty array and, if flexible, the tagged fields of the topic.
         let (array, tail) = if self.flexible() {
@@ -84,7 +86,7 @@ impl Splicer<'_> {
         if records.is_empty() {
             return partition.encode(self.writer.buffer(), self.version);
         }
-        let mut frame = Vec::new();
+        let mut frame = Vec::with_capacity(USUAL_FRAME_BYTES);
         partition.encode(&mut frame, self.version)?;
         let (length, tail) = if self.flexible() {
             (1, partition_tagged_bytes(&partition, self.version)?)

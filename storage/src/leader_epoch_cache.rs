@@ -7,6 +7,8 @@
 
 use std::path::{Path, PathBuf};
 
+use parking_lot::{RwLock, RwLockUpgradableReadGuard};
+
 use crate::checkpoint::{Durability, read_leader_epochs, sync_leader_epochs, write_leader_epochs};
 use crate::errors::StorageError;
 use crate::types::LeaderEpoch;
@@ -19,12 +21,14 @@ pub(crate) struct EpochEntry {
 }
 
 /// The epochs of one log.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct LeaderEpochCache {
     partition_dir: PathBuf,
     entries: Vec<EpochEntry>,
     /// Whether the file lacks the newest state.
     file_is_stale: bool,
+    /// Whether the file begins before the log does. A start corrects that, so no append waits for it.
+    file_starts_early: bool,
     /// Whether the file may be lost in a power cut.
     file_is_unsynced: bool,
 }
@@ -37,6 +41,7 @@ impl LeaderEpochCache {
             partition_dir: partition_dir.to_owned(),
             entries: Vec::new(),
             file_is_stale: false,
+            file_starts_early: false,
             file_is_unsynced: false,
         };
         match read_leader_epochs(partition_dir) {
@@ -64,14 +69,6 @@ impl LeaderEpochCache {
         });
         self.entries.truncate(keep);
         self.entries.push(entry);
-    }
-
-    fn write(&mut self, durability: Durability) -> Result<(), StorageError> {
-        self.file_is_stale = true;
-        self.write_in(&self.partition_dir, durability)?;
-        self.file_is_stale = false;
-        self.file_is_unsynced = durability == Durability::Cached;
-        Ok(())
     }
 
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
@@ -112,7 +109,8 @@ impl LeaderEpochCache {
     ) -> Result<(), StorageError> {
         self.assign(epoch, start_offset);
         if self.file_is_stale {
-            self.write(Durability::Cached)?;
+            self.write_in(&self.partition_dir, Durability::Cached)?;
+            self.on_written(Durability::Cached);
         }
         Ok(())
     }
@@ -153,7 +151,7 @@ impl LeaderEpochCache {
         }
         self.entries.drain(..before - 1);
         self.entries[0].start_offset = start_offset;
-        self.file_is_stale = true;
+        self.file_starts_early = true;
     }
 
     /// Forgets all epochs.
@@ -170,20 +168,45 @@ impl LeaderEpochCache {
     }
 
     /// Whether [`Self::flush`] would do something.
-    pub(crate) fn is_flush_due(&self) -> bool {
-        self.file_is_stale || self.file_is_unsynced
+    fn is_flush_due(&self) -> bool {
+        self.file_is_stale || self.file_starts_early || self.file_is_unsynced
     }
 
     /// Forces the file to disk, with all that is known.
     pub(crate) fn flush(&mut self) -> Result<(), StorageError> {
-        if self.file_is_stale {
-            self.write(Durability::Synced)?;
-        } else if self.file_is_unsynced {
-            // Written before: that takes no space any more.
-            sync_leader_epochs(&self.partition_dir)?;
-            self.file_is_unsynced = false;
+        self.sync_file()?;
+        self.on_written(Durability::Synced);
+        Ok(())
+    }
+
+    /// As [`Self::flush`]; meanwhile others can read the epochs, as every append does.
+    pub(crate) fn flush_shared(epochs: &RwLock<Self>) -> Result<(), StorageError> {
+        let epochs = epochs.upgradable_read();
+        if epochs.is_flush_due() {
+            epochs.sync_file()?;
+            RwLockUpgradableReadGuard::upgrade(epochs).on_written(Durability::Synced);
         }
         Ok(())
+    }
+
+    fn sync_file(&self) -> Result<(), StorageError> {
+        if self.file_is_stale || self.file_starts_early {
+            match self.write_in(&self.partition_dir, Durability::Synced) {
+                // The file that is there will do.
+                Err(error) if error.is_storage_full() && !self.file_is_stale => {}
+                written => return written,
+            }
+        }
+        if self.file_is_unsynced {
+            // Written before: that takes no space any more.
+            sync_leader_epochs(&self.partition_dir)?;
+        }
+        Ok(())
+    }
+
+    fn on_written(&mut self, durability: Durability) {
+        (self.file_is_stale, self.file_starts_early) = (false, false);
+        self.file_is_unsynced = durability == Durability::Cached;
     }
 
     /// The newest epoch.

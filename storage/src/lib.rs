@@ -17,6 +17,7 @@ pub mod producer_state;
 pub mod record_batch;
 mod segment;
 pub mod types;
+mod upkeep;
 
 pub use errors::{AppendError, ReadError, RecordError, StorageError};
 pub use log::{

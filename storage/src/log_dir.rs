@@ -17,6 +17,7 @@ use crate::errors::StorageError;
 use crate::mapped_file::SyncError;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
+use crate::upkeep::DirUpkeep;
 
 const LOCK_FILE: &str = ".lock";
 
@@ -80,6 +81,7 @@ pub(crate) struct LogDir {
     /// The disk was full at the last try: files that wait to be unlinked go at once.
     is_full: AtomicBool,
     failure_listener: OnceLock<FailureListener>,
+    pub(crate) upkeep: DirUpkeep,
 }
 
 /// A file or directory that is to be removed.
@@ -120,6 +122,7 @@ impl LogDir {
             waiting: Mutex::new(Vec::new()),
             is_full: AtomicBool::new(false),
             failure_listener: OnceLock::new(),
+            upkeep: DirUpkeep::default(),
         })
     }
 
@@ -228,8 +231,9 @@ impl LogDir {
 
     /// Takes note of an error, in case it says that the disk is full.
     pub(crate) fn note_error(&self, error: &StorageError) {
-        if error.is_storage_full() {
-            self.is_full.store(true, Ordering::Relaxed);
+        if error.is_storage_full() && !self.is_full.swap(true, Ordering::Relaxed) {
+            // It gives back reserved space.
+            self.upkeep.steps.wake();
         }
     }
 

@@ -16,6 +16,7 @@
 #![allow(unsafe_code)]
 
 pub(crate) mod read_errors;
+mod sync_error;
 
 use std::fmt;
 use std::fs::File;
@@ -29,56 +30,12 @@ use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use highwater_host::{fs, system};
 use memmap2::{Advice, Mmap, MmapOptions};
+pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
 
 /// `mincore` is asked about this many pages at a time.
 const PAGES_PER_QUESTION: usize = 1024;
-
-/// Why a file may not be on disk.
-#[derive(Debug)]
-pub(crate) enum SyncError {
-    /// It came to no try. What is in the page cache stays there, and a later try may work.
-    NotTried(io::Error),
-    /// The system tried and failed. It may have dropped what it could not write, so that a later try would succeed
-    /// without it.
-    Failed(io::Error),
-}
-
-impl From<io::Error> for SyncError {
-    fn from(error: io::Error) -> Self {
-        Self::NotTried(error)
-    }
-}
-
-impl SyncError {
-    /// What the system said.
-    pub(crate) fn into_source(self) -> io::Error {
-        match self {
-            Self::NotTried(error) | Self::Failed(error) => error,
-        }
-    }
-
-    fn kind(&self) -> io::ErrorKind {
-        match self {
-            Self::NotTried(error) | Self::Failed(error) => error.kind(),
-        }
-    }
-}
-
-/// As `result`, but fine when there is no such file.
-pub(crate) fn unless_absent(result: Result<(), SyncError>) -> Result<(), SyncError> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
-}
-
-/// As `result`, but fine when there was no space.
-pub(crate) fn unless_full(result: Result<(), SyncError>) -> Result<(), SyncError> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
-        other => other,
-    }
-}
+/// Linux cuts a request to read ahead to the device's limit, which is rarely less than this.
+const WILL_NEED_BYTES: usize = 128 << 10;
 
 /// A file under one path, with its descriptor and its map while they are needed.
 #[derive(Debug)]
@@ -120,7 +77,7 @@ impl MappedFile {
     }
 
     /// The open file, for reading and writing.
-    fn file(&self) -> io::Result<Arc<File>> {
+    pub(crate) fn file(&self) -> io::Result<Arc<File>> {
         if let Some(file) = self.file.load_full() {
             return Ok(file);
         }
@@ -213,11 +170,28 @@ impl MappedFile {
         let map = Arc::new(FileMap::new(
             &*self.file()?,
             end.max(capacity),
+            // Otherwise reading ahead happens in whatever touches a marked page: a write to a socket, on a thread that
+            // serves other connections.
+            Advice::Random,
             &self.is_unreadable,
         )?);
         self.map.store(Some(Arc::clone(&map)));
         self.is_open.store(true, Ordering::SeqCst);
         Ok(map)
+    }
+
+    /// A new map of the first `end` bytes for one walk through them. The system reads ahead of it in large pages, for
+    /// a fraction of the CPU time that [`will_need`] takes.
+    pub(crate) fn map_sequential(&self, end: u64) -> io::Result<Arc<FileMap>> {
+        let map = FileMap::new(&*self.file()?, end, Advice::Sequential, &self.is_unreadable)?;
+        if let Some(advice) = system::large_pages_advice() {
+            advise(&map.bytes, advice);
+        }
+        Ok(Arc::new(map))
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        self.is_retired.load(Ordering::SeqCst)
     }
 
     /// To be called before the path is given to another file: maps the first `end` bytes for readers that still
@@ -311,7 +285,12 @@ impl Drop for MapOwner {
 }
 
 impl FileMap {
-    fn new(file: &File, len: u64, is_unreadable: &Arc<AtomicBool>) -> io::Result<Self> {
+    fn new(
+        file: &File,
+        len: u64,
+        advice: Advice,
+        is_unreadable: &Arc<AtomicBool>,
+    ) -> io::Result<Self> {
         let len = usize::try_from(len).map_err(|_| io::ErrorKind::FileTooLarge)?;
         if len == 0 {
             return Ok(Self {
@@ -323,9 +302,7 @@ impl FileMap {
         // and 2 above). Other processes are kept out of the directory by its lock file. After a read error the bytes do
         // change, once, to zeros: they stay mapped, and what was made of them is discarded.
         let map = unsafe { MmapOptions::new().len(len).map(file)? };
-        // Reading ahead is asked for by `will_need` alone. Left to page faults it happens in whatever touches the
-        // marked page: a write to a socket, on a thread that serves other connections.
-        map.advise(Advice::Random)?;
+        map.advise(advice)?;
         install_sigbus_handler()?;
         read_errors::register(&map, is_unreadable);
         Ok(Self {
@@ -387,32 +364,32 @@ pub(crate) fn is_resident(bytes: &[u8]) -> bool {
 /// Starts to read all pages of `bytes`, a part of a [`FileMap`], into the page cache, without waiting for them.
 /// Where the system cannot, they are read when they are touched.
 pub(crate) fn will_need(bytes: &[u8]) {
-    if bytes.is_empty() {
-        return;
+    // A piece may begin inside a page.
+    for piece in bytes.chunks(WILL_NEED_BYTES - system::page_size()) {
+        advise(piece, rustix::mm::Advice::WillNeed);
     }
+}
+
+/// Tells the system how a part of a [`FileMap`] will be read. Returns whether it took the advice.
+fn advise(bytes: &[u8], advice: rustix::mm::Advice) -> bool {
     let (start, len) = page_range(bytes);
-    // SAFETY: the range is page-aligned and part of a live map; the advice changes no byte.
-    let advised =
-        unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, rustix::mm::Advice::WillNeed) };
-    if let Err(error) = advised {
-        tracing::debug!(%error, "pages cannot be read ahead");
-    }
+    // SAFETY: the range is page-aligned and part of a live map; advice about reading changes no byte.
+    bytes.is_empty() || unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, advice).is_ok() }
 }
 
 /// Brings all pages of `bytes`, a part of a [`FileMap`], into the page cache and this process's page table;
 /// waits for the disk.
 pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
-    if bytes.is_empty() {
-        return Ok(());
+    if !is_resident(bytes) {
+        // All at once, not page by page.
+        will_need(bytes);
     }
-    // All at once, not page by page.
-    will_need(bytes);
-    let (start, len) = page_range(bytes);
-    let is_populated = system::populate_advice().is_some_and(|advice| {
-        // SAFETY: the range is page-aligned and part of a live map; populating for reading changes no byte.
-        unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, advice).is_ok() }
-    });
-    if !is_populated {
+    populate(bytes)
+}
+
+/// As [`prefault`], for a map that reads ahead by itself.
+pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
+    if !system::populate_advice().is_some_and(|advice| advise(bytes, advice)) {
         // A read error, which this finds again, Linux before 5.14, or another system.
         touch_pages(bytes);
     }

@@ -2,6 +2,7 @@
 
 use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -90,6 +91,28 @@ pub fn set_len(file: &File, len: u64) -> io::Result<()> {
 /// system or the file system cannot.
 pub fn reserve(file: &File, len: u64) -> io::Result<()> {
     host::with(|host| host.reserve(file, len))
+}
+
+/// Reserves blocks so that appends need not wait for them, without changing the file's length. Fails with
+/// `Unsupported` where that is impossible or of no use. Truncating the file frees them.
+pub fn reserve_ahead(file: &File, range: Range<u64>) -> io::Result<()> {
+    host::with(|host| host.reserve_ahead(file, range))
+}
+
+/// The space that a file has beyond its end.
+pub fn reserved_bytes(path: &Path) -> io::Result<u64> {
+    host::with(|host| host.reserved_bytes(path))
+}
+
+/// Starts to write a part of a file to disk, where the system can. Makes nothing durable.
+pub fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> {
+    host::with(|host| host.start_writeback(file, range))
+}
+
+/// Stays the same only while the file can have lost no write: a copy has another id, and so has the file after a
+/// reboot or a new mount. `None` if the system cannot tell.
+pub fn cache_id(file: &File) -> Option<String> {
+    host::with(|host| host.cache_id(file))
 }
 
 /// The size of the file system that holds `path`.

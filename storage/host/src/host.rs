@@ -5,6 +5,7 @@ use std::fs::{File, OpenOptions, ReadDir};
 use std::io::{self, IoSlice, Read as _, Write as _};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -125,6 +126,26 @@ pub trait Host: Send + Sync + 'static {
     /// Reserves blocks for the first `len` bytes of a file, without changing its length.
     fn reserve(&self, file: &File, len: u64) -> io::Result<()> {
         system::reserve(file, len)
+    }
+
+    /// See [`crate::fs::reserve_ahead`].
+    fn reserve_ahead(&self, file: &File, range: Range<u64>) -> io::Result<()> {
+        system::reserve_ahead(file, range)
+    }
+
+    /// See [`crate::fs::reserved_bytes`].
+    fn reserved_bytes(&self, path: &Path) -> io::Result<u64> {
+        system::reserved_bytes(path)
+    }
+
+    /// See [`crate::fs::start_writeback`].
+    fn start_writeback(&self, file: &File, range: Range<u64>) -> io::Result<()> {
+        system::start_writeback(file, range)
+    }
+
+    /// See [`crate::fs::cache_id`].
+    fn cache_id(&self, file: &File) -> Option<String> {
+        system::cache_id(file)
     }
 
     /// The size of the file system that holds `path`.

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::file::{Durability, counted_lines, read_text, write_atomically};
 use crate::errors::StorageError;
@@ -26,7 +27,15 @@ pub(crate) const CLEANER_OFFSET_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 pub(crate) struct OffsetCheckpoint {
     dir: PathBuf,
     name: &'static str,
-    offsets: Mutex<BTreeMap<TopicPartition, i64>>,
+    /// Held, before `offsets`, while the file is changed.
+    writing: Mutex<()>,
+    offsets: Mutex<Offsets>,
+}
+
+#[derive(Debug)]
+struct Offsets {
+    in_file: Arc<BTreeMap<TopicPartition, i64>>,
+    being_written: Option<Arc<BTreeMap<TopicPartition, i64>>>,
 }
 
 impl OffsetCheckpoint {
@@ -46,22 +55,34 @@ impl OffsetCheckpoint {
         Ok(Self {
             dir: dir.to_owned(),
             name,
-            offsets: Mutex::new(offsets),
+            writing: Mutex::new(()),
+            offsets: Mutex::new(Offsets {
+                in_file: Arc::new(offsets),
+                being_written: None,
+            }),
         })
     }
 
     /// The partition's offset in the file.
     pub(crate) fn get(&self, topic_partition: &TopicPartition) -> Option<i64> {
-        self.offsets.lock().get(topic_partition).copied()
+        self.offsets.lock().in_file.get(topic_partition).copied()
+    }
+
+    /// The highest offset that the file may have for the partition once a write that is under way has ended.
+    fn highest(&self, topic_partition: &TopicPartition) -> Option<i64> {
+        let offsets = self.offsets.lock();
+        let both = offsets.being_written.iter().chain([&offsets.in_file]);
+        both.filter_map(|offsets| offsets.get(topic_partition).copied())
+            .max()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.offsets.lock().is_empty()
+        self.offsets.lock().in_file.is_empty()
     }
 
     /// All offsets in the file.
     pub(crate) fn all(&self) -> BTreeMap<TopicPartition, i64> {
-        self.offsets.lock().clone()
+        BTreeMap::clone(&self.offsets.lock().in_file)
     }
 
     /// Puts one offset into the file.
@@ -82,7 +103,7 @@ impl OffsetCheckpoint {
         offset: i64,
     ) -> Result<(), StorageError> {
         if self
-            .get(topic_partition)
+            .highest(topic_partition)
             .is_none_or(|known| known <= offset)
         {
             return Ok(());
@@ -103,7 +124,7 @@ impl OffsetCheckpoint {
     pub(crate) fn remove_all(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
         if partitions
             .iter()
-            .all(|partition| self.get(partition).is_none())
+            .all(|partition| self.highest(partition).is_none())
         {
             return Ok(());
         }
@@ -116,10 +137,10 @@ impl OffsetCheckpoint {
 
     /// Removes the file, which needs no space.
     pub(crate) fn clear(&self) -> Result<(), StorageError> {
-        let (mut known, path) = (self.offsets.lock(), self.dir.join(self.name));
+        let (_writing, path) = (self.writing.lock(), self.dir.join(self.name));
         let failed = |error| StorageError::io("remove", &path, error);
         highwater_host::fs::remove_file(&path).map_err(failed)?;
-        known.clear();
+        self.offsets.lock().in_file = Arc::default();
         highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
@@ -129,14 +150,19 @@ impl OffsetCheckpoint {
         &self,
         change: impl FnOnce(&mut BTreeMap<TopicPartition, i64>),
     ) -> Result<(), StorageError> {
-        let mut known = self.offsets.lock();
-        let mut changed = known.clone();
+        let _writing = self.writing.lock();
+        let mut offsets = self.offsets.lock();
+        let mut changed = BTreeMap::clone(&offsets.in_file);
         change(&mut changed);
-        if *known != changed {
-            write(&self.dir, self.name, &changed)?;
-            *known = changed;
+        if *offsets.in_file == changed {
+            return Ok(());
         }
-        Ok(())
+        let changed = Arc::new(changed);
+        offsets.being_written = Some(Arc::clone(&changed));
+        // Whoever creates a partition looks at the offsets, and must not wait for the disk.
+        let written = MutexGuard::unlocked(&mut offsets, || write(&self.dir, self.name, &changed));
+        offsets.being_written = None;
+        written.map(|()| offsets.in_file = changed)
     }
 }
 

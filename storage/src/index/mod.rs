@@ -1,5 +1,6 @@
 //! A segment's index files: by offset, by time, and of aborted transactions.
 
+mod newest;
 mod offset_index;
 mod sparse_index;
 mod time_index;

@@ -157,6 +157,19 @@ mod tests {
     }
 
     #[test]
+    fn damage_far_from_the_end_is_noticed_by_the_lookup_that_meets_it() {
+        let (dir, index) = new_index(1 << 20);
+        (0..2000).for_each(|number| index.append(entry(number)));
+        index.close().expect("closed");
+        let mut bytes = std::fs::read(index.path()).expect("read");
+        bytes[4096..8192].fill(0);
+        std::fs::write(index.path(), bytes).expect("written");
+        let again = OffsetIndex::new(dir.path().into(), "x.index".into(), BASE, 1 << 20);
+        assert_eq!(again.lookup(i64::MAX).expect("fine"), Some(entry(1999)));
+        assert!(again.lookup(entry(700).offset).is_err() && again.entries().is_err());
+    }
+
+    #[test]
     fn replacing_keeps_only_the_new_entries() {
         let (_dir, index) = new_index(1 << 20);
         (0..100).for_each(|number| index.append(entry(number)));

@@ -6,6 +6,7 @@
 
 use std::io::{self, IoSlice};
 use std::marker::PhantomData;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,17 +14,23 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use highwater_host::fs;
 use parking_lot::{Mutex, RwLock};
 
-use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent};
+use super::newest::Newest;
+use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent, will_need};
 
-/// This many new entries are kept in memory before they are written together.
-const PENDING_ENTRIES: usize = 64;
+/// New entries are written in the background. An append does it only when this many have piled up.
+const PENDING_ENTRIES: usize = 4096;
 /// When they cannot be written (a full disk), at most this many are kept; further ones are dropped.
-const MAX_PENDING_ENTRIES: usize = 1024;
+const MAX_PENDING_ENTRIES: usize = 2 * PENDING_ENTRIES;
+/// This many written entries stay in memory while the index is in use.
+const KEPT_ENTRIES: usize = 32;
+/// Of a longer file only the end is checked at first, so that a start does not read every index. A look-up checks the
+/// entries that it comes by.
+const CHECKED_ENTRIES: usize = 256;
 /// `entries_in_file` before the file was looked at.
 const NOT_LOADED: usize = usize::MAX;
 
 /// An entry of fixed size.
-pub(crate) trait Entry: Copy + std::fmt::Debug {
+pub(crate) trait Entry: Copy + PartialEq + std::fmt::Debug {
     /// Its size in the file.
     const BYTES: usize;
     /// Writes it behind what is in `out`.
@@ -43,8 +50,10 @@ pub(crate) struct SparseIndex<E> {
     max_bytes: u64,
     file: MappedFile,
     entries_in_file: AtomicUsize,
-    /// Entries that are not in the file yet. Held for moments only, never while the file is written.
-    pending: Mutex<Vec<E>>,
+    /// Held for moments only, never while the file is written.
+    newest: Mutex<Newest<E>>,
+    /// Held, before the other two locks, while entries go from memory to the file.
+    writing: Mutex<()>,
     /// Shared while the file is read, exclusive while it is replaced: the old file's count of entries must not be
     /// used with the new file, which may be shorter.
     replacing: RwLock<()>,
@@ -58,7 +67,8 @@ impl<E: Entry> SparseIndex<E> {
             max_bytes: u64::from(max_bytes),
             file: MappedFile::new(dir, name),
             entries_in_file: AtomicUsize::new(NOT_LOADED),
-            pending: Mutex::new(Vec::new()),
+            newest: Mutex::new(Newest::new()),
+            writing: Mutex::new(()),
             replacing: RwLock::new(()),
             entry: PhantomData,
         }
@@ -74,7 +84,7 @@ impl<E: Entry> SparseIndex<E> {
 
     /// Makes an empty file.
     pub(crate) fn create(&self) -> io::Result<()> {
-        self.pending.lock().clear();
+        *self.newest.lock() = Newest::new();
         self.file.create()?;
         self.entries_in_file.store(0, Ordering::Release);
         Ok(())
@@ -105,7 +115,7 @@ impl<E: Entry> SparseIndex<E> {
         let entries = (len / E::BYTES as u64) as usize;
         if entries > 0 {
             let map = self.map(entries)?;
-            self.check_order(&map, entries)?;
+            self.read_checked(&map, entries.saturating_sub(CHECKED_ENTRIES)..entries)?;
         }
         // Lost to a concurrent load of the same file, or to an append after one: theirs is newer.
         match self.entries_in_file.compare_exchange(
@@ -119,21 +129,26 @@ impl<E: Entry> SparseIndex<E> {
         }
     }
 
-    fn check_order(&self, map: &FileMap, entries: usize) -> io::Result<()> {
-        let mut earlier: Option<E> = None;
-        for number in 0..entries {
+    fn read_checked(&self, map: &FileMap, numbers: Range<usize>) -> io::Result<Vec<E>> {
+        let mut entries = Vec::with_capacity(numbers.len());
+        for number in numbers {
             let entry = self.entry_in(map, number);
-            if !entry.is_sane(self.base_offset)
-                || earlier.is_some_and(|earlier| !entry.follows(&earlier))
-            {
-                return Err(io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    format!("entry {number} cannot be: {entry:?} after {earlier:?}"),
-                ));
-            }
-            earlier = Some(entry);
+            self.check_between(entries.last().copied(), entry, None)?;
+            entries.push(entry);
         }
-        Ok(())
+        Ok(entries)
+    }
+
+    #[inline]
+    fn check_between(&self, earlier: Option<E>, entry: E, later: Option<E>) -> io::Result<()> {
+        if entry.is_sane(self.base_offset)
+            && earlier.is_none_or(|earlier| entry.follows(&earlier))
+            && later.is_none_or(|later| later.follows(&entry))
+        {
+            return Ok(());
+        }
+        let reason = format!("{entry:?} cannot be between {earlier:?} and {later:?}");
+        Err(io::Error::new(io::ErrorKind::InvalidData, reason))
     }
 
     fn map(&self, entries: usize) -> io::Result<Arc<FileMap>> {
@@ -147,18 +162,23 @@ impl<E: Entry> SparseIndex<E> {
 
     /// Whether another entry would exceed the largest size.
     pub(crate) fn is_full(&self) -> bool {
+        ((self.count() + 1) * E::BYTES) as u64 > self.max_bytes
+    }
+
+    /// The number of entries, without those of a file that was never looked at.
+    fn count(&self) -> usize {
+        let newest = self.newest.lock();
         let in_file = match self.entries_in_file.load(Ordering::Acquire) {
             NOT_LOADED => 0,
             entries => entries,
         };
-        let entries = in_file + self.pending.lock().len();
-        ((entries + 1) * E::BYTES) as u64 > self.max_bytes
+        in_file + newest.pending().len()
     }
 
     /// The last entry, if there is one.
     pub(crate) fn last(&self) -> io::Result<Option<E>> {
-        if let Some(entry) = self.pending.lock().last() {
-            return Ok(Some(*entry));
+        if let Some(entry) = self.newest.lock().last() {
+            return Ok(Some(entry));
         }
         let _reading = self.replacing.read();
         match self.load()? {
@@ -170,13 +190,9 @@ impl<E: Entry> SparseIndex<E> {
     /// The last entry for which `is_before` holds; it must hold for a first part of the entries and for none
     /// after. The newest entries are looked at first.
     pub(crate) fn last_where(&self, is_before: impl Fn(&E) -> bool) -> io::Result<Option<E>> {
-        // Pending first: an entry moves from there to the file, never back, so none is missed.
-        {
-            let pending = self.pending.lock();
-            match pending.partition_point(&is_before) {
-                0 => {}
-                count => return Ok(Some(pending[count - 1])),
-            }
+        // Memory first: an entry moves from there to the file, never back, so none is missed.
+        if let Some(entry) = self.newest.lock().last_where(&is_before) {
+            return Ok(Some(entry));
         }
         let _reading = self.replacing.read();
         let entries = self.load()?;
@@ -185,22 +201,37 @@ impl<E: Entry> SparseIndex<E> {
         }
         let map = self.map(entries)?;
         let (mut low, mut high) = (0, entries);
+        let (mut earlier, mut later) = (None, None);
+        // The last one first: its page has been read, and a start asks for no other.
+        let mut middle = entries - 1;
         while low < high {
-            let middle = low + (high - low) / 2;
-            if is_before(&self.entry_in(&map, middle)) {
-                low = middle + 1;
+            let entry = self.entry_in(&map, middle);
+            self.check_between(earlier, entry, later)?;
+            if is_before(&entry) {
+                (low, earlier) = (middle + 1, Some(entry));
             } else {
-                high = middle;
+                (high, later) = (middle, Some(entry));
             }
+            middle = low + (high - low) / 2;
         }
-        Ok(match low {
-            0 => None,
-            count => Some(self.entry_in(&map, count - 1)),
-        })
+        Ok(earlier)
     }
 
-    /// Whether a look-up would not wait for the disk.
-    pub(crate) fn is_resident(&self) -> bool {
+    /// Starts to read the whole file. What is wrong with it is for a look-up to report.
+    pub(crate) fn read_ahead(&self) {
+        let _reading = self.replacing.read();
+        if let Ok(entries @ 1..) = self.load()
+            && let Ok(map) = self.map(entries)
+        {
+            will_need(map.get(0..entries * E::BYTES));
+        }
+    }
+
+    /// Whether [`Self::last_where`] would not wait for the disk.
+    pub(crate) fn is_resident(&self, is_before: impl Fn(&E) -> bool) -> bool {
+        if self.newest.lock().last_where(is_before).is_some() {
+            return true;
+        }
         let _reading = self.replacing.read();
         match self.entries_in_file.load(Ordering::Acquire) {
             NOT_LOADED => self.file.file_len().is_ok_and(|len| len == 0),
@@ -221,30 +252,31 @@ impl<E: Entry> SparseIndex<E> {
     /// Adds an entry behind the last, whatever the size of the index. One that cannot be written is left out.
     pub(super) fn append_even_if_full(&self, entry: E) {
         let due = {
-            let mut pending = self.pending.lock();
-            if pending.len() >= MAX_PENDING_ENTRIES {
+            let mut newest = self.newest.lock();
+            if newest.pending().len() >= MAX_PENDING_ENTRIES {
                 return;
             }
-            pending.push(entry);
-            pending.len().is_multiple_of(PENDING_ENTRIES)
+            newest.push(entry);
+            newest.pending().len().is_multiple_of(PENDING_ENTRIES)
         };
         if due && let Err(error) = self.write_pending() {
             tracing::warn!(index = %self.path().display(), %error, "cannot write index entries, trying again later");
         }
     }
 
-    /// Writes the entries that are only in memory. Must not run beside another write of the same index; the
-    /// log's writer lock sees to that.
+    /// Writes the entries that are only in memory. Appends go on meanwhile.
     pub(crate) fn write_pending(&self) -> io::Result<()> {
+        let _writing = self.writing.lock();
         let (bytes, count) = {
-            let pending = self.pending.lock();
+            let newest = self.newest.lock();
+            let pending = newest.pending();
             let mut bytes = Vec::with_capacity(pending.len() * E::BYTES);
-            for entry in pending.iter() {
+            for entry in pending {
                 entry.encode(self.base_offset, &mut bytes);
             }
             (bytes, pending.len())
         };
-        if count == 0 {
+        if count == 0 || self.file.is_retired() {
             return Ok(());
         }
         self.file.open_or_create()?;
@@ -261,23 +293,25 @@ impl<E: Entry> SparseIndex<E> {
         };
         self.file
             .write_at((entries * E::BYTES) as u64, &mut [IoSlice::new(&bytes)])?;
-        let mut pending = self.pending.lock();
+        let mut newest = self.newest.lock();
         self.entries_in_file
             .store(entries + count, Ordering::Release);
-        pending.drain(..count);
-        if pending.is_empty() {
-            pending.shrink_to(PENDING_ENTRIES);
-        }
+        newest.on_written(count);
+        newest.trim(KEPT_ENTRIES);
         Ok(())
     }
 
-    /// Forces the file to disk. Runs beside appends, so it leaves pending entries to [`Self::write_pending`].
+    /// Forces the file to disk. Leaves pending entries to [`Self::write_pending`].
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
+        if self.entries_in_file.load(Ordering::Acquire) == 0 {
+            return Ok(());
+        }
         unless_absent(self.file.sync())
     }
 
     /// To be called before the path is given to another file; see [`MappedFile::retire`].
     pub(crate) fn retire(&self) {
+        let _writing = self.writing.lock();
         let end = self.load().unwrap_or(0) * E::BYTES;
         if let Err(error) = self.file.retire(end as u64) {
             tracing::debug!(index = %self.path().display(), %error, "an old index cannot be mapped, look-ups in it will scan");
@@ -294,6 +328,7 @@ impl<E: Entry> SparseIndex<E> {
         let path = self.path();
         let mut new_path = path.clone().into_os_string();
         new_path.push(".tmp");
+        let _writing = self.writing.lock();
         let written = fs::write(&new_path, &bytes);
         let _replacing = self.replacing.write();
         let written = written
@@ -312,23 +347,38 @@ impl<E: Entry> SparseIndex<E> {
             }
             written => written?,
         };
-        self.pending.lock().clear();
+        *self.newest.lock() = Newest::new();
         self.file.close();
         self.entries_in_file
             .store(entries_in_file, Ordering::Release);
         Ok(())
     }
 
+    /// Makes `entries` the whole index. If it merely lacks the last of them, as after a crash, they are appended.
+    pub(crate) fn complete(&self, known: Option<&[E]>, entries: &[E]) -> io::Result<()> {
+        match known.and_then(|known| entries.strip_prefix(known)) {
+            Some(missing) if missing.len() <= PENDING_ENTRIES => {
+                missing
+                    .iter()
+                    .for_each(|entry| self.append_even_if_full(*entry));
+                Ok(())
+            }
+            _ => self.replace(entries),
+        }
+    }
+
     /// All entries, in order.
     pub(crate) fn entries(&self) -> io::Result<Vec<E>> {
-        let _reading = self.replacing.read();
+        let _writing = self.writing.lock();
         let in_file = self.load()?;
-        let mut entries = Vec::with_capacity(in_file);
-        if in_file > 0 {
-            let map = self.map(in_file)?;
-            entries.extend((0..in_file).map(|number| self.entry_in(&map, number)));
+        if in_file > CHECKED_ENTRIES {
+            self.read_ahead();
         }
-        entries.extend(self.pending.lock().iter());
+        let mut entries = match in_file {
+            0 => Vec::new(),
+            _ => self.read_checked(&*self.map(in_file)?, 0..in_file)?,
+        };
+        entries.extend(self.newest.lock().pending());
         Ok(entries)
     }
 
@@ -336,10 +386,8 @@ impl<E: Entry> SparseIndex<E> {
     pub(crate) fn close(&self) -> io::Result<()> {
         let result = self.write_pending();
         self.file.close();
-        let mut pending = self.pending.lock();
-        if pending.is_empty() {
-            *pending = Vec::new();
-        }
+        // The next append compares its entry with the last.
+        self.newest.lock().trim(1);
         result
     }
 }

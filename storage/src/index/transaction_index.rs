@@ -238,6 +238,8 @@ impl TransactionIndex {
         {
             return Ok(());
         }
+        // Appends and fetches need the lock.
+        drop(state);
         unless_absent(self.file.sync())
     }
 

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use super::recovery_mark::LastBatch;
 use super::{AppendInfo, AppendOrigin, Log, Writer};
 use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
@@ -262,6 +263,7 @@ impl Log {
             self.publish_unstable_offset(&writer.producers, self.high_watermark());
         }
         self.log_end_offset.store(end, Ordering::Release);
+        let old_size = active.size();
         active.publish_size(size);
         for (position, header, _) in batches {
             let due = writer
@@ -275,6 +277,8 @@ impl Log {
         active.set_max_timestamp(writer.index_builder.max_timestamp());
         writer.unflushed_since_ms.get_or_insert(now_ms);
         writer.unflushed_records += records;
+        writer.last_batch = batches.last().map(|(_, header, _)| LastBatch::of(header));
+        self.ask_for_upkeep(old_size, size);
         Ok(())
     }
 

@@ -279,7 +279,13 @@ impl Pass<'_> {
     }
 
     fn fill(&mut self, new: &Segment, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
-        let mut output = Output::new(new, self.config.index_interval_bytes, self.throttle);
+        let writeback_bytes = self.log.location().log_dir.upkeep.writeback_bytes();
+        let mut output = Output::new(
+            new,
+            self.config.index_interval_bytes,
+            writeback_bytes,
+            self.throttle,
+        );
         for segment in group {
             let end = segment.scan(0, segment.size(), |_, header, bytes| {
                 let (rules, map) = (&self.rules, &self.map);
@@ -328,18 +334,25 @@ struct Output<'a> {
     buffer: Vec<u8>,
     index_builder: IndexBuilder,
     index_interval_bytes: u32,
+    writeback_bytes: u32,
     throttle: &'a Throttle,
     /// Set when the pass ends for another reason than a batch.
     error: Option<CompactionError>,
 }
 
 impl<'a> Output<'a> {
-    fn new(segment: &'a Segment, index_interval_bytes: u32, throttle: &'a Throttle) -> Self {
+    fn new(
+        segment: &'a Segment,
+        index_interval_bytes: u32,
+        writeback_bytes: u32,
+        throttle: &'a Throttle,
+    ) -> Self {
         Self {
             segment,
             buffer: Vec::new(),
             index_builder: IndexBuilder::new(),
             index_interval_bytes,
+            writeback_bytes,
             throttle,
             error: None,
         }
@@ -385,6 +398,7 @@ impl<'a> Output<'a> {
             .write_at_end(&mut [IoSlice::new(&self.buffer)])?;
         self.segment
             .publish_size(self.segment.size() + self.buffer.len() as u32);
+        self.segment.start_writeback(self.writeback_bytes);
         let paid = self.throttle.pay(self.buffer.len());
         self.buffer.clear();
         Ok(paid?)

@@ -71,12 +71,18 @@ impl Damage {
     }
 
     /// Truncates the segment at the damage.
-    pub(super) fn drop_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
+    pub(super) fn drop_remainder(
+        &self,
+        segment: &mut Segment,
+        recovery_point: i64,
+    ) -> Result<(), StorageError> {
         tracing::warn!(
             segment = %segment.path().display(), position = self.position, size = segment.size(),
             offset = self.offset, damage = %self.reason, "truncating a torn tail"
         );
-        segment.truncate_to(self.position)
+        // The flush that these records still need makes the cut durable too, and the start need not wait for them.
+        let is_unflushed = self.position > 0 && self.offset > recovery_point;
+        segment.truncate_to(self.position, !is_unflushed)
     }
 
     /// Truncates the segment at the damage, once a copy of the rest is on disk.
@@ -98,7 +104,7 @@ impl Damage {
             offset = self.offset, damage = %self.reason, kept_in = %kept.display(),
             "truncating a damaged segment; the removed bytes are kept"
         );
-        segment.truncate_to(self.position)
+        segment.truncate_to(self.position, true)
     }
 }
 

@@ -8,6 +8,7 @@ use highwater_host::fs;
 use super::{Log, Writer};
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::mapped_file::{SyncError, unless_absent};
 use crate::segment::Segment;
@@ -46,11 +47,6 @@ impl Log {
             } else {
                 offset
             };
-            for segment in &segments.as_slice()[segments.floor(recovery_point)..] {
-                if segment.base_offset() < to {
-                    segment.write_pending()?;
-                }
-            }
             (segments, to)
         };
         let flushed: Vec<_> = segments.as_slice()[segments.floor(recovery_point)..]
@@ -58,6 +54,7 @@ impl Log {
             .filter(|segment| segment.base_offset() < to)
             .collect();
         for segment in &flushed {
+            segment.write_pending()?;
             self.sync(segment)?;
         }
         // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
@@ -65,9 +62,7 @@ impl Log {
         if newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
             self.sync_dir()?;
         }
-        if self.epochs.read().is_flush_due() {
-            self.epochs.write().flush()?;
-        }
+        LeaderEpochCache::flush_shared(&self.epochs)?;
         // A truncation meanwhile has moved the point down, and other records may have the offsets by now. A segment
         // it has touched is no longer in the list.
         let _writer = self.writer.lock();
@@ -173,6 +168,7 @@ impl Log {
         } else {
             self.flush_below(rolled)
         };
+        let result = result.and_then(|()| self.advance_recovery_point());
         let repaired = self.repair_indexes(&config);
         self.close_idle_files();
         result.and(repaired)
@@ -190,9 +186,12 @@ impl Log {
                 continue;
             }
             let is_active = self.active_segment()?.base_offset() == segment.base_offset();
-            let builder = segment.rebuild_indexes(config.index_interval_bytes, is_active)?;
+            let rebuild = || segment.rebuild_indexes(config.index_interval_bytes, is_active);
             if is_active {
-                writer.index_builder = builder;
+                writer.index_builder = rebuild()?;
+            } else {
+                drop(writer);
+                rebuild()?;
             }
             tracing::info!(segment = %segment.path().display(), "built the indexes again");
         }
@@ -209,10 +208,9 @@ impl Log {
     }
 
     fn close_idle_files(&self) {
-        // A busy log is not idle.
+        // Without the writer lock: unmapping a whole segment takes milliseconds.
         if self.has_open_files()
             && let Some(_rewriting) = self.rewriting.try_lock()
-            && let Some(_writer) = self.writer.try_lock()
         {
             for segment in self.segments.load().as_slice() {
                 segment.close_if_idle();
@@ -237,6 +235,11 @@ impl Log {
                 active.time_index.maybe_append(max);
             }
             active.write_pending()?;
+            self.segments
+                .load()
+                .as_slice()
+                .iter()
+                .for_each(|segment| segment.release_space());
             self.take_snapshot(&mut writer, true)?;
         }
         self.flush()?;
@@ -249,6 +252,7 @@ impl Log {
         {
             self.sync_dir()?;
         }
+        self.remove_mark();
         self.close_files();
         Ok(())
     }

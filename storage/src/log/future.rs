@@ -5,19 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io;
+use std::io::{self, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use highwater_host::fs;
 
 use super::listing::{is_temporary, remove};
+use super::recovery_mark::RECOVERY_MARK;
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::StorageError;
 use crate::mapped_file::prefault;
 use crate::record_batch::BatchHeader;
 use crate::segment::list::SegmentList;
-use crate::segment::{LOG_SUFFIX, Segment, base_offset_of, file_name};
+use crate::segment::{
+    INDEX_SUFFIX, LOG_SUFFIX, Segment, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of,
+    file_name,
+};
 
 /// What a `-future` directory holds so far.
 #[derive(Debug)]
@@ -28,6 +32,7 @@ pub(crate) struct FutureLog {
     other_files: BTreeMap<String, Option<u64>>,
     /// How often the log had been truncated at the last [`Self::sync`].
     truncations: u64,
+    starts_writeback: bool,
 }
 
 #[derive(Debug)]
@@ -41,12 +46,13 @@ struct SegmentCopy {
 
 impl FutureLog {
     /// `dir` must exist and be empty.
-    pub(crate) fn new(dir: PathBuf) -> Self {
+    pub(crate) fn new(dir: PathBuf, starts_writeback: bool) -> Self {
         Self {
             dir,
             segments: BTreeMap::new(),
             other_files: BTreeMap::new(),
             truncations: 0,
+            starts_writeback,
         }
     }
 
@@ -103,7 +109,15 @@ impl FutureLog {
             {
                 let bytes = u64::from(segment.size() - copy.size).min(max_bytes - copied);
                 let path = segment_path(&self.dir, base_offset);
-                segment.look_briefly(|| copy.extend(segment, &path, bytes as u32))?;
+                let file = segment.look_briefly(|| copy.extend(segment, &path, bytes as u32))?;
+                let end = u64::from(copy.size);
+                // A copy that has not used up its step is synced next.
+                if self.starts_writeback
+                    && bytes == max_bytes
+                    && let Err(error) = fs::start_writeback(&file, end - bytes..end)
+                {
+                    tracing::debug!(copy = %path.display(), %error, "cannot start writeback");
+                }
                 copied += bytes;
             }
         }
@@ -154,6 +168,24 @@ impl FutureLog {
         fs::sync_dir(&self.dir).map_err(|error| StorageError::io("flush", &self.dir, error))
     }
 
+    /// Appends what the indexes of `active` have gained since [`Self::sync`], without forcing it to disk. They must not
+    /// have been replaced meanwhile.
+    pub(super) fn extend_indexes(
+        &mut self,
+        from: &Path,
+        active: &Segment,
+    ) -> Result<(), StorageError> {
+        for suffix in [INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX] {
+            let name = file_name(active.base_offset(), suffix);
+            let (source, copy) = (from.join(&name), self.dir.join(&name));
+            // Should the move go on, the next sync copies it anew.
+            let known = self.other_files.insert(name, None).flatten();
+            append_rest(&source, &copy, known.unwrap_or(0))
+                .map_err(|error| StorageError::io("copy to", &copy, error))?;
+        }
+        Ok(())
+    }
+
     /// Returns the names of all of them, also of those that had not changed.
     fn copy_other_files(&mut self, from: &Path) -> Result<BTreeSet<String>, StorageError> {
         let failed = |error| StorageError::io("list", from, error);
@@ -164,6 +196,7 @@ impl FutureLog {
             };
             if is_temporary(&name)
                 || name == LEADER_EPOCH_CHECKPOINT
+                || name == RECOVERY_MARK
                 || base_offset_of(&name, LOG_SUFFIX).is_some()
             {
                 continue;
@@ -186,12 +219,13 @@ impl SegmentCopy {
         self.of.upgrade().is_some_and(|of| segments.contains(&of))
     }
 
-    fn extend(&mut self, segment: &Segment, path: &Path, bytes: u32) -> Result<(), StorageError> {
+    fn extend(&mut self, segment: &Segment, path: &Path, bytes: u32) -> Result<File, StorageError> {
         let source = segment.slice(0, self.size + bytes)?;
         let new = &source[self.size as usize..];
+        segment.load(self.size, self.size + bytes)?;
         prefault(new).map_err(|error| StorageError::io("read", segment.path(), error))?;
-        open_for_writing(path)
-            .and_then(|file| fs::write_all_at(&file, new, self.size.into()))
+        let file = open_for_writing(path)
+            .and_then(|file| fs::write_all_at(&file, new, self.size.into()).map(|()| file))
             .map_err(|error| StorageError::io("write", path, error))?;
         // Only for the lag. Damaged bytes are copied as they are.
         while let rest = &source[self.next_batch.0 as usize..]
@@ -205,7 +239,7 @@ impl SegmentCopy {
         }
         self.size += bytes;
         self.is_synced = false;
-        segment.check_readable()
+        segment.check_readable().map(|()| file)
     }
 }
 
@@ -232,6 +266,19 @@ fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
         fs::set_modified(&file, modified)?;
     }
     fs::sync_all(&file)
+}
+
+fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<()> {
+    let Some(mut from) = unless_gone(fs::open(source))? else {
+        return Ok(());
+    };
+    let mut to = fs::open_with(
+        copy,
+        File::options().write(true).create(true).truncate(false),
+    )?;
+    from.seek(SeekFrom::Start(position))?;
+    to.seek(SeekFrom::Start(position))?;
+    fs::copy(&from, &to, u64::MAX).map(drop)
 }
 
 /// The length of the copy; `None` if there is no such file.

@@ -6,6 +6,7 @@ use std::path::Path;
 use highwater_host::fs;
 
 use super::old_format::refuse_old_format;
+use super::recovery_mark::RECOVERY_MARK;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::producer_state::snapshot_file;
@@ -26,6 +27,7 @@ pub(super) struct Listing {
     pub(super) txn_indexes: BTreeSet<i64>,
     pub(super) snapshots: BTreeSet<i64>,
     pub(super) has_metadata: bool,
+    pub(super) has_mark: bool,
     swapped_logs: BTreeSet<i64>,
     swapped_txn_indexes: BTreeSet<i64>,
     leftovers: Vec<String>,
@@ -50,6 +52,8 @@ impl Listing {
                 listing.snapshots.insert(offset);
             } else if name == PARTITION_METADATA {
                 listing.has_metadata = true;
+            } else if name == RECOVERY_MARK {
+                listing.has_mark = true;
             } else if let Some(base_offset) = base_offset_of(name, LOG_SWAP_SUFFIX) {
                 listing.swapped_logs.insert(base_offset);
             } else if let Some(base_offset) = base_offset_of(name, ".txnindex.swap") {
@@ -121,7 +125,11 @@ impl Listing {
     }
 
     /// Removes temporary and deleted files, and indexes and snapshots of no segment.
-    pub(super) fn remove_leftovers(&self, dir: &Path) -> Result<(), StorageError> {
+    pub(super) fn remove_leftovers(
+        &self,
+        dir: &Path,
+        recovery_point: i64,
+    ) -> Result<(), StorageError> {
         for name in &self.leftovers {
             remove(&dir.join(name))?;
         }
@@ -134,22 +142,25 @@ impl Listing {
                 remove(&dir.join(file_name(*base_offset, suffix)))?;
             }
         }
-        for offset in self.stray_snapshots() {
+        for offset in self.stray_snapshots(recovery_point) {
             remove(&dir.join(snapshot_file::snapshot_file_name(offset)))?;
         }
         Ok(())
     }
 
     /// The snapshots where no segment begins, as a compaction leaves them that was cut short. The newest one counts as
-    /// such only if it does not lie behind all segments: a clean stop writes one there.
-    fn stray_snapshots(&self) -> impl Iterator<Item = i64> {
+    /// such only if it does not lie behind all segments: a clean stop writes one there. The one from which recovery begins
+    /// stays too.
+    fn stray_snapshots(&self, recovery_point: i64) -> impl Iterator<Item = i64> {
+        let flushed = (self.snapshots.range(..=recovery_point).next_back())
+            .filter(|newest| self.logs.range(..=recovery_point).next_back() < Some(newest));
         let at_end = self
             .snapshots
             .last()
             .filter(|newest| self.logs.last() < Some(newest));
         let strays = self.snapshots.difference(&self.logs);
         strays
-            .filter(move |offset| Some(*offset) != at_end)
+            .filter(move |offset| ![at_end, flushed].contains(&Some(*offset)))
             .copied()
     }
 }

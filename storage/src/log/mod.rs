@@ -19,9 +19,11 @@ mod listing;
 mod lookup;
 mod old_format;
 pub(crate) mod open;
+mod producer_recovery;
 mod producers;
 mod read;
 mod recovery;
+mod recovery_mark;
 mod relocate;
 mod retention;
 mod roll;
@@ -31,9 +33,10 @@ mod swap;
 mod throttle;
 mod truncate;
 mod types;
+mod upkeep;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
@@ -41,6 +44,8 @@ pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use future::FutureLog;
 pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
+use recovery_mark::LastBatch;
+pub(crate) use recovery_mark::RECOVERY_MARK;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
@@ -57,6 +62,7 @@ use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
 pub use crate::types::AppendOrigin;
 use crate::types::{LeaderEpoch, TopicId, TopicPartition};
+use crate::upkeep::Pace;
 
 /// `first_unstable_offset` when no transaction is open.
 const NO_UNSTABLE_OFFSET: i64 = i64::MAX;
@@ -79,6 +85,10 @@ pub struct Log {
     first_unstable_offset: AtomicI64,
     /// Everything below is on disk.
     recovery_point: AtomicI64,
+    /// Since the log was opened.
+    appended_bytes: AtomicU64,
+    /// Whether there may be a recovery mark to remove.
+    has_mark: AtomicBool,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// Held, before the writer lock, by whoever replaces or removes files of segments. Appends do not need it.
@@ -106,6 +116,15 @@ struct Rewrites {
     truncations: u64,
     /// How often compaction has replaced segments.
     swaps: u64,
+    pace: Pace,
+    /// The log's `appended_bytes` at the last recovery mark.
+    appended_at_mark: u64,
+    /// What no mark covers besides later appends: after a start, a truncation or a move.
+    unmarked_bytes: u64,
+    /// How many producers the last mark had.
+    marked_producers: u64,
+    /// The log's `appended_bytes` at the last snapshot inside a segment.
+    appended_at_snapshot: u64,
 }
 
 /// What only the holder of the writer lock may use.
@@ -114,6 +133,8 @@ struct Writer {
     /// Of the active segment.
     index_builder: IndexBuilder,
     roll_clock: RollClock,
+    /// Unknown after a start or a truncation.
+    last_batch: Option<LastBatch>,
     producers: ProducerStateManager,
     /// A failed append may have left bytes behind the published end, in the file or only on disk.
     tail_is_dirty: bool,
@@ -258,7 +279,8 @@ impl Log {
         epochs.assign(epoch, offset);
         // At the log's end nothing depends on it yet, and thousands of partitions may get a leader at once.
         if offset < self.log_end_offset() {
-            epochs.flush()?;
+            drop(epochs);
+            LeaderEpochCache::flush_shared(&self.epochs)?;
         }
         Ok(())
     }
@@ -311,6 +333,8 @@ impl Log {
         if self.failure.set(reason).is_ok() {
             tracing::error!(%topic_partition, error = text, recovery_point = self.recovery_point(), "the log is offline until a restart");
             self.location().log_dir.on_log_failure(topic_partition);
+            // The page cache may drop what it could not write.
+            self.remove_mark();
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
@@ -12,13 +12,14 @@ use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
 use super::holes::report_holes;
 use super::listing::{Listing, remove};
-use super::producers::{Replay, aborted};
+use super::producer_recovery::recover_producers;
+use super::producers::Replay;
 use super::recovery::{Tail, Trust, recover_segment};
+use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
-use super::{Location, Log, NO_UNSTABLE_OFFSET, Writer};
+use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::StorageError;
-use crate::index::AbortedTxn;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
@@ -53,14 +54,25 @@ impl OpenLog {
         let mut listing = Listing::of(&dir)?;
         listing.refuse_old_formats(&dir)?;
         listing.finish_swaps(&dir)?;
-        listing.remove_leftovers(&dir)?;
+        listing.remove_leftovers(&dir, self.recovery_point)?;
         let mut epochs = LeaderEpochCache::open(&dir)?;
-        let trust = if self.was_clean {
-            Trust::Headers
-        } else {
-            Trust::NothingFrom(self.recovery_point)
+        let segments = self.open_segments(&dir, &listing)?;
+        let mut mark = (listing.has_mark && !self.was_clean)
+            .then(|| RecoveryMark::read(&dir))
+            .flatten()
+            .filter(|mark| mark.fits(&segments, self.recovery_point));
+        let trust = match &mark {
+            _ if self.was_clean => Trust::Headers,
+            // From its last batch, so that its segment is completed even if it was being rolled.
+            Some(mark) => Trust::NothingFrom(self.recovery_point.max(mark.offset() - 1)),
+            None => Trust::NothingFrom(self.recovery_point),
         };
-        let (mut segments, mut tail) = self.load_segments(&dir, &listing, trust)?;
+        let (mut segments, mut tail) = self.recover_segments(&dir, &listing, segments, trust)?;
+        let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
+        mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
+        if listing.has_mark && mark.is_none() {
+            remove(&dir.join(RECOVERY_MARK))?;
+        }
         let was_clean = self.was_clean;
         let is_recovery_point_unknown = tail.next_offset < self.recovery_point
             || self
@@ -78,7 +90,8 @@ impl OpenLog {
             self.log_dir.note_lost_records(&self.topic_partition);
             drop(segments);
             listing = Listing::of(&dir)?;
-            (segments, tail) = self.load_segments(&dir, &listing, Trust::NothingFrom(0))?;
+            let all = self.open_segments(&dir, &listing)?;
+            (segments, tail) = self.recover_segments(&dir, &listing, all, Trust::NothingFrom(0))?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
@@ -108,9 +121,10 @@ impl OpenLog {
                 index_builder: IndexBuilder::new(),
             };
         }
-        let log = self.assemble(dir, &listing, topic_id, segments, tail, epochs)?;
-        // A checkpoint of 0 would make the next recovery take old gaps for new ones.
+        let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
+        // A checkpoint of 0 would make the next recovery take old gaps for new ones. Below a mark there are none.
         if is_recovery_point_unknown
+            && mark.is_none()
             && let Err(error) = log.flush_below(log.active_segment()?.base_offset())
         {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
@@ -141,13 +155,11 @@ impl OpenLog {
         }
     }
 
-    fn load_segments(
+    fn open_segments(
         &self,
         dir: &Arc<Path>,
         listing: &Listing,
-        trust: Trust,
-    ) -> Result<(Vec<Segment>, Tail), StorageError> {
-        let interval = self.config.index_interval_bytes;
+    ) -> Result<Vec<Segment>, StorageError> {
         let mut segments = Vec::with_capacity(listing.logs.len().max(1));
         for base_offset in &listing.logs {
             let segment = Segment::open(dir, *base_offset, &self.config)?;
@@ -166,7 +178,22 @@ impl OpenLog {
             if !listing.txn_indexes.contains(&segment.base_offset()) {
                 segment.txn_index.assume_empty();
             }
+            // The first sweep gives it back. What the metadata log has is promised to the quorum.
+            if !self.was_clean && *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC {
+                segment.find_reserved_space();
+            }
         }
+        Ok(segments)
+    }
+
+    fn recover_segments(
+        &self,
+        dir: &Arc<Path>,
+        listing: &Listing,
+        mut segments: Vec<Segment>,
+        trust: Trust,
+    ) -> Result<(Vec<Segment>, Tail), StorageError> {
+        let interval = self.config.index_interval_bytes;
         let index = match trust {
             Trust::Headers => segments.len() - 1,
             Trust::NothingFrom(offset) => segments
@@ -269,7 +296,7 @@ impl OpenLog {
             Remainder::Unknown => false,
         };
         if is_torn && damage.offset >= self.recovery_point {
-            return damage.drop_remainder(segment);
+            return damage.drop_remainder(segment, self.recovery_point);
         }
         self.log_dir.note_lost_records(&self.topic_partition);
         damage.keep_remainder(segment)
@@ -277,12 +304,12 @@ impl OpenLog {
 
     fn assemble(
         self,
-        dir: Arc<Path>,
         listing: &Listing,
         topic_id: Option<crate::types::TopicId>,
         segments: Vec<Segment>,
         tail: Tail,
         mut epochs: LeaderEpochCache,
+        mark: Option<&RecoveryMark>,
     ) -> Result<Log, StorageError> {
         let first_offset = segments.first().map_or(0, Segment::base_offset);
         let log_start_offset = self.log_start_offset.unwrap_or(0).max(first_offset);
@@ -296,13 +323,27 @@ impl OpenLog {
         };
         check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
-        self.load_producers(
-            &mut producers,
-            listing,
-            &segments,
+        let replay = Replay {
+            dir: &self.dir,
+            may_have_snapshots: !listing.snapshots.is_empty(),
+            latest_snapshot: log_end_offset,
+            mark,
             log_start_offset,
-            log_end_offset,
-        )?;
+            end_offset: log_end_offset,
+            now_ms: self.now_ms,
+            expiration_ms: self.producer_id_expiration_ms,
+        };
+        let crashed_at = (!self.was_clean).then_some(self.recovery_point);
+        recover_producers(&mut producers, &segments, listing, replay, crashed_at)?;
+        let is_covered = self.was_clean || mark.is_some_and(|mark| mark.offset() == log_end_offset);
+        let rewrites = Rewrites {
+            unmarked_bytes: if is_covered {
+                0
+            } else {
+                segments.size_in_bytes()
+            },
+            ..Rewrites::default()
+        };
         let high_watermark = self
             .high_watermark
             .unwrap_or(log_start_offset)
@@ -316,7 +357,7 @@ impl OpenLog {
             topic_partition: self.topic_partition,
             location: ArcSwap::from_pointee(Location {
                 log_dir: self.log_dir,
-                dir,
+                dir: self.dir.into(),
             }),
             topic_id: Mutex::new(topic_id),
             is_topic_id_synced: AtomicBool::new(false),
@@ -329,7 +370,9 @@ impl OpenLog {
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
             has_unreplicated_txns: AtomicBool::new(false),
-            rewriting: Mutex::default(),
+            appended_bytes: AtomicU64::new(0),
+            has_mark: AtomicBool::new(mark.is_some()),
+            rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),
             epochs: RwLock::new(epochs),
@@ -337,6 +380,7 @@ impl OpenLog {
             writer: Mutex::new(Writer {
                 index_builder: tail.index_builder,
                 roll_clock: clock,
+                last_batch: None,
                 producers,
                 tail_is_dirty: false,
                 unflushed_since_ms: None,
@@ -370,81 +414,6 @@ impl OpenLog {
             for path in segment.rename_to_deleted()? {
                 remove(&path)?;
             }
-        }
-        Ok(())
-    }
-
-    /// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole.
-    fn load_producers(
-        &self,
-        producers: &mut ProducerStateManager,
-        listing: &Listing,
-        segments: &SegmentList,
-        log_start_offset: i64,
-        end_offset: i64,
-    ) -> Result<(), StorageError> {
-        // A crash may have cost the last entries of a transaction index from the recovery point's segment on.
-        let suspect_from = if self.was_clean {
-            segments.as_slice().len()
-        } else {
-            segments.floor(self.recovery_point)
-        };
-        let doubtful: Vec<_> = segments
-            .as_slice()
-            .iter()
-            .enumerate()
-            .filter(|(index, segment)| *index >= suspect_from || !segment.txn_index.is_sane())
-            .map(|(_, segment)| (Arc::clone(segment), Vec::<AbortedTxn>::new()))
-            .collect();
-        let latest_snapshot = doubtful.first().map_or(end_offset, |(segment, _)| {
-            segment.base_offset().min(end_offset)
-        });
-        let mut doubtful = doubtful;
-        let replay = Replay {
-            dir: &self.dir,
-            may_have_snapshots: !listing.snapshots.is_empty(),
-            latest_snapshot,
-            log_start_offset,
-            end_offset,
-            now_ms: self.now_ms,
-            expiration_ms: self.producer_id_expiration_ms,
-        };
-        let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
-            if txn.is_aborted
-                && let Some((_, txns)) = doubtful
-                    .iter_mut()
-                    .find(|(doubtful, _)| Arc::ptr_eq(doubtful, segment))
-            {
-                txns.push(aborted(txn));
-            }
-        })?;
-        for (segment, mut txns) in doubtful {
-            if !is_complete && let Ok(known) = segment.txn_index.entries() {
-                // The index knows of batches that can no longer be read.
-                txns.splice(
-                    ..0,
-                    known
-                        .iter()
-                        .copied()
-                        .filter(|txn| txn.last_offset < end_offset),
-                );
-                txns.sort_by_key(|txn| txn.last_offset);
-                txns.dedup_by_key(|txn| txn.last_offset);
-            }
-            let fits = segment
-                .txn_index
-                .entries()
-                .is_ok_and(|entries| *entries == txns);
-            if !fits {
-                tracing::warn!(segment = %segment.path().display(), entries = txns.len(), "building the transaction index again");
-                segment
-                    .txn_index
-                    .replace(&txns)
-                    .map_err(|error| StorageError::io("write", segment.txn_index.path(), error))?;
-            }
-        }
-        for segment in segments.as_slice() {
-            segment.close();
         }
         Ok(())
     }

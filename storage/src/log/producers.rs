@@ -7,6 +7,7 @@ use highwater_host::fs;
 
 use super::damage::keep_file;
 use super::listing::remove;
+use super::recovery_mark::RecoveryMark;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
@@ -16,6 +17,9 @@ use crate::producer_state::{
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
+
+/// How far back the search for a producer's older batches looks first.
+const FIRST_HISTORY_BYTES: u32 = 256;
 
 impl Log {
     /// Judges a batch by its producer's state. Gives the original of a duplicate.
@@ -41,15 +45,26 @@ impl Log {
         }
     }
 
-    /// Shows the log's batches to `scan`, the newest segment first.
+    /// Shows the log's batches to `scan` in growing pieces, the newest first: appends wait, and what it looks for is
+    /// mostly near.
     fn scan_history(&self, scan: &mut HistoryScan) -> Result<(), StorageError> {
         let segments = self.segments.load();
         let newest = segments.floor(scan.before_offset().saturating_sub(1));
+        let mut piece_bytes = FIRST_HISTORY_BYTES;
         for segment in segments.as_slice()[..=newest].iter().rev() {
-            segment.scan_readable(0, |header, _| scan.observe(header))?;
-            scan.end_segment();
-            if scan.is_done() {
-                break;
+            let mut end = match segment.find(scan.before_offset(), segment.size()) {
+                Ok(Some(found)) => found.position,
+                // The scan reports what is wrong.
+                _ => segment.size(),
+            };
+            while end > 0 {
+                let start = segment.batch_position_before(end, piece_bytes)?;
+                segment.scan_readable_until(start, end, |header, _| scan.observe(header))?;
+                scan.end_segment();
+                if scan.is_done() {
+                    return Ok(());
+                }
+                (end, piece_bytes) = (start, piece_bytes.saturating_mul(2));
             }
         }
         Ok(())
@@ -142,8 +157,9 @@ impl Log {
                 .txn_index
                 .entries()
                 .map_err(|error| StorageError::io("read", segment.txn_index.path(), error))?;
-            for entry in entries.iter() {
-                if entry.last_offset >= from_offset && entry.first_offset < to_offset {
+            let ended_before = entries.partition_point(|entry| entry.last_offset < from_offset);
+            for entry in &entries[ended_before..] {
+                if entry.first_offset < to_offset {
                     found.push(*entry);
                 }
                 // No later marker ends a transaction that began before this offset.
@@ -229,6 +245,8 @@ pub(super) struct Replay<'a> {
     pub(super) may_have_snapshots: bool,
     /// No snapshot above this is used.
     pub(super) latest_snapshot: i64,
+    /// Used in place of any snapshot.
+    pub(super) mark: Option<&'a RecoveryMark>,
     /// Where the log begins.
     pub(super) log_start_offset: i64,
     /// Where the log ends.
@@ -256,7 +274,7 @@ fn load_snapshot(
             continue;
         }
         // One before the first segment may hold open transactions whose markers are gone.
-        if offset > replay.latest_snapshot || offset < first_offset {
+        if replay.mark.is_some() || offset > replay.latest_snapshot || offset < first_offset {
             continue;
         }
         match snapshot_file::read_snapshot(&path) {
@@ -267,6 +285,11 @@ fn load_snapshot(
             Err(StorageError::Corrupt { reason, .. }) => keep_file(&path, &reason)?,
             Err(error) => return Err(error),
         }
+    }
+    if let Some(mark) = replay.mark {
+        // Not at the mark's offset: no snapshot file has this state, so one stays due. As in a replay, nobody expires.
+        producers.load(&mark.producers, first_offset, replay.now_ms, i64::MAX);
+        return Ok(mark.offset());
     }
     producers.clear(first_offset);
     Ok(first_offset)

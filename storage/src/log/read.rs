@@ -55,7 +55,7 @@ impl Log {
         max_bytes: usize,
         upper_bound_offset: i64,
     ) -> Result<LogRead, ReadError> {
-        let read = self.read(fetch_offset, max_bytes, upper_bound_offset, true)?;
+        let read = self.read_from_disk(fetch_offset, max_bytes, upper_bound_offset, true)?;
         let records = Bytes::copy_from_slice(&read.records);
         check_intact(&read.records).map_err(|error| {
             self.fail_if_unreadable();
@@ -96,8 +96,10 @@ impl Log {
         let segments = self.segments.load_full();
         if fetch_offset < self.log_end_offset().min(upper_bound_offset)
             && let Some(segment) = segments.as_slice().get(segments.floor(fetch_offset))
+            && let Err(error) = segment.read_ahead(fetch_offset, max_bytes)
         {
-            segment.read_ahead(fetch_offset, max_bytes)?;
+            // The read finds it again, unless the segment has been replaced.
+            tracing::debug!(%error, "cannot read ahead");
         }
         self.read(
             fetch_offset,

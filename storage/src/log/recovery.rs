@@ -2,7 +2,8 @@
 //!
 //! After a clean stop only the batches behind the last index entry of the active segment are looked at, and only
 //! their headers. After a crash everything from the recovery point on is read, checksums included, up to the
-//! first byte that is wrong; what precedes the recovery point was on disk for sure.
+//! first byte that is wrong; what precedes the recovery point was on disk for sure. A
+//! [recovery mark](super::recovery_mark) that fits takes the place of the recovery point.
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
@@ -167,24 +168,30 @@ fn recover_from(
     let mut builder = IndexBuilder::after(times.last().copied());
     let mut found_times = FoundTimes::of(segment);
     let mut next_offset = segment.base_offset();
-    let end = segment.scan(start_position, segment.size(), |position, header, bytes| {
-        check(header, bytes, next_offset, trust)?;
-        walked_any = true;
-        next_offset = header.next_offset();
-        if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
-            offsets.push(offset);
-            if times
-                .last()
-                .is_none_or(|last| time.timestamp > last.timestamp)
-            {
-                times.push(time);
+    let (size, reads_records) = (segment.size(), trust != Trust::Headers);
+    let end = segment.scan_with(
+        start_position,
+        size,
+        reads_records,
+        |position, header, bytes| {
+            check(header, bytes, next_offset, trust)?;
+            walked_any = true;
+            next_offset = header.next_offset();
+            if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
+                offsets.push(offset);
+                if times
+                    .last()
+                    .is_none_or(|last| time.timestamp > last.timestamp)
+                {
+                    times.push(time);
+                }
             }
-        }
-        if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
-            found.on_max(max);
-        }
-        Ok(())
-    })?;
+            if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
+                found.on_max(max);
+            }
+            Ok(())
+        },
+    )?;
     if start_position > 0 && !walked_any {
         return Ok(None);
     }
@@ -205,8 +212,7 @@ fn recover_from(
     {
         times.push(max);
     }
-    let times_fit = found_times.is_some_and(|found| found.fits(&times));
-    replace_if_changed(segment, &offsets, &times, times_fit, trust)?;
+    replace_if_changed(segment, &offsets, &times, found_times, trust)?;
     segment.set_max_timestamp(builder.max_timestamp());
     Ok(Some(Tail {
         next_offset,
@@ -235,15 +241,13 @@ fn replace_if_changed(
     segment: &Segment,
     offsets: &[OffsetEntry],
     times: &[TimeEntry],
-    times_fit: bool,
+    found_times: Option<FoundTimes>,
     trust: Trust,
 ) -> Result<(), StorageError> {
-    let fits = segment
-        .offset_index
-        .entries()
-        .is_ok_and(|known| known == offsets)
-        && times_fit;
-    if fits {
+    let known_offsets = segment.offset_index.entries().ok();
+    let known_times = found_times.as_ref().map(|found| &*found.entries);
+    let times_fit = found_times.as_ref().is_some_and(|found| found.fits(times));
+    if times_fit && known_offsets.as_deref() == Some(offsets) {
         return Ok(());
     }
     if trust == Trust::Headers {
@@ -251,7 +255,10 @@ fn replace_if_changed(
     }
     segment
         .offset_index
-        .replace(offsets)
-        .and_then(|()| segment.time_index.replace(times))
+        .complete(known_offsets.as_deref(), offsets)
+        .and_then(|()| match times_fit {
+            true => Ok(()),
+            false => segment.time_index.complete(known_times, times),
+        })
         .map_err(|error| StorageError::io("build the indexes of", segment.path(), error))
 }

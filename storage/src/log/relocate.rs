@@ -1,6 +1,7 @@
-//! Moving an open log to another log directory. It stays the same `Log`: appends wait for the last step, reads do not.
+//! Moving an open log to another log directory. It stays the same `Log`: appends wait for steps 2 and 3, reads do not.
 //!
-//! 1. The copy `TOPIC-N.ID-future` and its entries in the target's checkpoints are completed and forced to disk.
+//! 1. The copy `TOPIC-N.ID-future` and its entries in the target's checkpoints are completed and forced to disk. No
+//!    flush ends from here on, so what is appended meanwhile is copied without a sync.
 //! 2. The log's directory is renamed to `TOPIC-N.ID-moved`. From here on a start finishes the move.
 //! 3. The copy is renamed to `TOPIC-N`.
 
@@ -14,9 +15,27 @@ use parking_lot::RwLockUpgradableReadGuard;
 use super::future::FutureLog;
 use super::{Location, Log, Writer};
 use crate::errors::StorageError;
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
+
+/// What a log consists of between two appends.
+struct Extent {
+    segments: Arc<SegmentList>,
+    epochs: LeaderEpochCache,
+    /// If it lies inside a segment.
+    start_offset: Option<i64>,
+    end_offset: i64,
+}
+
+impl Extent {
+    fn has_only_grown_since(&self, earlier: &Self) -> bool {
+        Arc::ptr_eq(&self.segments, &earlier.segments)
+            && self.epochs.entries() == earlier.epochs.entries()
+            && self.start_offset == earlier.start_offset
+    }
+}
 
 impl Log {
     /// Copies up to `max_bytes` to `future` and returns how many. Fewer mean that it has caught up, and is on disk.
@@ -45,7 +64,7 @@ impl Log {
         moved: &Path,
         max_bytes: u64,
     ) -> Result<bool, StorageError> {
-        let rewrites = self.rewriting.lock();
+        let mut rewrites = self.rewriting.lock();
         self.check_open()?;
         if rewrites.truncations != future.truncations() {
             return Ok(false);
@@ -61,27 +80,31 @@ impl Log {
         }
 
         let _flushing = self.flushing.lock();
+        if future.missing_bytes(&self.segments.load()) > max_bytes {
+            return Ok(false);
+        }
+        let mut synced = {
+            let _writer = self.writer.lock();
+            self.extent(&self.epochs.read())
+        };
+        self.sync_copy(future, target, &synced)?;
+
         let mut writer = self.writer.lock();
         let epochs = self.epochs.upgradable_read();
         self.check_open()?;
-        let segments = self.segments.load_full();
+        let now = self.extent(&epochs);
+        let segments = Arc::clone(&now.segments);
         if future.missing_bytes(&segments) > max_bytes {
             return Ok(false);
         }
-        for segment in segments.as_slice() {
-            segment.write_pending()?;
-        }
-        future.extend(&segments, u64::MAX)?;
-        epochs.write_copy(future.dir())?;
-        future.sync(&from.dir, rewrites.truncations)?;
-        target
-            .recovery_points
-            .set(partition, self.log_end_offset())?;
-        match self.has_start_inside_segment() {
-            true => target
-                .log_start_offsets
-                .set(partition, self.log_start_offset())?,
-            false => target.log_start_offsets.remove(partition)?,
+        if now.has_only_grown_since(&synced) {
+            let active = self.active_segment()?;
+            active.write_pending()?;
+            future.extend(&segments, u64::MAX)?;
+            future.extend_indexes(&from.dir, &active)?;
+        } else {
+            self.sync_copy(future, target, &now)?;
+            synced = now;
         }
 
         let to = Location {
@@ -92,13 +115,47 @@ impl Log {
         if renamed.is_ok() {
             RwLockUpgradableReadGuard::upgrade(epochs).on_moved(&to.dir);
             self.recovery_point
-                .store(self.log_end_offset(), Ordering::Release);
+                .store(synced.end_offset, Ordering::Release);
             writer.tail_is_dirty = false;
             self.location.store(Arc::new(to));
+            self.forget_mark(&mut rewrites, &mut writer);
         }
         // Also if it stays: the old segments are retired.
         self.reopen_segments(&writer);
         renamed.map(|()| true)
+    }
+
+    /// Needs the writer lock.
+    fn extent(&self, epochs: &LeaderEpochCache) -> Extent {
+        Extent {
+            segments: self.segments.load_full(),
+            epochs: epochs.clone(),
+            start_offset: self
+                .has_start_inside_segment()
+                .then(|| self.log_start_offset()),
+            end_offset: self.log_end_offset(),
+        }
+    }
+
+    /// Makes the copy a durable log of at least this extent.
+    fn sync_copy(
+        &self,
+        future: &mut FutureLog,
+        target: &LogDir,
+        extent: &Extent,
+    ) -> Result<(), StorageError> {
+        let partition = &self.topic_partition;
+        for segment in extent.segments.as_slice() {
+            segment.write_pending()?;
+        }
+        future.extend(&extent.segments, u64::MAX)?;
+        extent.epochs.write_copy(future.dir())?;
+        future.sync(&self.location().dir, future.truncations())?;
+        target.recovery_points.set(partition, extent.end_offset)?;
+        match extent.start_offset {
+            Some(offset) => target.log_start_offsets.set(partition, offset),
+            None => target.log_start_offsets.remove(partition),
+        }
     }
 
     /// Each rename is on disk before anything follows it, since the two may be on different disks.

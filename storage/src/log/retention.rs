@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use parking_lot::MutexGuard;
+
 use super::Log;
 use crate::errors::StorageError;
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
@@ -131,7 +134,7 @@ impl Log {
         if count == all.len() {
             self.roll(&mut writer, config, now_ms)?;
             // The new segment's name is all that will tell where the log ends.
-            self.sync_dir()?;
+            MutexGuard::unlocked(&mut writer, || self.sync_dir())?;
         }
         let segments = self.segments.load_full();
         let (gone, kept) = segments.as_slice().split_at(count);
@@ -148,20 +151,17 @@ impl Log {
         // A follower may have taken a new leader's lower high watermark meanwhile.
         self.high_watermark.fetch_max(new_start, Ordering::AcqRel);
         writer.producers.on_log_start_offset_incremented(new_start);
-        self.publish_unstable_offset(&writer.producers, high_watermark);
-        {
-            let mut epochs = self.epochs.write();
-            epochs.truncate_from_start(new_start);
-            // The file may keep entries that are too old; the next start drops them.
-            if let Err(error) = epochs.flush() {
-                tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
-            }
+        self.publish_unstable_offset(&writer.producers, self.high_watermark());
+        drop(writer);
+        self.epochs.write().truncate_from_start(new_start);
+        // The file may keep entries that are too old; the next start drops them.
+        if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
+            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
         }
         tracing::info!(
             topic_partition = %self.topic_partition, segments = count, log_start_offset = new_start,
             "deleted segments"
         );
-        drop(writer);
         if let Err(error) = self.discard(gone, delay_ms) {
             // The rest stays too, so that the next start finds a log without a hole, and deletes them again.
             tracing::error!(topic_partition = %self.topic_partition, %error, "cannot remove a segment");

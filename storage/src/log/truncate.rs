@@ -46,6 +46,7 @@ impl Log {
                 tracing::info!(topic_partition = %self.topic_partition, offset, log_end_offset, "truncating");
             }
             rewrites.truncations += 1;
+            self.forget_mark(&mut rewrites, &mut writer);
             self.truncate_segments(&mut writer, offset)
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
@@ -177,6 +178,7 @@ impl Log {
             dir: &self.location().dir,
             may_have_snapshots: true,
             latest_snapshot: end_offset,
+            mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset,
             // Nobody expires here; the next sweep sees to that.
@@ -199,6 +201,7 @@ impl Log {
         self.check_open()?;
         tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
         rewrites.truncations += 1;
+        self.forget_mark(&mut rewrites, &mut writer);
         let config = self.config.load_full();
         Segment::create_with_suffix(&self.location().dir, offset, TEMPORARY_SUFFIX, &config)?;
         self.location()

@@ -10,6 +10,7 @@ use highwater_host::fs;
 use super::names::{DirName, Fate, moved_dir_name, parse_dir_name, unique_dir_name};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA};
 use crate::errors::StorageError;
+use crate::log::RECOVERY_MARK;
 use crate::log_dir::LogDir;
 use crate::segment::base_offset_of;
 use crate::types::TopicPartition;
@@ -83,7 +84,9 @@ fn remove_log_files(dir: &Path) -> io::Result<()> {
         let is_of_segment = text
             .split_once('.')
             .is_some_and(|(stem, _)| base_offset_of(stem, "").is_some());
-        if is_of_segment || text == PARTITION_METADATA || text == LEADER_EPOCH_CHECKPOINT {
+        if is_of_segment
+            || [PARTITION_METADATA, LEADER_EPOCH_CHECKPOINT, RECOVERY_MARK].contains(&&*text)
+        {
             fs::remove_file(dir.join(&name))?;
         }
     }

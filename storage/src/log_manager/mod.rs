@@ -15,6 +15,7 @@ mod sweeps;
 mod types;
 mod unloaded;
 mod unusable;
+mod upkeep;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
@@ -40,6 +41,7 @@ use crate::log_config::LogConfig;
 pub use crate::log_dir::is_in_use;
 use crate::log_dir::{FailureListener, LogDir};
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicId, TopicPartition};
+pub use crate::upkeep::{UpkeepQueue, UpkeepSettings};
 
 /// All of a broker's logs.
 #[derive(Debug)]
@@ -150,7 +152,7 @@ impl LogManager {
                     was_clean: mark.is_some(),
                     previous_broker_epoch: mark.map_or(-1, |mark| mark.broker_epoch),
                     total_bytes,
-                    usable_bytes,
+                    usable_bytes: usable_bytes + log_dir.upkeep.reserved_bytes(),
                 }
             })
             .collect()

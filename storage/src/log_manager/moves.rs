@@ -145,7 +145,7 @@ impl LogManager {
             log,
             folder,
             work: Mutex::new(Work {
-                future: FutureLog::new(path),
+                future: FutureLog::new(path, target.upkeep.writeback_bytes() > 0),
                 rest_bytes: STEP_BYTES,
             }),
             progress: Mutex::default(),

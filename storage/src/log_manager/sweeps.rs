@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
@@ -9,6 +13,10 @@ use crate::log::Log;
 use crate::types::TopicPartition;
 
 use super::{LogDir, LogManager};
+
+/// A log with new records takes several fsyncs to close, and a disk serves many of them at once.
+const MAX_CLOSING_THREADS: usize = 32;
+const UNFLUSHED_LOGS_PER_THREAD: usize = 8;
 
 impl LogManager {
     /// Deletes what retention says, and forgets idle producers. Gives the logs whose start moved.
@@ -32,11 +40,15 @@ impl LogManager {
     /// closes idle files. Syncs the log directories in which partitions were created or deleted.
     pub fn run_flush(&self, now_ms: i64) {
         for log_dir in &self.dirs {
+            self.release_space_if_short(log_dir);
             if let Err(error) = log_dir.sync_if_changed() {
                 tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
             }
         }
-        for log in self.logs() {
+        let logs = self.logs();
+        // For all logs before the first flush, which may take long.
+        logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
+        for log in logs {
             if let Err(error) = log.sweep(now_ms) {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
             }
@@ -83,7 +95,7 @@ impl LogManager {
             let futures = self.futures_in(log_dir);
             let mut current = BTreeMap::new();
             for log in self.logs() {
-                if log.log_dir() == log_dir.path() {
+                if std::ptr::eq(&*log.location().log_dir, log_dir) {
                     offsets.remove(log.topic_partition());
                     current.extend(
                         offset_of(&log).map(|offset| (log.topic_partition().clone(), offset)),
@@ -136,16 +148,8 @@ impl LogManager {
     /// # Errors
     /// The first failure; the rest has been done.
     pub fn close(&self, broker_epoch: i64) -> Result<(), StorageError> {
-        let logs = self.logs();
-        let mut first_error = None;
-        let mut failed_dirs = Vec::new();
-        for log in &logs {
-            if let Err(error) = log.close() {
-                tracing::error!(topic_partition = %log.topic_partition(), %error, "cannot close the log");
-                failed_dirs.push(log.log_dir());
-                first_error.get_or_insert(error);
-            }
-        }
+        let (failed_dirs, errors): (Vec<_>, Vec<_>) = close_all(&self.logs()).into_iter().unzip();
+        let mut first_error = errors.into_iter().next();
         if let Err(error) = self.write_checkpoints() {
             first_error.get_or_insert(error);
             return first_error.map_or(Ok(()), Err);
@@ -163,4 +167,32 @@ impl LogManager {
         }
         first_error.map_or(Ok(()), Err)
     }
+}
+
+/// Returns the errors, each with its log directory.
+fn close_all(logs: &[Arc<Log>]) -> Vec<(PathBuf, StorageError)> {
+    let (rest, failures) = (Mutex::new(logs.iter()), Mutex::new(Vec::new()));
+    let work = || {
+        for log in std::iter::from_fn(|| rest.lock().next()) {
+            if let Err(error) = log.close() {
+                tracing::error!(topic_partition = %log.topic_partition(), %error, "cannot close the log");
+                failures.lock().push((log.log_dir(), error));
+            }
+        }
+    };
+    let unflushed = logs
+        .iter()
+        .filter(|log| log.recovery_point() < log.log_end_offset());
+    let threads = (unflushed.count() / UNFLUSHED_LOGS_PER_THREAD).min(MAX_CLOSING_THREADS);
+    std::thread::scope(|scope| {
+        for _ in 1..threads {
+            let work = highwater_host::inherit(work);
+            if let Err(error) = std::thread::Builder::new().spawn_scoped(scope, work) {
+                tracing::warn!(%error, "closing the logs with fewer threads");
+                break;
+            }
+        }
+        work();
+    });
+    failures.into_inner()
 }

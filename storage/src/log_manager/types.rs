@@ -79,7 +79,7 @@ pub struct LogDirStatus {
     pub previous_broker_epoch: i64,
     /// Size of the file system in bytes, 0 when unknown.
     pub total_bytes: u64,
-    /// Free bytes of it that the broker may use.
+    /// Free bytes of it that the broker may use, with those that it has reserved ahead of appends.
     pub usable_bytes: u64,
 }
 

@@ -64,7 +64,7 @@ impl Segment {
         }
         let mut is_found = false;
         let mut search = |start| {
-            self.scan(start, size, |_, header, _| {
+            self.scan_with(start, size, false, |_, header, _| {
                 is_found |= header.max_timestamp > last.timestamp;
                 Ok(())
             })

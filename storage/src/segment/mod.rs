@@ -4,13 +4,15 @@ mod file_names;
 mod index_builder;
 pub(crate) mod list;
 mod max_timestamp;
+mod read_ahead;
 mod reopen;
 pub(crate) mod scan;
+mod space;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
@@ -26,12 +28,7 @@ use crate::errors::StorageError;
 use crate::index::{OffsetIndex, TimeEntry, TimeIndex, TransactionIndex};
 use crate::log_config::LogConfig;
 use crate::mapped_file::read_errors::unreadable;
-use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_full, will_need};
-
-/// How much is read ahead of a reader of old data, which mostly goes on to the end.
-const READ_AHEAD_BYTES: usize = 8 << 20;
-/// Data that this process appended stays in the page cache for at least this many bytes.
-const HOT_BYTES: u32 = 16 << 20;
+use crate::mapped_file::{FileMap, MappedFile, SyncError, unless_full};
 
 /// One segment. Appends go through the log's writer lock; reads need no lock.
 #[derive(Debug)]
@@ -43,6 +40,13 @@ pub(crate) struct Segment {
     /// What was appended by this process begins here.
     appended_from: u32,
     map_capacity: u64,
+    /// Space may be reserved up to here. Changed under the log's rewriting lock.
+    reserved_until: AtomicU32,
+    /// Writeback was started up to here.
+    written_back_until: AtomicU32,
+    /// How far the disk was read for the latest reader of old data; 0 if it needs the disk no more.
+    loaded_until: AtomicU32,
+    cache_id: OnceLock<Option<Box<str>>>,
     pub(crate) offset_index: OffsetIndex,
     pub(crate) time_index: TimeIndex,
     pub(crate) txn_index: TransactionIndex,
@@ -70,6 +74,10 @@ impl Segment {
             size: AtomicU32::new(size),
             appended_from: size,
             map_capacity: u64::from(config.segment_bytes),
+            reserved_until: AtomicU32::new(0),
+            written_back_until: AtomicU32::new(0),
+            loaded_until: AtomicU32::new(0),
+            cache_id: OnceLock::new(),
             offset_index: OffsetIndex::new(offsets.0, offsets.1, base_offset, index_bytes),
             time_index: TimeIndex::new(times.0, times.1, base_offset, index_bytes),
             txn_index: TransactionIndex::new(txns.0, txns.1, base_offset),
@@ -112,6 +120,9 @@ impl Segment {
         if config.preallocate {
             let reserved = segment.log.reserve(u64::from(config.segment_bytes));
             reserved.map_err(|error| failed("reserve space for", error))?;
+            segment
+                .reserved_until
+                .store(config.segment_bytes, Ordering::Relaxed);
         }
         Ok(segment)
     }
@@ -168,13 +179,6 @@ impl Segment {
             .map_err(|error| StorageError::io("append to", self.path(), error))
     }
 
-    /// Reserves space on disk for `bytes` more behind the published end. A file system that cannot is no error.
-    pub(crate) fn reserve_space(&self, bytes: u64) -> Result<(), StorageError> {
-        self.log
-            .reserve(u64::from(self.size()) + bytes)
-            .map_err(|error| StorageError::io("reserve space for", self.path(), error))
-    }
-
     /// Removes what a failed append may have left behind the published end.
     pub(crate) fn truncate_unpublished(&self) -> Result<(), StorageError> {
         self.check_readable()?;
@@ -183,19 +187,21 @@ impl Segment {
             .map_err(|error| StorageError::io("cut", self.path(), error))
     }
 
-    /// Truncates the segment to `size`; only while nobody reads, as when a log is opened.
-    pub(crate) fn truncate_to(&mut self, size: u32) -> Result<(), StorageError> {
+    /// Truncates the segment to `size`; only while nobody reads, as when a log is opened. Without `sync` a flush of
+    /// the segment must still be to come.
+    pub(crate) fn truncate_to(&mut self, size: u32, sync: bool) -> Result<(), StorageError> {
         self.check_readable()?;
         self.log.close();
         self.log
             .set_len(u64::from(size))
             .map_err(|error| StorageError::io("cut", self.path(), error))?;
         // Otherwise a power cut could bring the tail back when later segments follow it.
-        self.log
-            .sync()
-            .map_err(|(SyncError::NotTried(error) | SyncError::Failed(error))| {
-                StorageError::io("flush", self.path(), error)
-            })?;
+        if sync {
+            self.log
+                .sync()
+                .map_err(|error| StorageError::io("flush", self.path(), error.into_source()))?;
+        }
+        *self.reserved_until.get_mut() = 0;
         self.size = AtomicU32::new(size);
         self.appended_from = self.appended_from.min(size);
         *self.max_timestamp.get_mut() = None;
@@ -240,38 +246,6 @@ impl Segment {
             .into_iter()
             .find(|file| file.is_unreadable())?;
         Some(StorageError::io("read", file.path(), unreadable()))
-    }
-
-    /// Whether the bytes from `position` on were appended by this process not long ago.
-    pub(crate) fn is_hot(&self, position: u32) -> bool {
-        position >= self.appended_from && position >= self.size().saturating_sub(HOT_BYTES)
-    }
-
-    /// Whether finding `offset` and reading `bytes` from there would not wait for the disk.
-    pub(crate) fn is_resident_from(&self, offset: i64, bytes: usize) -> Result<bool, StorageError> {
-        if !self.offset_index.is_resident() {
-            return Ok(false);
-        }
-        let end = self.size();
-        let position = self.indexed_position(offset, end);
-        if self.is_hot(position) {
-            return Ok(true);
-        }
-        let map = self.map(end)?;
-        let until = (position as usize).saturating_add(bytes).min(end as usize);
-        Ok(is_resident(map.get(position as usize..until)))
-    }
-
-    /// Starts to read what finding `offset` and reading `bytes` from there will touch, and what comes behind it.
-    pub(crate) fn read_ahead(&self, offset: i64, bytes: usize) -> Result<(), StorageError> {
-        let end = self.size();
-        let position = self.indexed_position(offset, end) as usize;
-        let until = position
-            .saturating_add(bytes)
-            .saturating_add(READ_AHEAD_BYTES)
-            .min(end as usize);
-        will_need(self.map(end)?.get(position..until));
-        Ok(())
     }
 
     /// Where the index says to look for `offset`, unproved.
@@ -353,6 +327,7 @@ impl Segment {
 
     /// Closes the files for good: their paths may soon belong to a new partition of the same name.
     pub(crate) fn abandon(&self) {
+        self.release_space();
         self.close();
         self.mapped_files()
             .into_iter()
@@ -373,6 +348,7 @@ impl Segment {
     /// To be called before another segment gets the names of this one's files: readers that still hold this one
     /// go on with what is mapped now.
     pub(crate) fn retire(&self) -> Result<(), StorageError> {
+        self.release_space();
         self.offset_index.retire();
         self.time_index.retire();
         self.log

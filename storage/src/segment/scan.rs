@@ -5,11 +5,15 @@ use crate::index::{OffsetEntry, TimeEntry};
 use crate::mapped_file::{FileMap, will_need};
 use crate::record_batch::{BatchHeader, Batches};
 
-use super::{IndexBuilder, READ_AHEAD_BYTES, Segment};
+use super::{IndexBuilder, Segment};
 
 /// A walk that has not found its batch in this many bytes has no index entry to go by: from there on the file is read
 /// ahead.
 const NEAR_BYTES: usize = 128 << 10;
+/// By how much.
+const READ_AHEAD_BYTES: usize = 8 << 20;
+/// With more than this behind its last entry, an index probably lacks some.
+const TAIL_BYTES: u32 = 2 << 20;
 
 /// A batch that was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,11 +87,14 @@ impl Segment {
     ) -> Result<Option<Found>, ReadError> {
         let mut batches = Batches::new(map.get(start as usize..end as usize));
         // Behind an index entry the batch is near, and asking costs more than finding it.
+        let mut steps = 0;
         let far = start as usize + NEAR_BYTES;
         let mut asked_for = far;
         loop {
             let position = start + batches.position() as u32;
-            let is_far = position as usize >= far;
+            steps += 1;
+            // One large batch is no long walk.
+            let is_far = position as usize >= far && steps > 3;
             let is_due = asked_for <= position as usize + READ_AHEAD_BYTES / 2;
             if is_far && is_due && asked_for < end as usize {
                 let from = asked_for.max(position as usize);
@@ -190,6 +197,18 @@ impl Segment {
         &self,
         start: u32,
         end: u32,
+        visit: impl FnMut(u32, &BatchHeader, &[u8]) -> Result<(), String>,
+    ) -> Result<ScanEnd, StorageError> {
+        self.scan_with(start, end, true, visit)
+    }
+
+    /// As [`Self::scan`]. Unless `visit` `reads_records`, the few batches behind the last index entry are not read
+    /// ahead: a start looks at those of every log, and one page of each is enough.
+    pub(crate) fn scan_with(
+        &self,
+        start: u32,
+        end: u32,
+        reads_records: bool,
         mut visit: impl FnMut(u32, &BatchHeader, &[u8]) -> Result<(), String>,
     ) -> Result<ScanEnd, StorageError> {
         if start >= end {
@@ -198,7 +217,13 @@ impl Segment {
                 damage: None,
             });
         }
-        let map = self.map(end)?;
+        let is_short = !reads_records
+            && end - start <= TAIL_BYTES
+            && start >= self.indexed_position(i64::MAX, end);
+        let map = match is_short {
+            true => self.map(end)?,
+            false => self.map_for_walk(start, end)?,
+        };
         let mut batches = Batches::new(map.get(start as usize..end as usize));
         loop {
             let position = start + batches.position() as u32;
@@ -221,12 +246,32 @@ impl Segment {
     /// entry. Returns whether it saw all of them.
     pub(crate) fn scan_readable(
         &self,
+        start: u32,
+        visit: impl FnMut(&BatchHeader, &[u8]),
+    ) -> Result<bool, StorageError> {
+        self.scan_readable_until(start, self.size(), visit)
+    }
+
+    /// A position at least `bytes` before `end` at which a batch begins; else the segment's start.
+    pub(crate) fn batch_position_before(&self, end: u32, bytes: u32) -> Result<u32, StorageError> {
+        let Ok(Some(entry)) = self.offset_index.lookup_position(end.saturating_sub(bytes)) else {
+            return Ok(0);
+        };
+        let header = self.header_at(&*self.map(end)?, entry.position, end);
+        let is_right = header.is_some_and(|header| header.base_offset <= entry.offset);
+        Ok(if is_right { entry.position } else { 0 })
+    }
+
+    /// As [`Self::scan_readable`], up to the batch at `until`.
+    pub(crate) fn scan_readable_until(
+        &self,
         mut start: u32,
+        until: u32,
         mut visit: impl FnMut(&BatchHeader, &[u8]),
     ) -> Result<bool, StorageError> {
         let mut is_complete = true;
         loop {
-            let end = self.scan(start, self.size(), |_, header, bytes| {
+            let end = self.scan(start, until, |_, header, bytes| {
                 visit(header, bytes);
                 Ok(())
             })?;

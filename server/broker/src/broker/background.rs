@@ -79,6 +79,7 @@ impl Background {
             },
         );
         background.move_replicas(replicas);
+        background.start_upkeep(config);
         let flush_interval =
             millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         background.every("flush", flush_interval, flush_interval, {
@@ -135,6 +136,21 @@ impl Background {
         self.every_and_on("cleaner", YEAR, YEAR, rested, move || {
             while !*stop.borrow() && logs.run_cleaner(now_ms()) {}
         });
+    }
+
+    /// Does what appends ask for. Each queue has its own task, so that a slow disk holds up no other.
+    fn start_upkeep(&mut self, config: &BrokerConfig) {
+        for queue in self.logs.start_upkeep(config.log_upkeep()) {
+            let due = Arc::new(Notify::new());
+            let notify = Arc::clone(&due);
+            queue.watch(Box::new(move || notify.notify_one()));
+            let asked = move || {
+                let due = Arc::clone(&due);
+                async move { due.notified().await }
+            };
+            let logs = Arc::clone(&self.logs);
+            self.every_and_on("upkeep", YEAR, YEAR, asked, move || logs.run_upkeep(&queue));
+        }
     }
 
     /// Moves replicas between log directories: those that the last run left, and then whenever there are new ones.

@@ -12,6 +12,20 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("log.dir.failure.timeout.ms", Long, Some("30000"))
         .at_least(1)
         .doc("A broker stops if it cannot report a failed log to the controller for this long."),
+    ConfigKey::new("log.reserve.ahead.bytes", Int, Some("16777216"))
+        .at_least(0)
+        .doc(
+            "The most disk space that is reserved ahead of a busy partition's appends; 0 for none.",
+        ),
+    ConfigKey::new("log.writeback.bytes", Int, Some("1048576"))
+        .at_least(0)
+        .doc("Appended bytes go to the disk in pieces of this size; 0 leaves it to the system."),
+    ConfigKey::new("log.recovery.mark.bytes", Int, Some("1048576"))
+        .at_least(0)
+        .doc(
+            "About how much of a partition is checked after the broker was killed. A partition is \
+             flushed in the background after 64 times as much. 0 turns both off.",
+        ),
     ConfigKey::new("log.segment.bytes", Int, Some("1073741824"))
         .at_least(1048576)
         .cluster_wide()

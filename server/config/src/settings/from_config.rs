@@ -6,6 +6,7 @@ use highwater_replication::runtime::settings::ReplicaSettings;
 use highwater_replication::state::replica_selector::ReplicaSelector;
 use highwater_replication::state::replication_quota::QuotaConfig;
 use highwater_storage::LogManagerSettings;
+use highwater_storage::log_manager::UpkeepSettings;
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
@@ -182,6 +183,15 @@ impl BrokerConfig {
             offsets_retention_ms: i64::from(self.offsets_retention_minutes) * 60_000,
             offsets_retention_check_interval_ms: self.offsets_retention_check_interval_ms,
             offset_commit_timeout_ms: i64::from(self.offsets_commit_timeout_ms),
+        }
+    }
+
+    /// The settings of the background work for busy logs.
+    pub fn log_upkeep(&self) -> UpkeepSettings {
+        UpkeepSettings {
+            reserve_ahead_bytes: self.log_reserve_ahead_bytes.unsigned_abs(),
+            writeback_bytes: self.log_writeback_bytes.unsigned_abs(),
+            recovery_mark_bytes: self.log_recovery_mark_bytes.unsigned_abs(),
         }
     }
 

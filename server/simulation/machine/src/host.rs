@@ -3,6 +3,7 @@
 use std::fs::{File, OpenOptions, ReadDir};
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::SystemTime;
@@ -100,6 +101,22 @@ impl Host for Machine {
 
     fn reserve(&self, file: &File, len: u64) -> io::Result<()> {
         self.disk.reserve(file, len)
+    }
+
+    fn reserve_ahead(&self, file: &File, range: Range<u64>) -> io::Result<()> {
+        self.disk.reserve(file, range.end)
+    }
+
+    fn reserved_bytes(&self, path: &Path) -> io::Result<u64> {
+        self.disk.reserved_bytes(path)
+    }
+
+    fn start_writeback(&self, file: &File, _: Range<u64>) -> io::Result<()> {
+        self.disk.start_writeback(file)
+    }
+
+    fn cache_id(&self, file: &File) -> Option<String> {
+        self.disk.cache_id(file)
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {

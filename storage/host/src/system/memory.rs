@@ -28,6 +28,15 @@ pub fn populate_advice() -> Option<Advice> {
     None
 }
 
+/// The advice that makes a map read its file in large pieces, if the system has one.
+pub fn large_pages_advice() -> Option<Advice> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return Some(Advice::LinuxHugepage);
+    }
+    None
+}
+
 /// Whether a SIGBUS with this `si_code` comes from an access to a page that cannot be read. Async-signal-safe.
 pub fn is_access_fault(code: c_int) -> bool {
     // macOS on ARM reports every SIGBUS as a fault of alignment.

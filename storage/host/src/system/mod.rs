@@ -5,12 +5,16 @@ mod files;
 mod flavor;
 mod lock;
 mod memory;
+mod page_cache;
 mod process;
 mod process_stats;
 
 pub(crate) use files::{reserve, sync};
 pub use lock::{try_lock, unlock};
-pub use memory::{ALLOCATOR_OPTIONS, is_access_fault, page_size, populate_advice};
+pub use memory::{
+    ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
+};
+pub(crate) use page_cache::{cache_id, reserve_ahead, reserved_bytes, start_writeback};
 #[cfg(feature = "tokio")]
 pub(crate) use process::set_socket_buffer;
 pub use process::{continue_when_parent_ends, raise_open_file_limit};

@@ -7,10 +7,13 @@
 mod checks;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
+use super::upkeep::Machine;
 use super::*;
 use crate::log_config::CleanupPolicy;
 use crate::record_batch::{BatchHeader, EndTransactionMarker};
+use crate::upkeep::UpkeepSettings;
 
 const SEEDS: u64 = 16;
 /// Seeds that have found rare faults: a skipped producer snapshot, and a gap of compaction taken for a loss.
@@ -52,6 +55,8 @@ struct Run {
     logs: LogManager,
     log: Arc<Log>,
     root: tempfile::TempDir,
+    machine: Arc<Machine>,
+    has_upkeep: bool,
     random: Random,
     epoch: i32,
     now_ms: i64,
@@ -73,7 +78,7 @@ fn start(root: &Path, config: LogConfig) -> (LogManager, Arc<Log>) {
 }
 
 impl Run {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, machine: Arc<Machine>) -> Self {
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let config = LogConfig {
             segment_bytes: [400, 900, 3000][random.below(3) as usize],
@@ -95,6 +100,8 @@ impl Run {
             logs,
             log,
             root,
+            machine,
+            has_upkeep: seed % 4 >= 2,
             random,
             epoch: 0,
             now_ms: NOW_MS,
@@ -122,6 +129,17 @@ impl Run {
             _ => self.append_as_leader(),
         }
         self.log.set_high_watermark(self.log.log_end_offset());
+        if self.has_upkeep {
+            let queues = self.logs.start_upkeep(UpkeepSettings {
+                reserve_ahead_bytes: 1000,
+                writeback_bytes: 500,
+                recovery_mark_bytes: 4,
+            });
+            // Now and then, so that there are batches after the mark.
+            if self.now_ms % 30 == 0 {
+                queues.iter().for_each(|queue| self.logs.run_upkeep(queue));
+            }
+        }
         self
     }
 
@@ -290,7 +308,10 @@ impl Run {
         match stop {
             Stop::Clean => self.logs.close(1).expect("closed"),
             Stop::Kill => {}
-            Stop::PowerCut => end = self.lose_unflushed(),
+            Stop::PowerCut => {
+                self.machine.boots.fetch_add(1, Ordering::Relaxed);
+                end = self.lose_unflushed();
+            }
         }
         println!("{stop:?}, leaving {end}");
         let config = LogConfig::clone(&self.log.config());
@@ -319,7 +340,8 @@ fn derived_state_answers_as_the_batches_do() {
             .collect(),
     };
     for seed in seeds {
-        let mut run = Run::new(seed);
+        let (machine, _entered) = Machine::enter();
+        let mut run = Run::new(seed, machine);
         for _ in 0..STEPS {
             print!("seed {seed}, offset {}: ", run.log.log_end_offset());
             run = run.step();

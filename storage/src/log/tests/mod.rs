@@ -13,8 +13,12 @@ mod kept;
 mod model;
 mod mutation;
 mod read_errors;
+mod recovery_marks;
+mod reserved_space;
 mod retention;
+mod slow_disk;
 mod synced_names;
+mod upkeep;
 mod verbs;
 
 use std::path::{Path, PathBuf};

@@ -85,7 +85,7 @@ proptest! {
         let target = &logs.dirs[1];
         let (copy, moved) = (target.path().join("copy"), disks.path(0).join("old"));
         fs::create_dir(&copy).expect("created");
-        let mut future = crate::log::FutureLog::new(copy);
+        let mut future = crate::log::FutureLog::new(copy, true);
         for (change, amount) in changes {
             let (start, end) = (log.log_start_offset(), log.log_end_offset());
             match change {

@@ -159,6 +159,27 @@ impl Disk {
         })
     }
 
+    pub(crate) fn reserved_bytes(&self, path: &Path) -> io::Result<u64> {
+        let path = self.relative(path).ok_or(ErrorKind::Unsupported)?;
+        let mut state = self.state();
+        let inode = state.model.file_at(path).ok_or(Errno::NOENT)?;
+        Ok(inode
+            .allocated_bytes
+            .saturating_sub(inode.contents.cached().len) as u64)
+    }
+
+    /// May wait or fail, and promises nothing: a power cut keeps any part of what was not synced anyway.
+    pub(crate) fn start_writeback(&self, file: &File) -> io::Result<()> {
+        let open = self.descriptor(file).ok_or(ErrorKind::Unsupported)?;
+        self.atomic_call(Operation::Write, &open.path, |_| Ok(()))
+    }
+
+    /// Survives the end of a process, but neither a power cut nor a restore.
+    pub(crate) fn cache_id(&self, file: &File) -> Option<String> {
+        let open = self.descriptor(file)?;
+        Some(format!("{} {}", self.state().power_cuts, open.id))
+    }
+
     pub(crate) fn sync(&self, file: &File) -> io::Result<()> {
         let Some(open) = self.descriptor(file) else {
             return file.sync_all();

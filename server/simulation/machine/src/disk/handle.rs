@@ -126,6 +126,7 @@ impl Disk {
     pub fn cut_power(&self) {
         let mut losses = Vec::new();
         self.rewrite(|state| {
+            state.power_cuts += 1;
             losses = state
                 .model
                 .cut_power(state.rng.u8(..3) == 0, &mut state.rng)

@@ -39,6 +39,7 @@ pub(super) struct State {
     /// What the present process has opened.
     pub(super) opened: BTreeSet<InodeId>,
     pub(super) detached: BTreeSet<PathBuf>,
+    pub(super) power_cuts: u64,
 }
 
 impl State {
@@ -51,6 +52,7 @@ impl State {
             descriptors: BTreeMap::new(),
             opened: BTreeSet::new(),
             detached: BTreeSet::new(),
+            power_cuts: 0,
         }
     }
 

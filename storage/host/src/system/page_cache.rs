@@ -1,0 +1,161 @@
+//! The way of appended bytes from the page cache to the disk. Other systems than Linux do without all of this.
+
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn reserve_ahead(file: &File, range: Range<u64>) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return linux::reserve_ahead(file, range);
+    }
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn reserved_bytes(path: &Path) -> io::Result<u64> {
+    let file = path.metadata()?;
+    let beyond = (file.blocks() * 512).saturating_sub(file.len());
+    // The last block is partly used, and some blocks hold the file system's own data.
+    let slack = 2 * file.blksize() + file.len() / 4096;
+    Ok(if beyond > slack { beyond } else { 0 })
+}
+
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() && !range.is_empty() {
+        return linux::start_writeback(file, range);
+    }
+    Ok(())
+}
+
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn cache_id(file: &File) -> Option<String> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return linux::cache_id(file);
+    }
+    None
+}
+
+#[cfg(target_os = "linux")]
+mod linux {
+    use std::fs::File;
+    use std::io;
+    use std::ops::Range;
+    use std::os::fd::AsRawFd as _;
+    use std::os::unix::fs::MetadataExt as _;
+    use std::path::Path;
+
+    use rustix::fs::{AtFlags, FallocateFlags, Statx, StatxFlags};
+
+    const EXT4: u32 = 0xef53;
+    const XFS: u32 = 0x5846_5342;
+    const OVERLAY: u32 = 0x794c_7630;
+    const BTRFS: u32 = 0x9123_683e;
+    const TMPFS: u32 = 0x0102_1994;
+    /// Since Linux 6.8. The ordinary id of a mount is used again by the next one.
+    const UNIQUE_MOUNT_ID: u32 = 0x4000;
+
+    fn file_system(file: &File) -> io::Result<u32> {
+        Ok(rustix::fs::fstatfs(file)?.f_type as u32)
+    }
+
+    pub(super) fn reserve_ahead(file: &File, range: Range<u64>) -> io::Result<()> {
+        // Elsewhere it does harm: tmpfs takes memory for it, btrfs stops compressing, NFS flushes the file.
+        if !matches!(file_system(file)?, EXT4 | XFS | OVERLAY) {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        let len = range.end.saturating_sub(range.start);
+        Ok(rustix::fs::fallocate(
+            file,
+            FallocateFlags::KEEP_SIZE,
+            range.start,
+            len,
+        )?)
+    }
+
+    #[expect(unsafe_code)]
+    pub(super) fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> {
+        let (start, len) = (range.start as i64, (range.end - range.start) as i64);
+        // A flag that waits would take a write error away from the next fsync.
+        let flags = libc::SYNC_FILE_RANGE_WRITE;
+        // SAFETY: the descriptor is open, and the call touches no memory of this process.
+        match unsafe { libc::sync_file_range(file.as_raw_fd(), start, len, flags) } {
+            0 => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        }
+    }
+
+    pub(super) fn cache_id(file: &File) -> Option<String> {
+        let wanted =
+            StatxFlags::INO | StatxFlags::BTIME | StatxFlags::from_bits_retain(UNIQUE_MOUNT_ID);
+        let stat = rustix::fs::statx(file, "", AtFlags::EMPTY_PATH, wanted).ok()?;
+        let superblock = match file_system(file).ok()? {
+            EXT4 => superblock_id("ext4", &stat),
+            XFS => superblock_id("xfs", &stat),
+            OVERLAY | BTRFS | TMPFS => None,
+            // The cache that counts may be another machine's.
+            _ => return None,
+        };
+        let mount = match superblock {
+            Some(id) => format!("s{id}"),
+            None if stat.stx_mask & UNIQUE_MOUNT_ID != 0 => format!("m{}", stat.stx_mnt_id),
+            None => return None,
+        };
+        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        // Inode numbers are used again.
+        let born = stat.stx_btime;
+        Some(format!(
+            "{} {mount} {} {}.{}",
+            boot.trim(),
+            stat.stx_ino,
+            born.tv_sec,
+            born.tv_nsec
+        ))
+    }
+
+    /// A file system's entry in sysfs gets a new inode number whenever the device is mounted anew. Unlike the id of a
+    /// mount, it stays the same when a container restarts.
+    fn superblock_id(kind: &str, stat: &Statx) -> Option<u64> {
+        let device = format!(
+            "/sys/dev/block/{}:{}",
+            stat.stx_dev_major, stat.stx_dev_minor
+        );
+        let device = std::fs::read_link(device).ok()?;
+        let entry = Path::new("/sys/fs").join(kind).join(device.file_name()?);
+        Some(entry.metadata().ok()?.ino())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reserved_space_is_not_part_of_the_file_and_a_truncation_frees_it() {
+        let named = tempfile::NamedTempFile::new().expect("a file");
+        let (file, path) = (named.as_file(), named.path());
+        std::fs::write(path, [7; 8192]).expect("written");
+        start_writeback(file, 0..4096).expect("started");
+        match reserve_ahead(file, 8192..1 << 20) {
+            Ok(()) => assert!(reserved_bytes(path).expect("known") > 1 << 19),
+            Err(error) => assert_eq!(error.kind(), io::ErrorKind::Unsupported),
+        }
+        assert_eq!(std::fs::read(path).expect("read"), [7; 8192]);
+        file.set_len(8192).expect("truncated");
+        assert_eq!(reserved_bytes(path).expect("known"), 0);
+    }
+
+    #[test]
+    fn a_cache_id_belongs_to_one_file() {
+        let [one, other] = [(); 2].map(|()| tempfile::NamedTempFile::new().expect("a file"));
+        let id = cache_id(one.as_file());
+        std::fs::write(&one, "more").expect("written");
+        assert_eq!(cache_id(&one.reopen().expect("opened")), id);
+        assert!(id.is_none() || id != cache_id(other.as_file()));
+    }
+}

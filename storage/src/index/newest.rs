@@ -1,0 +1,46 @@
+//! The newest entries of a sparse index, which are in memory.
+
+/// Entries that are not in the file yet, after a few that are: readers at the log's end need no page of the file.
+#[derive(Debug)]
+pub(super) struct Newest<E> {
+    entries: Vec<E>,
+    /// How many of the first are in the file.
+    written: usize,
+}
+
+impl<E: Copy> Newest<E> {
+    pub(super) fn new() -> Self {
+        Self {
+            entries: Vec::new(),
+            written: 0,
+        }
+    }
+
+    /// Those that are not in the file.
+    pub(super) fn pending(&self) -> &[E] {
+        &self.entries[self.written..]
+    }
+
+    pub(super) fn push(&mut self, entry: E) {
+        self.entries.push(entry);
+    }
+
+    pub(super) fn last(&self) -> Option<E> {
+        self.entries.last().copied()
+    }
+
+    pub(super) fn last_where(&self, is_before: impl Fn(&E) -> bool) -> Option<E> {
+        Some(self.entries[self.entries.partition_point(is_before).checked_sub(1)?])
+    }
+
+    pub(super) fn on_written(&mut self, count: usize) {
+        self.written += count;
+    }
+
+    /// Forgets all but `keep` of those that are in the file.
+    pub(super) fn trim(&mut self, keep: usize) {
+        self.entries.drain(..self.written.saturating_sub(keep));
+        self.written = self.written.min(keep);
+        self.entries.shrink_to(2 * self.entries.len());
+    }
+}

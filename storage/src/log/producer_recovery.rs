@@ -1,0 +1,87 @@
+//! Producers and transaction indexes of a log that is being opened.
+
+use std::sync::Arc;
+
+use super::Log;
+use super::listing::Listing;
+use super::producers::{Replay, aborted};
+use crate::errors::StorageError;
+use crate::index::AbortedTxn;
+use crate::producer_state::ProducerStateManager;
+use crate::segment::list::SegmentList;
+
+/// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole. `recovery_point` is
+/// `None` after a clean stop.
+pub(super) fn recover_producers(
+    producers: &mut ProducerStateManager,
+    segments: &SegmentList,
+    listing: &Listing,
+    mut replay: Replay<'_>,
+    recovery_point: Option<i64>,
+) -> Result<(), StorageError> {
+    let all = segments.as_slice();
+    replay
+        .mark
+        .take_if(|_| all.iter().any(|segment| !segment.txn_index.is_sane()));
+    let marked_below = replay.mark.map(|mark| mark.offset());
+    // A crash may have cost the last entries of a transaction index from this segment on.
+    let suspect_from = marked_below
+        .or(recovery_point)
+        .map_or(all.len(), |offset| segments.floor(offset));
+    let mut doubtful = Vec::new();
+    for (index, segment) in all.iter().enumerate() {
+        let known = segment.txn_index.entries();
+        if index >= suspect_from || known.is_err() {
+            let is_marked = |txn: &AbortedTxn| Some(txn.last_offset) < marked_below;
+            let kept = Vec::from_iter(known.unwrap_or_default().iter().copied().filter(is_marked));
+            doubtful.push((Arc::clone(segment), kept));
+        }
+    }
+    if let Some((first, _)) = doubtful.first() {
+        // Without an index nothing was aborted before a flushed snapshot. With one, only a replay can complete it.
+        let flushed =
+            recovery_point.filter(|_| !listing.txn_indexes.contains(&first.base_offset()));
+        replay.latest_snapshot = first
+            .base_offset()
+            .max(flushed.unwrap_or(0))
+            .min(replay.end_offset);
+    }
+    let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
+        if txn.is_aborted
+            && let Some((_, txns)) = doubtful
+                .iter_mut()
+                .find(|(doubtful, _)| Arc::ptr_eq(doubtful, segment))
+        {
+            txns.push(aborted(txn));
+        }
+    })?;
+    for (segment, mut txns) in doubtful {
+        if !is_complete && let Ok(known) = segment.txn_index.entries() {
+            // The index knows of batches that can no longer be read.
+            txns.splice(
+                ..0,
+                known
+                    .iter()
+                    .copied()
+                    .filter(|txn| txn.last_offset < replay.end_offset),
+            );
+            txns.sort_by_key(|txn| txn.last_offset);
+            txns.dedup_by_key(|txn| txn.last_offset);
+        }
+        let fits = segment
+            .txn_index
+            .entries()
+            .is_ok_and(|entries| *entries == txns);
+        if !fits {
+            tracing::warn!(segment = %segment.path().display(), entries = txns.len(), "building the transaction index again");
+            segment
+                .txn_index
+                .replace(&txns)
+                .map_err(|error| StorageError::io("write", segment.txn_index.path(), error))?;
+        }
+    }
+    for segment in segments.as_slice() {
+        segment.close();
+    }
+    Ok(())
+}

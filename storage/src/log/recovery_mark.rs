@@ -1,0 +1,180 @@
+//! `recovery-mark` in a partition's directory: how far the log and its indexes are whole in the page cache.
+//!
+//! A process that is killed loses no finished write, so the next start checks only what follows the mark. The file is
+//! never synced. It counts only with the [`cache_id`](fs::cache_id) of its segment, which a reboot, a new mount, a copy,
+//! a truncation and a compaction all change. Otherwise recovery begins at the recovery point.
+//!
+//! Layout, big-endian: CRC-32C (4) and length (4) of the rest, version (1), the fields in their order, with the length (4)
+//! of the id before it. The file is overwritten in place, so the rest of a longer mark may follow.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use bytes::{Buf as _, BufMut as _};
+use highwater_host::fs;
+
+use crate::producer_state::ProducerSnapshot;
+use crate::record_batch::BatchHeader;
+use crate::segment::Segment;
+
+pub(crate) const RECOVERY_MARK: &str = "recovery-mark";
+const VERSION: u8 = 0;
+
+/// Tells the last batch before a mark from one that has taken its place, as after a run of a broker that knows no marks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct LastBatch {
+    pub(super) next_offset: i64,
+    epoch: i32,
+    crc: u32,
+}
+
+impl LastBatch {
+    pub(super) fn of(header: &BatchHeader) -> Self {
+        Self {
+            next_offset: header.next_offset(),
+            epoch: header.partition_leader_epoch,
+            crc: header.crc,
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct RecoveryMark {
+    last_batch: LastBatch,
+    /// The least lengths of the time index and the transaction index of that batch's segment.
+    index_bytes: [u64; 2],
+    cache_id: Vec<u8>,
+    /// As they are after that batch.
+    pub(super) producers: ProducerSnapshot,
+}
+
+impl RecoveryMark {
+    /// The index entries up to `last_batch` must be in their files. `None` where no mark could be trusted.
+    pub(super) fn new(
+        segment: &Segment,
+        last_batch: LastBatch,
+        producers: ProducerSnapshot,
+    ) -> Option<Self> {
+        Some(Self {
+            last_batch,
+            cache_id: segment.cache_id()?.into(),
+            index_bytes: index_bytes(segment),
+            producers,
+        })
+    }
+
+    /// The offset below which the log is whole.
+    pub(super) fn offset(&self) -> i64 {
+        self.last_batch.next_offset
+    }
+
+    /// Whether the mark is true of these segments, and in one that recovery would check.
+    pub(super) fn fits(&self, segments: &[Segment], recovery_point: i64) -> bool {
+        let count = segments.partition_point(|segment| segment.base_offset() < self.offset());
+        let first = segments.partition_point(|segment| segment.base_offset() <= recovery_point);
+        let Some(unflushed @ [.., marked]) = segments.get(first.saturating_sub(1)..count) else {
+            return false;
+        };
+        let has_no_gap = |pair: &[Segment]| {
+            let end_offset = pair[0].look_briefly(|| pair[0].next_offset());
+            end_offset.is_ok_and(|offset| offset == pair[1].base_offset())
+        };
+        marked
+            .cache_id()
+            .is_some_and(|id| id.as_bytes() == self.cache_id)
+            && index_bytes(marked)
+                .into_iter()
+                .zip(self.index_bytes)
+                .all(|(found, least)| found >= least)
+            && matches!(
+                marked.find(self.offset() - 1, marked.size()),
+                Ok(Some(found)) if LastBatch::of(&found.header) == self.last_batch
+            )
+            && unflushed.windows(2).all(has_no_gap)
+    }
+
+    /// `None` if the file cannot be used: recovery can do without.
+    pub(super) fn read(dir: &Path) -> Option<Self> {
+        let bytes = fs::read(dir.join(RECOVERY_MARK)).inspect_err(|error| {
+            tracing::warn!(dir = %dir.display(), %error, "cannot read the recovery mark");
+        });
+        Self::decode(&bytes.ok()?)
+    }
+
+    pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
+        // Neither truncated nor renamed over: ext4 takes both as a reason to write to the disk.
+        let file = fs::open_with(
+            dir.join(RECOVERY_MARK),
+            File::options().write(true).create(true).truncate(false),
+        )?;
+        fs::write_all_at(&file, &self.encode(), 0)
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut body = vec![VERSION];
+        body.put_i64(self.last_batch.next_offset);
+        body.put_i32(self.last_batch.epoch);
+        body.put_u32(self.last_batch.crc);
+        self.index_bytes.iter().for_each(|len| body.put_u64(*len));
+        body.put_u32(self.cache_id.len() as u32);
+        body.put_slice(&self.cache_id);
+        body.put_slice(&self.producers.encode());
+        let head = [crc32c::crc32c(&body), body.len() as u32].map(u32::to_be_bytes);
+        [head.as_flattened(), &body].concat()
+    }
+
+    fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let (crc, len) = (bytes.try_get_u32().ok()?, bytes.try_get_u32().ok()?);
+        let mut body = bytes.get(..len as usize)?;
+        if crc32c::crc32c(body) != crc || body.try_get_u8().ok()? != VERSION {
+            return None;
+        }
+        let last_batch = LastBatch {
+            next_offset: body.try_get_i64().ok()?,
+            epoch: body.try_get_i32().ok()?,
+            crc: body.try_get_u32().ok()?,
+        };
+        let index_bytes = [body.try_get_u64().ok()?, body.try_get_u64().ok()?];
+        let id_len = body.try_get_u32().ok()?;
+        let (cache_id, producers) = body.split_at_checked(id_len as usize)?;
+        Some(Self {
+            last_batch,
+            index_bytes,
+            cache_id: cache_id.to_vec(),
+            producers: ProducerSnapshot::decode(producers).ok()?,
+        })
+    }
+}
+
+fn index_bytes(segment: &Segment) -> [u64; 2] {
+    [segment.time_index.file(), segment.txn_index.file()].map(|file| file.file_len().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_mark_is_read() {
+        let mark = RecoveryMark {
+            last_batch: LastBatch {
+                next_offset: 7,
+                epoch: 2,
+                crc: 9,
+            },
+            index_bytes: [12, 34],
+            cache_id: b"id".into(),
+            producers: ProducerSnapshot::default(),
+        };
+        let mut bytes = mark.encode();
+        for at in 0..bytes.len() {
+            assert_eq!(RecoveryMark::decode(&bytes[..at]), None);
+            bytes[at] ^= 1;
+            assert_eq!(RecoveryMark::decode(&bytes), None);
+            bytes[at] ^= 1;
+        }
+        bytes.extend(b"the rest of a longer one");
+        assert_eq!(RecoveryMark::decode(&bytes), Some(mark));
+    }
+}

@@ -1,0 +1,292 @@
+//! What is done in the background for a log that is appended to, so that appends do not wait for the disk and a start
+//! after a crash has little to check. The log is right without any of it.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use highwater_host::fs;
+
+use super::listing::remove;
+use super::recovery_mark::{LastBatch, RECOVERY_MARK, RecoveryMark};
+use super::{Log, Rewrites, Writer};
+use crate::errors::StorageError;
+use crate::log_dir::LogDir;
+use crate::producer_state::snapshot_file;
+use crate::segment::Segment;
+use crate::types::CLUSTER_METADATA_TOPIC;
+use crate::upkeep::{UpkeepSettings, can_reserve};
+
+/// A sweep marks a log that has gone this part of the way to its next mark.
+const SWEEP_DIVISOR: u32 = 16;
+/// A sweep flushes the active segment when it is this many marks further.
+const MARKS_PER_FLUSH: u64 = 64;
+/// A mark copies all producers while appends wait, so marks are further apart by one step for each this many.
+const PRODUCERS_PER_STEP: u64 = 256;
+/// A log gives back its space when that is this many times what it has lately appended.
+const IDLE_FACTOR: u64 = 32;
+
+impl Log {
+    /// None for the metadata log: what is [reserved](Log::reserve_space) there is promised and must stay.
+    fn upkeep_settings(&self, log_dir: &LogDir) -> Option<UpkeepSettings> {
+        let settings = log_dir.upkeep.settings.get().copied();
+        settings.filter(|_| *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC)
+    }
+
+    fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Asks for the work that is due now that the active segment has grown. Needs the writer lock.
+    pub(super) fn ask_for_upkeep(&self, old_size: u32, size: u32) {
+        let before = self.appended_bytes();
+        self.appended_bytes
+            .store(before + u64::from(size - old_size), Ordering::Relaxed);
+        let location = self.location.load();
+        let Some(settings) = self.upkeep_settings(&location.log_dir) else {
+            return;
+        };
+        let has_passed = |step| old_size.checked_div(step) != size.checked_div(step);
+        let has_rolled = old_size == 0 && before > 0;
+        if has_rolled || has_passed(settings.step_bytes()) {
+            location.log_dir.upkeep.steps.push(&self.topic_partition);
+        }
+        if has_passed(settings.writeback_bytes) {
+            location
+                .log_dir
+                .upkeep
+                .writeback
+                .push(&self.topic_partition);
+        }
+    }
+
+    pub(crate) fn start_writeback(&self) {
+        let piece_bytes = self.location().log_dir.upkeep.writeback_bytes();
+        let segments = self.segments.load_full();
+        for segment in &segments.as_slice()[segments.floor(self.recovery_point())..] {
+            segment.start_writeback(piece_bytes);
+        }
+    }
+
+    /// Runs `work` unless segments are being replaced: other logs must not wait for that, and the next turn comes soon.
+    fn try_upkeep(&self, work: impl FnOnce(&mut Rewrites, &Arc<Segment>)) {
+        if let Some(mut rewrites) = self.rewriting.try_lock()
+            && self.check_open().is_ok()
+            && let Ok(active) = self.active_segment()
+        {
+            work(&mut rewrites, &active);
+        }
+    }
+
+    /// One step for a busy log.
+    pub(crate) fn keep_up(&self) {
+        self.try_upkeep(|rewrites, active| {
+            let log_dir = &self.location().log_dir;
+            let Some(settings) = self.upkeep_settings(log_dir) else {
+                return;
+            };
+            let recent = rewrites.pace.recent_bytes(self.appended_bytes());
+            if let Some(bytes) = settings.space_to_reserve(recent, active.reserved_bytes()) {
+                self.reserve_ahead(log_dir, active, bytes);
+            }
+            if let Err(error) = active.write_pending() {
+                tracing::warn!(%error, "cannot write index entries, trying again later");
+            }
+            // Steps are not evenly apart.
+            self.mark_if_due(rewrites, settings.recovery_mark_bytes.div_ceil(2));
+        });
+    }
+
+    /// Marks a log that is too slow to ask for it, and gives back the space of rolled segments and of an idle log.
+    pub(crate) fn sweep_upkeep(&self, now_ms: i64) {
+        self.try_upkeep(|rewrites, active| {
+            if let Some(settings) = self.upkeep_settings(&self.location().log_dir) {
+                self.mark_if_due(
+                    rewrites,
+                    settings.recovery_mark_bytes.div_ceil(SWEEP_DIVISOR),
+                );
+            }
+            rewrites.pace.on_time(now_ms, self.appended_bytes());
+            let recent = rewrites.pace.recent_bytes(self.appended_bytes());
+            self.release_space(recent * IDLE_FACTOR < u64::from(active.reserved_bytes()));
+        });
+    }
+
+    fn reserve_ahead(&self, log_dir: &LogDir, active: &Arc<Segment>, bytes: u32) {
+        let (upkeep, size) = (&log_dir.upkeep, active.size());
+        let end = size
+            .saturating_add(bytes)
+            .min(self.config.load().segment_bytes);
+        let more = end
+            .saturating_sub(size)
+            .saturating_sub(active.reserved_bytes());
+        if more == 0
+            || upkeep.is_reserving_unsupported.load(Ordering::Relaxed)
+            || log_dir.is_full()
+            || !can_reserve(log_dir.space().1, upkeep.reserved_bytes() + u64::from(more))
+        {
+            return;
+        }
+        let reserved = active.reserve_until(end);
+        upkeep.on_reserved(active);
+        match reserved {
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::Unsupported => {
+                upkeep
+                    .is_reserving_unsupported
+                    .store(true, Ordering::Relaxed);
+            }
+            Err(error) => {
+                let error = StorageError::io("reserve space for", active.path(), error);
+                tracing::warn!(%error, "appending without reserved space");
+                log_dir.note_error(&error);
+            }
+        }
+    }
+
+    pub(crate) fn release_all_space(&self) {
+        self.try_upkeep(|_, _| self.release_space(true));
+    }
+
+    /// Needs the rewriting lock, without which a truncation could make a rolled segment the active one.
+    fn release_space(&self, also_of_active: bool) {
+        let segments = self.segments.load_full();
+        let Some((active, rolled)) = segments.as_slice().split_last() else {
+            return;
+        };
+        rolled.iter().for_each(|segment| segment.release_space());
+        if also_of_active && active.reserved_bytes() > 0 && !self.config.load().preallocate {
+            let _writer = self.writer.lock();
+            active.release_space();
+        }
+    }
+
+    /// Writes a recovery mark if the last one is `distance` bytes back; never if that is 0.
+    fn mark_if_due(&self, rewrites: &mut Rewrites, distance: u32) {
+        let appended = self.appended_bytes();
+        let steps = 1 + rewrites.marked_producers / PRODUCERS_PER_STEP;
+        let unmarked = rewrites.unmarked_bytes + (appended - rewrites.appended_at_mark);
+        if distance == 0 || unmarked < u64::from(distance) * steps {
+            return;
+        }
+        (rewrites.unmarked_bytes, rewrites.appended_at_mark) = (0, appended);
+        // After a crash, thousands of idle logs may be due at once.
+        let written = self
+            .active_segment()
+            .and_then(|active| active.look_briefly(|| self.write_mark(rewrites)));
+        if let Err(error) = written {
+            tracing::warn!(%error, "cannot write the recovery mark; a start after a crash will check more");
+        }
+    }
+
+    fn write_mark(&self, rewrites: &mut Rewrites) -> Result<(), StorageError> {
+        if self.active_segment()?.cache_id().is_none() {
+            return Ok(());
+        }
+        let writer = self.writer.lock();
+        let (producers, end_offset) = (writer.producers.snapshot(), self.log_end_offset());
+        let (segments, last_batch) = (self.segments.load_full(), writer.last_batch);
+        drop(writer);
+        rewrites.marked_producers = producers.entries.len() as u64;
+        let marked = &segments.as_slice()[segments.floor(end_offset - 1)];
+        let last_batch =
+            last_batch.or_else(|| Some(LastBatch::of(&marked.last_before(end_offset).ok()??)));
+        let Some(last_batch) = last_batch.filter(|last| last.next_offset == end_offset) else {
+            return Ok(());
+        };
+        for segment in
+            &segments.as_slice()[segments.floor(self.recovery_point().min(end_offset - 1))..]
+        {
+            // Unlike a flush, a mark cannot do without entries that find no space.
+            (segment.offset_index.write_pending())
+                .and_then(|()| segment.time_index.write_pending())
+                .and_then(|()| segment.txn_index.write_pending())
+                .map_err(|error| StorageError::io("write the indexes of", segment.path(), error))?;
+        }
+        let Some(mark) = RecoveryMark::new(marked, last_batch, producers) else {
+            return Ok(());
+        };
+        let dir = &self.location().dir;
+        let written = mark.write(dir);
+        self.has_mark.store(true, Ordering::SeqCst);
+        if self.failure().is_some() {
+            self.remove_mark();
+        }
+        written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
+    }
+
+    /// For a log whose end is about to change, or has changed its place. The next upkeep writes a new mark.
+    pub(super) fn forget_mark(&self, rewrites: &mut Rewrites, writer: &mut Writer) {
+        self.remove_mark();
+        rewrites.unmarked_bytes = self.size_in_bytes();
+        writer.last_batch = None;
+    }
+
+    pub(super) fn remove_mark(&self) {
+        if self.has_mark.swap(false, Ordering::SeqCst)
+            && let Err(error) = remove(&self.location().dir.join(RECOVERY_MARK))
+        {
+            tracing::warn!(%error, "cannot remove the recovery mark");
+        }
+    }
+
+    /// Limits what a start after a power cut reads: flushes a busy log, and takes a producer snapshot there.
+    pub(super) fn advance_recovery_point(&self) -> Result<(), StorageError> {
+        let settings = self.upkeep_settings(&self.location().log_dir);
+        let distance = settings.map_or(0, |settings| u64::from(settings.recovery_mark_bytes))
+            * MARKS_PER_FLUSH;
+        let mut due = None;
+        self.try_upkeep(|rewrites, _| {
+            if distance > 0 && self.appended_bytes() - rewrites.appended_at_snapshot >= distance {
+                rewrites.appended_at_snapshot = self.appended_bytes();
+                let writer = self.writer.lock();
+                due = Some((
+                    rewrites.truncations,
+                    self.log_end_offset(),
+                    writer.producers.snapshot(),
+                ));
+            }
+        });
+        let Some((truncations, offset, snapshot)) = due else {
+            return Ok(());
+        };
+        self.flush_below(offset)?;
+        {
+            let _flushing = self.flushing.lock();
+            if self.check_open().is_err() {
+                return Ok(());
+            }
+            // A start from this snapshot takes a missing transaction index for an empty one.
+            self.sync_dir()?;
+        }
+        let Ok(rewrites) = self.lock_unless_truncated(truncations) else {
+            return Ok(());
+        };
+        // A roll at this offset would write the same file. Only a log that has been idle since can still do that.
+        let writer = Some(self.writer.lock()).filter(|_| self.log_end_offset() == offset);
+        if self.active_segment()?.base_offset() >= offset {
+            return Ok(());
+        }
+        let path = snapshot_file::write_snapshot(&self.location().dir, offset, &snapshot, false)?;
+        drop(writer);
+        self.remove_outdated_snapshots()?;
+        let file = fs::open(&path);
+        drop(rewrites);
+        file.and_then(|file| fs::sync_all(&file))
+            .map_err(|error| StorageError::io("flush", &path, error))
+    }
+
+    /// Removes the snapshots inside of segments that are older than the one that a start would use.
+    fn remove_outdated_snapshots(&self) -> Result<(), StorageError> {
+        let location = self.location();
+        let checkpoint = location.log_dir.recovery_points.get(&self.topic_partition);
+        let mut snapshots = snapshot_file::list_snapshots(&location.dir)?;
+        snapshots.retain(|(offset, _)| Some(*offset) <= checkpoint);
+        snapshots.pop();
+        let segments = self.segments.load_full();
+        snapshots.retain(|(offset, _)| {
+            segments.as_slice()[segments.floor(*offset)].base_offset() != *offset
+        });
+        snapshots.iter().try_for_each(|(_, path)| remove(path))
+    }
+}

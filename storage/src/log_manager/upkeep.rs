@@ -1,0 +1,50 @@
+//! Running the background work that appends ask for.
+
+use std::sync::Arc;
+
+use super::LogManager;
+use crate::log_dir::LogDir;
+use crate::upkeep::{UpkeepQueue, UpkeepSettings, must_release};
+
+impl LogManager {
+    /// From now on appends ask for background work; the settings of the first call stay. The caller
+    /// [watches](UpkeepQueue::watch) each of the queues and [runs](Self::run_upkeep) it.
+    #[must_use = "nothing is done unless the queues are run"]
+    pub fn start_upkeep(&self, settings: UpkeepSettings) -> Vec<Arc<UpkeepQueue>> {
+        let mut queues = Vec::new();
+        for log_dir in self.data_dirs() {
+            let upkeep = &log_dir.upkeep;
+            upkeep.settings.get_or_init(|| settings);
+            queues.extend([&upkeep.steps, &upkeep.writeback].map(Arc::clone));
+        }
+        queues
+    }
+
+    /// Serves the logs that are in `queue` now. May wait for the disk.
+    pub fn run_upkeep(&self, queue: &Arc<UpkeepQueue>) {
+        let due = || {
+            queue
+                .take()
+                .into_iter()
+                .filter_map(|partition| self.get(&partition))
+        };
+        for log_dir in self.data_dirs() {
+            if Arc::ptr_eq(queue, &log_dir.upkeep.writeback) {
+                due().for_each(|log| log.start_writeback());
+            } else if Arc::ptr_eq(queue, &log_dir.upkeep.steps) {
+                self.release_space_if_short(log_dir);
+                due().for_each(|log| log.keep_up());
+            }
+        }
+    }
+
+    /// Gives back all that is reserved in a directory whose disk is nearly full.
+    pub(super) fn release_space_if_short(&self, log_dir: &Arc<LogDir>) {
+        let reserved = log_dir.upkeep.reserved_bytes();
+        if reserved > 0 && (log_dir.is_full() || must_release(log_dir.space().1, reserved)) {
+            let mut logs = self.logs();
+            logs.retain(|log| Arc::ptr_eq(&log.location().log_dir, log_dir));
+            logs.iter().for_each(|log| log.release_all_space());
+        }
+    }
+}

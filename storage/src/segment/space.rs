@@ -1,0 +1,96 @@
+//! A segment's space on disk, and the way of its bytes there.
+//!
+//! An append that has to find a block waits whenever the file system is busy writing back the same file. So blocks are
+//! reserved ahead of the appends, and writeback follows them closely instead of coming in bursts.
+
+use std::io;
+use std::sync::atomic::Ordering;
+
+use highwater_host::fs;
+
+use super::Segment;
+use crate::errors::StorageError;
+
+impl Segment {
+    /// Reserves space on disk for `bytes` more behind the published end. A file system that cannot is no error.
+    pub(crate) fn reserve_space(&self, bytes: u64) -> Result<(), StorageError> {
+        self.log
+            .reserve(u64::from(self.size()) + bytes)
+            .map_err(|error| StorageError::io("reserve space for", self.path(), error))
+    }
+
+    /// The space beyond the end that [`Self::release_space`] would give back.
+    pub(crate) fn reserved_bytes(&self) -> u32 {
+        self.reserved_until
+            .load(Ordering::Relaxed)
+            .saturating_sub(self.size())
+    }
+
+    /// Reserves space up to `end`. Appends go on meanwhile.
+    pub(crate) fn reserve_until(&self, end: u32) -> io::Result<()> {
+        let start = self.reserved_until.load(Ordering::Relaxed).max(self.size());
+        if start >= end {
+            return Ok(());
+        }
+        let result = fs::reserve_ahead(&*self.log.file()?, start.into()..end.into());
+        // A call that failed may have got a part.
+        if !matches!(&result, Err(error) if error.kind() == io::ErrorKind::Unsupported) {
+            self.reserved_until.store(end, Ordering::Relaxed);
+        }
+        result
+    }
+
+    /// Takes over the space that a crashed process has left reserved.
+    pub(crate) fn find_reserved_space(&self) {
+        match fs::reserved_bytes(&self.path()) {
+            Ok(bytes) => {
+                let end = u32::try_from(u64::from(self.size()) + bytes).unwrap_or(u32::MAX);
+                self.reserved_until.store(end, Ordering::Relaxed);
+            }
+            Err(error) => {
+                tracing::warn!(segment = %self.path().display(), %error, "cannot look for reserved space")
+            }
+        }
+    }
+
+    /// Gives back the space beyond the end. It truncates the file, so it must not run beside an append.
+    pub(crate) fn release_space(&self) {
+        if self.reserved_bytes() == 0 || self.log.is_retired() {
+            return;
+        }
+        self.look_briefly(|| {
+            // Retention goes by it where records have no usable timestamp.
+            let modified = fs::modified(self.path());
+            if let Err(error) = self.truncate_unpublished() {
+                tracing::warn!(%error, "cannot give back reserved space");
+                return;
+            }
+            self.reserved_until.store(0, Ordering::Relaxed);
+            if let Err(error) = modified.and_then(|time| fs::set_modified(&*self.log.file()?, time)) {
+                tracing::debug!(segment = %self.path().display(), %error, "cannot keep the time of a segment");
+            }
+        });
+    }
+
+    /// Starts the writeback of the finished pieces of this size, or of none if that is 0. Waits while the disk's queue is
+    /// full. The piece that is being filled stays, since an append may have to wait for a page under writeback.
+    pub(crate) fn start_writeback(&self, piece_bytes: u32) {
+        let end = self.size().checked_div(piece_bytes).unwrap_or(0) * piece_bytes;
+        let start = self.written_back_until.fetch_max(end, Ordering::Relaxed);
+        let write = || fs::start_writeback(&*self.log.file()?, start.into()..end.into());
+        if start < end
+            && let Err(error) = write()
+        {
+            // The system writes it later, and a flush reports what it cannot write.
+            tracing::debug!(segment = %self.path().display(), %error, "cannot start writeback");
+        }
+    }
+
+    /// See [`fs::cache_id`].
+    pub(crate) fn cache_id(&self) -> Option<&str> {
+        let file = self.log.file().ok()?;
+        self.cache_id
+            .get_or_init(|| fs::cache_id(&file).map(Box::from))
+            .as_deref()
+    }
+}

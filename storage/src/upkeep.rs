@@ -1,0 +1,196 @@
+//! The background work that appends ask for: its settings, its queues, and the rules for reserving space.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock, Weak};
+
+use parking_lot::Mutex;
+
+use crate::segment::Segment;
+use crate::types::TopicPartition;
+
+/// What a log appends in one or two such periods says how busy it is.
+const PERIOD_MS: i64 = 5000;
+/// A log asks for upkeep at least this often.
+const MAX_STEP_BYTES: u32 = 1 << 20;
+/// Nothing is reserved unless the disk has this many times as much free as would be reserved on it.
+const FREE_FACTOR: u64 = 32;
+
+/// What is done for logs that are appended to; 0 turns each off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UpkeepSettings {
+    /// The most space that a log reserves beyond its end (`log.reserve.ahead.bytes`).
+    pub reserve_ahead_bytes: u32,
+    /// The size of the pieces that go to the disk when they are full (`log.writeback.bytes`).
+    pub writeback_bytes: u32,
+    /// The distance between two recovery marks (`log.recovery.mark.bytes`).
+    pub recovery_mark_bytes: u32,
+}
+
+impl UpkeepSettings {
+    /// After how many appended bytes a log asks for upkeep.
+    pub(crate) fn step_bytes(&self) -> u32 {
+        let steps = [self.reserve_ahead_bytes / 4, self.recovery_mark_bytes];
+        steps
+            .into_iter()
+            .filter(|bytes| *bytes > 0)
+            .fold(MAX_STEP_BYTES, u32::min)
+    }
+
+    /// The space to have beyond the end of a log that has `reserved` bytes there and has lately appended `recent` ones;
+    /// `None` if it has enough.
+    pub(crate) fn space_to_reserve(&self, recent: u64, reserved: u32) -> Option<u32> {
+        let wanted = (2 * recent).min(self.reserve_ahead_bytes.into()) as u32;
+        (recent >= u64::from(self.step_bytes()) && reserved < wanted / 2).then_some(wanted)
+    }
+}
+
+/// Whether a disk with `free` bytes can afford that `reserved` ones are reserved on it.
+pub(crate) fn can_reserve(free: u64, reserved: u64) -> bool {
+    free / FREE_FACTOR >= reserved
+}
+
+/// Whether all that is reserved must be given back. The distance to [`can_reserve`] avoids a back and forth.
+pub(crate) fn must_release(free: u64, reserved: u64) -> bool {
+    !can_reserve(free.saturating_mul(2), reserved)
+}
+
+/// How busy a log is.
+#[derive(Debug, Default)]
+pub(crate) struct Pace {
+    period_began_ms: i64,
+    /// The count of appended bytes when the previous period began, and when this one did.
+    appended_at: [u64; 2],
+}
+
+impl Pace {
+    pub(crate) fn on_time(&mut self, now_ms: i64, appended: u64) {
+        if !(0..PERIOD_MS).contains(&now_ms.saturating_sub(self.period_began_ms)) {
+            self.period_began_ms = now_ms;
+            self.appended_at = [self.appended_at[1], appended];
+        }
+    }
+
+    /// What was appended in this period and the one before.
+    pub(crate) fn recent_bytes(&self, appended: u64) -> u64 {
+        appended - self.appended_at[0]
+    }
+}
+
+/// The logs of one directory that wait for [`run_upkeep`](crate::LogManager::run_upkeep).
+#[derive(Default)]
+pub struct UpkeepQueue {
+    due: Mutex<BTreeSet<TopicPartition>>,
+    listener: OnceLock<Box<dyn Fn() + Send + Sync>>,
+}
+
+impl fmt::Debug for UpkeepQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("UpkeepQueue").field(&self.due).finish()
+    }
+}
+
+impl UpkeepQueue {
+    /// Has `listener` told whenever the queue needs a run; only the first call does anything. It is called while a log
+    /// is locked, so it must not wait.
+    pub fn watch(&self, listener: Box<dyn Fn() + Send + Sync>) {
+        if self.listener.set(listener).is_ok() && !self.due.lock().is_empty() {
+            self.wake();
+        }
+    }
+
+    pub(crate) fn push(&self, topic_partition: &TopicPartition) {
+        let mut due = self.due.lock();
+        if due.insert(topic_partition.clone()) && due.len() == 1 {
+            drop(due);
+            self.wake();
+        }
+    }
+
+    pub(crate) fn wake(&self) {
+        if let Some(listener) = self.listener.get() {
+            listener();
+        }
+    }
+
+    pub(crate) fn take(&self) -> BTreeSet<TopicPartition> {
+        std::mem::take(&mut self.due.lock())
+    }
+}
+
+/// The upkeep of one log directory.
+#[derive(Debug, Default)]
+pub(crate) struct DirUpkeep {
+    /// Absent while nobody runs the queues.
+    pub(crate) settings: OnceLock<UpkeepSettings>,
+    /// For space, index entries and recovery marks.
+    pub(crate) steps: Arc<UpkeepQueue>,
+    /// Apart from the steps, which must go on when the disk cannot keep up.
+    pub(crate) writeback: Arc<UpkeepQueue>,
+    pub(crate) is_reserving_unsupported: AtomicBool,
+    reserving: Mutex<Vec<Weak<Segment>>>,
+}
+
+impl DirUpkeep {
+    pub(crate) fn writeback_bytes(&self) -> u32 {
+        self.settings
+            .get()
+            .map_or(0, |settings| settings.writeback_bytes)
+    }
+
+    /// Counts the segment's reserved space for as long as it has any.
+    pub(crate) fn on_reserved(&self, segment: &Arc<Segment>) {
+        let (mut reserving, segment) = (self.reserving.lock(), Arc::downgrade(segment));
+        if !reserving.iter().any(|known| known.ptr_eq(&segment)) {
+            reserving.push(segment);
+        }
+    }
+
+    /// The space that is reserved ahead of appends.
+    pub(crate) fn reserved_bytes(&self) -> u64 {
+        let mut total = 0;
+        self.reserving.lock().retain(|segment| {
+            let bytes = segment
+                .upgrade()
+                .map_or(0, |segment| segment.reserved_bytes());
+            total += u64::from(bytes);
+            bytes > 0
+        });
+        total
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn space_is_reserved_in_step_with_appends_and_before_it_runs_out() {
+        let settings = UpkeepSettings {
+            reserve_ahead_bytes: 1600,
+            writeback_bytes: 0,
+            recovery_mark_bytes: 100,
+        };
+        assert_eq!(settings.space_to_reserve(99, 0), None);
+        assert_eq!(settings.space_to_reserve(100, 0), Some(200));
+        assert_eq!(settings.space_to_reserve(1 << 40, 800), None);
+        assert_eq!(settings.space_to_reserve(1 << 40, 799), Some(1600));
+        let off = UpkeepSettings {
+            reserve_ahead_bytes: 0,
+            ..settings
+        };
+        assert_eq!(off.space_to_reserve(1 << 40, 0), None);
+    }
+
+    #[test]
+    fn appends_count_for_two_periods_also_if_the_clock_goes_back() {
+        let mut pace = Pace::default();
+        let recent = [9000, 9001, 14_000, 3].map(|now_ms| {
+            let appended = if now_ms == 9000 { 70 } else { 100 };
+            pace.on_time(now_ms, appended);
+            pace.recent_bytes(appended)
+        });
+        assert_eq!(recent, [70, 100, 30, 0]);
+    }
+}

@@ -61,19 +61,22 @@ pub fn home() -> Result<PathBuf> {
     let pom = client_sources("java").join("pom.xml");
     let key = digest([fs::read(&pom)?.as_slice(), LOG4J.as_bytes()]);
     get_or_install(&format!("apache-kafka-{VERSION}-{key}"), |folder| {
-        run(Command::new("mvn")
-            .args(["-q", "-B", "-f"])
-            .arg(&pom)
-            .arg("dependency:copy-dependencies")
-            .arg(format!(
-                "-DoutputDirectory={}",
-                folder.join("libs").display()
-            ))
-            .arg("-Dmdep.useBaseVersion=true"))?;
+        fetch_jars(&pom, &folder.join("libs"))?;
         fs::create_dir(folder.join("conf"))?;
         fs::write(folder.join("conf/log4j2.properties"), LOG4J)?;
         Ok(())
     })
+}
+
+/// Copies the dependencies of `pom` into `folder`.
+pub(crate) fn fetch_jars(pom: &Path, folder: &Path) -> Result<()> {
+    run(Command::new("mvn")
+        .args(["-q", "-B", "-f"])
+        .arg(pom)
+        .arg("dependency:copy-dependencies")
+        .arg(format!("-DoutputDirectory={}", folder.display()))
+        .arg("-Dmdep.useBaseVersion=true"))?;
+    Ok(())
 }
 
 /// The class path of Kafka's jars, then of its settings for logging.
@@ -103,7 +106,7 @@ pub fn java(heap_mib: u32, extra_class_path: &[&Path]) -> Result<Command> {
     Ok(command)
 }
 
-fn quick_java(heap_mib: u32) -> Command {
+pub(crate) fn quick_java(heap_mib: u32) -> Command {
     let mut command = Command::new("java");
     command.arg(format!("-Xmx{heap_mib}m")).args(QUICK_START);
     command

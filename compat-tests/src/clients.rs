@@ -1,4 +1,4 @@
-//! Real clients: installed from their registries on first use, each behind the same four commands
+//! Real clients: installed from their registries on first use, each behind the same commands
 //! (`compat-tests/clients/README.md`).
 
 use std::fs;
@@ -135,8 +135,19 @@ pub fn python(name: &str, sources: &Path) -> Result<PathBuf> {
 }
 
 fn go(name: &str, sources: &Path) -> Result<PathBuf> {
-    let files = ["main.go", "go.mod", "go.sum"].map(|file| sources.join(file));
-    let folder = get_or_install(&keyed(name, &files)?, |folder| {
+    let files = ["main.go", "transact.go", "go.mod", "go.sum"].map(|file| sources.join(file));
+    build_go(name, sources, &files)
+}
+
+/// The franz-go program for runs of transactions under faults.
+pub(crate) fn transactions_under_faults() -> Result<Command> {
+    let sources = client_sources("franz-go").join("faults");
+    let files = ["main.go", "../go.mod", "../go.sum"].map(|file| sources.join(file));
+    build_go("franz-go-faults", &sources, &files).map(Command::new)
+}
+
+fn build_go(name: &str, sources: &Path, files: &[PathBuf]) -> Result<PathBuf> {
+    let folder = get_or_install(&keyed(name, files)?, |folder| {
         // One build at a time, so that the second finds the standard library compiled.
         static BUILD: Mutex<()> = Mutex::new(());
         let _build = BUILD.lock().unwrap_or_else(PoisonError::into_inner);
@@ -177,7 +188,14 @@ fn node(sources: &Path) -> Result<PathBuf> {
 /// When `javac` is missing or refuses them.
 pub fn java_classes() -> Result<PathBuf> {
     let sources = client_sources("java");
-    let files = ["Client.java", "Streams.java", "Tools.java"].map(|file| sources.join(file));
+    let files = [
+        "Client.java",
+        "NumberSource.java",
+        "Streams.java",
+        "Tools.java",
+        "Transact.java",
+    ]
+    .map(|file| sources.join(file));
     let class_path = apache_kafka::class_path()?;
     get_or_install(&keyed("java", &files)?, |folder| {
         run(Command::new("javac")
@@ -190,9 +208,45 @@ pub fn java_classes() -> Result<PathBuf> {
     })
 }
 
+/// The program of the oldest Java client that Apache Kafka 4 accepts. Its one command is `transact`.
+///
+/// # Errors
+/// When Maven or `javac` is missing or fails.
+pub fn oldest_java() -> Result<Command> {
+    let sources = client_sources("java-2.1");
+    let files = [
+        sources.join("pom.xml"),
+        sources.join("Client.java"),
+        client_sources("java").join("Transact.java"),
+    ];
+    let class_path = |folder: &Path| format!("{0}/libs/*:{0}", folder.display());
+    let folder = get_or_install(&keyed("java-2.1", &files)?, |folder| {
+        apache_kafka::fetch_jars(&files[0], &folder.join("libs"))?;
+        run(Command::new("javac")
+            .args(["-cp", &class_path(folder), "-d"])
+            .arg(folder)
+            .args(&files[1..]))?;
+        Ok(())
+    })?;
+    let mut command = apache_kafka::quick_java(256);
+    command.args([
+        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+        "-cp",
+        &class_path(&folder),
+        "Client",
+    ]);
+    Ok(command)
+}
+
 fn rust(sources: &Path) -> Result<PathBuf> {
-    let files = ["Cargo.toml", "Cargo.lock", "src/main.rs", "src/workload.rs"]
-        .map(|file| sources.join(file));
+    let files = [
+        "Cargo.toml",
+        "Cargo.lock",
+        "src/main.rs",
+        "src/transact.rs",
+        "src/workload.rs",
+    ]
+    .map(|file| sources.join(file));
     // librdkafka is slow to build: its build folder stays when only the program changes.
     let build = get_or_install(&keyed("rdkafka-build", &files[1..2])?, |_| Ok(()))?;
     let folder = get_or_install(&keyed("rdkafka", &files)?, |folder| {

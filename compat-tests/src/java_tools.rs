@@ -52,6 +52,7 @@ pub fn main_class(tool: &str) -> Result<&'static str> {
         "log-dirs" => "org.apache.kafka.tools.LogDirsCommand",
         "broker-api-versions" => "org.apache.kafka.tools.BrokerApiVersionsCommand",
         "cluster" => "org.apache.kafka.tools.ClusterTool",
+        "transactions" => "org.apache.kafka.tools.TransactionsCommand",
         "dump-log" => "org.apache.kafka.tools.DumpLogSegments",
         other => bail!("no tool {other}"),
     })

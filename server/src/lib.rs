@@ -16,6 +16,7 @@ pub use highwater_web as web;
 /// The coordinators that a broker runs.
 pub mod coordinator {
     pub use highwater_groups as group;
+    pub use highwater_transactions as transaction;
 }
 
 /// Sockets: those that a node accepts, and under `client` those that it opens.

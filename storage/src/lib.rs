@@ -26,4 +26,5 @@ pub use log::{
 pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS, TopicConfigKey};
 pub use log_manager::{LogManager, LogManagerSettings, MetaProperties, UnusableLogDir};
 pub use mapped_file::read_errors::{check_intact, write_intact};
+pub use producer_state::{TxnCheck, VerificationGuard};
 pub use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicPartition};

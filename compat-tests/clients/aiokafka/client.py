@@ -9,6 +9,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListen
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.admin.records_to_delete import RecordsToDelete
+from aiokafka.errors import KafkaError
 
 
 def say(**fields):
@@ -174,6 +175,65 @@ async def admin(bootstrap, topic):
     say(ok=True)
 
 
+class Application:
+    """The producer and the consumer of one name, with a method for each step of `transact`."""
+
+    def __init__(self, bootstrap):
+        self.bootstrap = bootstrap
+
+    async def init(self, transactional_id, timeout_ms):
+        self.producer = AIOKafkaProducer(
+            bootstrap_servers=self.bootstrap, transactional_id=transactional_id, transaction_timeout_ms=int(timeout_ms)
+        )
+        await self.producer.start()
+
+    async def begin(self):
+        await self.producer.begin_transaction()
+
+    async def commit(self):
+        await self.producer.commit_transaction()
+
+    async def abort(self):
+        await self.producer.abort_transaction()
+
+    async def send(self, topic, text):
+        await self.producer.send_and_wait(topic, text.encode(), partition=0)
+
+    async def offsets(self):
+        await self.producer.send_offsets_to_transaction(self.positions, self.group)
+
+    async def subscribe(self, topic, group, isolation):
+        self.group = group
+        self.consumer = AIOKafkaConsumer(
+            topic,
+            bootstrap_servers=self.bootstrap,
+            group_id=group,
+            isolation_level=isolation,
+            auto_offset_reset="earliest",
+            enable_auto_commit=False,
+        )
+        await self.consumer.start()
+
+    async def poll(self):
+        record = await self.consumer.getone()
+        self.positions = {TopicPartition(record.topic, record.partition): record.offset + 1}
+        return record.value.decode()
+
+    async def leave(self):
+        await self.consumer.stop()
+
+
+async def transact(bootstrap):
+    applications = {}
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        step, name, *arguments = line.split()
+        application = applications.setdefault(name, Application(bootstrap))
+        try:
+            print("ok", await getattr(application, step)(*arguments) or "", flush=True)
+        except KafkaError as error:
+            print("error", repr(error), flush=True)
+
+
 if __name__ == "__main__":
-    command = {"produce": produce, "consume": consume, "member": member, "admin": admin}[sys.argv[1]]
-    asyncio.run(command(*sys.argv[2:]))
+    commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
+    asyncio.run(commands[sys.argv[1]](*sys.argv[2:]))

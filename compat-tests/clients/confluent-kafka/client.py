@@ -230,5 +230,76 @@ def admin(bootstrap, topic):
     say(ok=True)
 
 
+class Application:
+    """The producer and the consumer of one name, with a method for each step of `transact`."""
+
+    def __init__(self, bootstrap):
+        self.bootstrap = bootstrap
+
+    def init(self, transactional_id, timeout_ms):
+        self.producer = Producer(
+            {
+                "bootstrap.servers": self.bootstrap,
+                "transactional.id": transactional_id,
+                "transaction.timeout.ms": timeout_ms,
+            }
+        )
+        self.producer.init_transactions()
+
+    def begin(self):
+        self.producer.begin_transaction()
+
+    def commit(self):
+        self.producer.commit_transaction()
+
+    def abort(self):
+        self.producer.abort_transaction()
+
+    def send(self, topic, text):
+        errors = []
+        self.producer.produce(topic, text, partition=0, on_delivery=lambda error, _: errors.append(error))
+        self.producer.list_topics(topic)  # Else a new topic is looked up by a timer, up to a second later.
+        self.producer.flush()
+        if errors != [None]:
+            raise KafkaException(*errors)
+
+    def offsets(self):
+        positions = self.consumer.position(self.consumer.assignment())
+        self.producer.send_offsets_to_transaction(positions, self.consumer.consumer_group_metadata())
+
+    def subscribe(self, topic, group, isolation):
+        self.consumer = Consumer(
+            {
+                "bootstrap.servers": self.bootstrap,
+                "group.id": group,
+                "isolation.level": isolation,
+                "auto.offset.reset": "earliest",
+                "enable.auto.commit": False,
+            }
+        )
+        self.consumer.subscribe([topic])
+
+    def poll(self):
+        message = self.consumer.poll()
+        if message.error():
+            raise KafkaException(message.error())
+        return message.value().decode()
+
+    def leave(self):
+        self.consumer.close()
+
+
+def transact(bootstrap):
+    applications = {}
+    for line in sys.stdin:
+        step, name, *arguments = line.split()
+        application = applications.setdefault(name, Application(bootstrap))
+        try:
+            print("ok", getattr(application, step)(*arguments) or "", flush=True)
+        except KafkaException as error:
+            print("error", repr(error), flush=True)
+
+
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "member": member, "admin": admin}[sys.argv[1]](*sys.argv[2:])
+    commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
+    commands[sys.argv[1]](*sys.argv[2:])

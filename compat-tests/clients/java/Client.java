@@ -255,6 +255,11 @@ public final class Client {
 
     /** One command and exit. */
     public static void main(String[] arguments) throws Exception {
+        if (arguments[0].equals("transact")) {
+            new Transact(arguments[1], (producer, member) ->
+                producer.sendOffsetsToTransaction(member.offsets(), member.consumer().groupMetadata())).run();
+            return;
+        }
         String[] rest = Arrays.copyOfRange(arguments, 3, arguments.length);
         switch (arguments[0]) {
             case "produce" -> produce(arguments[1], arguments[2], rest);

@@ -13,8 +13,9 @@ import org.apache.kafka.streams.kstream.Materialized;
  * Kafka Streams: counts the records of a topic by the last character of their key, in two threads, by way of a topic
  * that is partitioned anew and of a store with a changelog.
  *
- * <p>{@code Streams BOOTSTRAP APPLICATION TOPIC STATE_DIR}; prints {@code {"count": [key, count]}} on each change and
- * ends when its standard input ends.
+ * <p>{@code Streams BOOTSTRAP APPLICATION TOPIC STATE_DIR [KEY=VALUE ...]}; on each change it prints
+ * {@code {"count": [key, count]}} and writes {@code key=count} to the topic {@code counted}. It ends when its standard
+ * input ends.
  */
 public final class Streams {
     private static void say(String key, long count) {
@@ -32,13 +33,19 @@ public final class Streams {
         settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.String().getClass());
         settings.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
         settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 500);
+        for (int i = 4; i < arguments.length; i++) {
+            String[] setting = arguments[i].split("=", 2);
+            settings.put(setting[0], setting[1]);
+        }
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream(arguments[2])
                 .selectKey((key, value) -> key.substring(key.length() - 1))
                 .groupByKey()
                 .count(Materialized.as("counts"))
                 .toStream()
-                .foreach(Streams::say);
+                .peek(Streams::say)
+                .mapValues((key, count) -> key + "=" + count)
+                .to("counted");
         KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         streams.setUncaughtExceptionHandler(exception -> {
             exception.printStackTrace();

@@ -11,6 +11,7 @@ from kafka.errors import (
     InvalidConfigurationError,
     InvalidPartitionsError,
     InvalidReplicationFactorError,
+    KafkaError,
     TopicAlreadyExistsError,
     UnknownTopicOrPartitionError,
 )
@@ -181,5 +182,65 @@ def admin(bootstrap, topic):
     say(ok=True)
 
 
+class Application:
+    """The producer and the consumer of one name, with a method for each step of `transact`."""
+
+    def __init__(self, bootstrap):
+        self.bootstrap = bootstrap
+
+    def init(self, transactional_id, timeout_ms):
+        self.producer = KafkaProducer(
+            bootstrap_servers=self.bootstrap, transactional_id=transactional_id, transaction_timeout_ms=int(timeout_ms)
+        )
+        self.producer.init_transactions()
+
+    def begin(self):
+        self.producer.begin_transaction()
+
+    def commit(self):
+        self.producer.commit_transaction()
+
+    def abort(self):
+        self.producer.abort_transaction()
+
+    def send(self, topic, text):
+        self.producer.send(topic, text.encode(), partition=0).get(LIMIT)
+
+    def offsets(self):
+        self.producer.send_offsets_to_transaction(self.positions, self.consumer.group_metadata())
+
+    def subscribe(self, topic, group, isolation):
+        self.consumer = KafkaConsumer(
+            topic,
+            bootstrap_servers=self.bootstrap,
+            group_id=group,
+            isolation_level=isolation,
+            auto_offset_reset="earliest",
+            enable_auto_commit=False,
+            fetch_max_wait_ms=100,
+        )
+        self.consumer.topics()  # Fetches metadata before the first join; see FINDINGS.md.
+
+    def poll(self):
+        record = next(self.consumer)
+        self.positions = {TopicPartition(record.topic, record.partition): OffsetAndMetadata(record.offset + 1, "", -1)}
+        return record.value.decode()
+
+    def leave(self):
+        self.consumer.close()
+
+
+def transact(bootstrap):
+    applications = {}
+    for line in sys.stdin:
+        step, name, *arguments = line.split()
+        application = applications.setdefault(name, Application(bootstrap))
+        try:
+            print("ok", getattr(application, step)(*arguments) or "", flush=True)
+        except KafkaError as error:
+            print("error", repr(error), flush=True)
+
+
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "member": member, "admin": admin}[sys.argv[1]](*sys.argv[2:])
+    commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
+    commands[sys.argv[1]](*sys.argv[2:])

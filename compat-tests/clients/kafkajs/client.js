@@ -2,6 +2,8 @@
 'use strict'
 
 const assert = require('node:assert')
+const readline = require('node:readline')
+const { PassThrough } = require('node:stream')
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, PartitionAssigners } = require('kafkajs')
 
 CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
@@ -13,7 +15,7 @@ const value = (index, size) => {
   return Buffer.from(text.repeat(Math.floor(size / text.length) + 1).slice(0, size))
 }
 
-const connect = bootstrap => new Kafka({ clientId: 'compat', brokers: [bootstrap], logLevel: 1 })
+const connect = bootstrap => new Kafka({ clientId: 'compat', brokers: bootstrap.split(','), logLevel: 1 })
 
 async function produce (bootstrap, topic, partition, codec, acks, first, count, size, base) {
   const codecs = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy }
@@ -163,8 +165,70 @@ async function admin (bootstrap, topic) {
   say({ ok: true })
 }
 
+// The producer and the consumer of one name, with a method for each step of `transact`.
+class Application {
+  constructor (bootstrap) {
+    this.kafka = connect(bootstrap)
+  }
+
+  // kafkajs asks for its producer id when the first transaction begins.
+  async init (transactionalId, timeoutMs) {
+    this.producer = this.kafka.producer({ transactionalId, transactionTimeout: Number(timeoutMs), maxInFlightRequests: 1 })
+    await this.producer.connect()
+  }
+
+  async begin () {
+    this.transaction = await this.producer.transaction()
+  }
+
+  async commit () {
+    await this.transaction.commit()
+  }
+
+  async abort () {
+    await this.transaction.abort()
+  }
+
+  async send (topic, value) {
+    await this.transaction.send({ topic, messages: [{ partition: 0, value }] })
+  }
+
+  async offsets () {
+    await this.transaction.sendOffsets({ consumerGroupId: this.groupId, topics: this.positions })
+  }
+
+  async subscribe (topic, groupId, isolation) {
+    const queue = new PassThrough({ objectMode: true })
+    this.records = queue[Symbol.asyncIterator]()
+    this.groupId = groupId
+    this.consumer = this.kafka.consumer({ groupId, readUncommitted: isolation === 'read_uncommitted', maxWaitTimeInMs: 100 })
+    await this.consumer.connect()
+    await this.consumer.subscribe({ topic, fromBeginning: true })
+    await this.consumer.run({ autoCommit: false, eachMessage: async record => queue.write(record) })
+  }
+
+  async poll () {
+    const { topic, partition, message } = (await this.records.next()).value
+    this.positions = [{ topic, partitions: [{ partition, offset: String(Number(message.offset) + 1) }] }]
+    return message.value.toString()
+  }
+
+  async leave () {
+    await this.consumer.disconnect()
+  }
+}
+
+async function transact (bootstrap) {
+  const applications = {}
+  for await (const line of readline.createInterface({ input: process.stdin })) {
+    const [step, name, ...args] = line.split(' ')
+    applications[name] ??= new Application(bootstrap)
+    console.log(await applications[name][step](...args).then(value => `ok ${value ?? ''}`, error => `error ${error}`))
+  }
+}
+
 const [command, ...args] = process.argv.slice(2)
-const commands = { produce, consume, member, admin }
+const commands = { produce, consume, member, admin, transact }
 commands[command](...args).then(() => process.exit(0), error => {
   console.error(error)
   process.exit(1)

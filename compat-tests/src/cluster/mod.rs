@@ -357,6 +357,13 @@ impl Cluster {
             .context("the cluster was started without a network between its nodes")
     }
 
+    /// An address at which clients reach a broker through the network.
+    pub(crate) fn add_client_proxy(&mut self, id: i32) -> Result<SocketAddr> {
+        let port = self.address(id)?.port();
+        let network = self.network.as_mut().context("there is no network")?;
+        network.add_proxy(id, port).map(local)
+    }
+
     /// A node's own small disk.
     ///
     /// # Errors

@@ -106,7 +106,7 @@ impl Network {
     }
 
     /// Says which process is a node now; without one, what its old process had open is of no node.
-    pub(super) fn set_process(&self, node: i32, process: Option<u32>) {
+    pub(crate) fn set_process(&self, node: i32, process: Option<u32>) {
         let mut state = self.shared.lock();
         match process {
             Some(process) => state.processes.insert(node, process),

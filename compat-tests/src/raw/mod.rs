@@ -8,6 +8,7 @@ mod batch;
 pub mod code;
 mod connection;
 mod requests;
+mod txn_producer;
 
 pub use batch::{
     Batch, BatchHeader, Record, batch_headers, batch_ranges, crc32c_of_batch, decode_varint,
@@ -19,3 +20,4 @@ pub use connection::{
 pub use requests::{
     fetch_partition, fetch_request, group_id, list_offsets_request, produce_request, s, topic_name,
 };
+pub use txn_producer::TxnProducer;

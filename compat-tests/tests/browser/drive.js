@@ -155,6 +155,10 @@ const scenarios = {
     await control(playground, {do: 'produce', count: 2});
     await until(page, 'a change without a reload', () =>
       document.querySelector('#partitions tr').textContent.split('LEO 7').length === 4);
+    await until(page, 'the open transaction alone, with its id as text', () => {
+      const rows = document.querySelectorAll('#transactions tr');
+      return rows.length === 1 && /^<b>orders<\/b>Ongoing\d+, epoch 0\d+ s of 900__consumer_offsets-\d+$/.test(rows[0].textContent);
+    });
     await page.type('#topic', 'no-such-topic');
     await until(page, 'no topic of another name', () => !document.getElementById('no-partitions').hidden);
     await page.$eval('#topic', element => { element.value = ''; element.dispatchEvent(new Event('input')); });

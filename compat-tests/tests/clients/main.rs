@@ -5,6 +5,7 @@
 mod admin;
 mod codec_matrix;
 mod confluent;
+mod connect;
 mod durability;
 mod groups;
 mod java_tools;
@@ -12,3 +13,6 @@ mod kcat;
 mod produce_consume;
 mod streams;
 mod support;
+mod transact;
+mod transactions;
+mod transactions_taken_over;

@@ -68,8 +68,12 @@ pub(crate) fn succeed(command: &Command) -> String {
 /// Runs one command of a client program and returns the lines of JSON that it prints.
 #[track_caller]
 pub(crate) fn run(client: Client, broker: &Broker, command: &str, args: &[&str]) -> Vec<Value> {
-    let bootstrap = broker.bootstrap();
-    let args = [&[command, &bootstrap], args].concat();
+    run_at(client, &broker.bootstrap(), command, args)
+}
+
+#[track_caller]
+fn run_at(client: Client, bootstrap: &str, command: &str, args: &[&str]) -> Vec<Value> {
+    let args = [&[command, bootstrap], args].concat();
     // Starting a JVM costs far more than these commands do.
     let printed = if client == Client::Java && matches!(command, "produce" | "consume") {
         let run = java_tools::run_client(&args).unwrap_or_else(|error| panic!("{error:#}"));
@@ -118,6 +122,12 @@ impl<'a> Batch<'a> {
 /// Produces and returns the first and last offset as the client reports them.
 #[track_caller]
 pub(crate) fn produce(client: Client, broker: &Broker, batch: Batch<'_>) -> (i64, i64) {
+    produce_at(client, &broker.bootstrap(), batch)
+}
+
+/// As [`produce`], also for a cluster.
+#[track_caller]
+pub(crate) fn produce_at(client: Client, bootstrap: &str, batch: Batch<'_>) -> (i64, i64) {
     let numbers = [batch.first, batch.count, batch.size].map(|n| n.to_string());
     let (partition, timestamp) = (
         batch.partition.to_string(),
@@ -134,7 +144,7 @@ pub(crate) fn produce(client: Client, broker: &Broker, batch: Batch<'_>) -> (i64
         size,
         &timestamp,
     ];
-    let lines = run(client, broker, "produce", &args);
+    let lines = run_at(client, bootstrap, "produce", &args);
     let offsets = &lines.last().expect("a line")["offsets"];
     (offsets[0].as_i64().unwrap(), offsets[1].as_i64().unwrap())
 }

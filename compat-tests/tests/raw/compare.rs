@@ -5,13 +5,14 @@ use std::sync::LazyLock;
 
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::golden::Golden;
+use compat_tests::raw::TxnProducer;
 use kafka_protocol::messages::ApiKey;
 use regex::Regex;
 
 use crate::requests::{Subject, variants};
 use crate::support::{
-    NOW_MS, batch, connect, create_topic, new_producer, produce_ok, wait_for_coordinator,
-    wait_until_served,
+    NOW_MS, batch, connect, create_topic, produce_ok, wait_for_coordinator,
+    wait_for_transaction_coordinator, wait_until_served,
 };
 use crate::versions::SERVED;
 
@@ -93,8 +94,9 @@ fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject {
     let group = format!("{name}-group");
     wait_for_coordinator(broker, &group);
     wait_until_served(broker, &topic, 2);
-    new_producer(&mut connection);
+    wait_for_transaction_coordinator(broker);
     Subject {
+        producer: TxnProducer::start(&mut connection, name),
         topic,
         topic_id,
         group,
@@ -123,6 +125,7 @@ fn normalised(reply: &str) -> String {
             (r#"log_dir: "[^"]*""#, "log_dir: DIR"),
             ("(total|usable)_bytes: [0-9]+", "${1}_bytes: SOME"),
             ("port: [1-9][0-9]*", "port: PORT"),
+            ("start_time_ms: [0-9]+", "start_time_ms: SOME"),
             ("throttle_time_ms: [0-9]+", "throttle_time_ms: ANY"),
             ("session_id: [1-9-][0-9]*", "session_id: SESSION"),
             (r"producer_id: ProducerId\([0-9]+\)", "producer_id: SOME"),
@@ -196,7 +199,9 @@ fn is_known(key: ApiKey, name: &str, line: &str) -> bool {
 #[test]
 fn both_brokers_answer_the_same_field_by_field() {
     // Retention would delete records that old.
-    let options = BrokerOptions::new().set("log.initial.task.delay.ms", 3_600_000);
+    let options = BrokerOptions::new()
+        .set("log.initial.task.delay.ms", 3_600_000)
+        .set("transaction.state.log.num.partitions", 2);
     let start = |kind: BrokerKind| Broker::start(kind, options.clone()).expect("the broker starts");
     let question = |key: ApiKey, version: i16, name: &str| format!("{key:?} v{version}, {name}");
     let theirs = Golden::new("responses").answers(|| {

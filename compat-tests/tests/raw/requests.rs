@@ -2,6 +2,7 @@
 //! ones that must fail. Sent to one broker in order they do the same on the other.
 
 use bytes::Bytes;
+use compat_tests::raw::TxnProducer;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, BrokerId, DescribeClusterRequest, DescribeGroupsRequest,
     FindCoordinatorRequest, HeartbeatRequest, InitProducerIdRequest, JoinGroupRequest,
@@ -22,6 +23,8 @@ pub(crate) struct Subject {
     pub(crate) group: String,
     /// Of the topic's records, in milliseconds.
     pub(crate) timestamp: i64,
+    /// A producer that has not begun a transaction.
+    pub(crate) producer: TxnProducer,
 }
 
 /// A named request.
@@ -78,6 +81,15 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
             let types = if version == 0 { vec![] } else { vec![2] };
             let request = ListConfigResourcesRequest::default().with_resource_types(types);
             vec![("of a type", RequestKind::ListConfigResources(request))]
+        }
+        ApiKey::AddPartitionsToTxn
+        | ApiKey::AddOffsetsToTxn
+        | ApiKey::EndTxn
+        | ApiKey::WriteTxnMarkers
+        | ApiKey::TxnOffsetCommit
+        | ApiKey::DescribeTransactions
+        | ApiKey::ListTransactions => {
+            crate::requests_transactions::variants(key, version, &on.producer, &on.topic, &on.group)
         }
         _ => crate::requests_admin::variants(key, version, on),
     }
@@ -411,6 +423,7 @@ fn find_coordinator(version: i16, on: &Subject) -> Vec<Variant> {
     };
     let mut out = vec![("a group", request(vec![&on.group], 0))];
     if version >= 1 {
+        out.push(("a transactional id", request(vec![&on.producer.id], 1)));
         out.push(("no such type", request(vec![&on.group], 5)));
     }
     if version >= 4 {

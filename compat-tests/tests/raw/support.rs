@@ -7,7 +7,7 @@ use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::each_broker::selected_brokers;
 use compat_tests::process::eventually;
-use compat_tests::raw::{Batch, Connection};
+use compat_tests::raw::{Batch, Connection, TxnProducer};
 pub(crate) use compat_tests::raw::{
     batch_ranges, code, fetch_partition, fetch_request, group_id, list_offsets_request,
     produce_request, s, topic_name,
@@ -19,7 +19,7 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{
     CreateTopicsRequest, DeleteTopicsRequest, FindCoordinatorRequest, InitProducerIdRequest,
-    MetadataRequest, ProducerId,
+    ListTransactionsRequest, MetadataRequest, ProducerId,
 };
 use uuid::Uuid;
 
@@ -220,6 +220,15 @@ pub(crate) fn wait_for_coordinator(broker: &Broker, group: &str) {
     eventually(Duration::from_secs(60), "the group is loaded", || {
         let reply = connection.call(3, &request).expect("Heartbeat is answered");
         (reply.error_code == code::UNKNOWN_MEMBER_ID).then_some(())
+    });
+}
+
+/// Waits until `__transaction_state` exists and is loaded.
+pub(crate) fn wait_for_transaction_coordinator(broker: &Broker) {
+    let mut connection = TxnProducer::coordinator(&mut connect(broker), "any");
+    eventually(Duration::from_secs(60), "transactions are loaded", || {
+        let reply = connection.call(0, &ListTransactionsRequest::default());
+        (reply.unwrap().error_code == code::NONE).then_some(())
     });
 }
 

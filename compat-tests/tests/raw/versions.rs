@@ -53,6 +53,13 @@ pub(crate) const SERVED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::RemoveRaftVoter, 0, 0),
     (ApiKey::UpdateFeatures, 0, 2),
     (ApiKey::UnregisterBroker, 0, 0),
+    (ApiKey::AddPartitionsToTxn, 0, 5),
+    (ApiKey::AddOffsetsToTxn, 0, 4),
+    (ApiKey::EndTxn, 0, 5),
+    (ApiKey::WriteTxnMarkers, 1, 1),
+    (ApiKey::TxnOffsetCommit, 0, 5),
+    (ApiKey::DescribeTransactions, 0, 0),
+    (ApiKey::ListTransactions, 0, 2),
 ];
 
 fn api_versions(connection: &mut Connection) -> ApiVersionsResponse {
@@ -92,9 +99,14 @@ fn api_versions_lists_what_is_served() {
             let first = if *key == ApiKey::Produce { 0 } else { *min };
             assert_eq!(range.min_version, first, "{key:?}");
             if broker.is_highwater() {
-                // Version 10 of these two has a test with bytes made by hand in groups.rs.
-                let by_id = [ApiKey::OffsetCommit, ApiKey::OffsetFetch].contains(key);
-                let last = if by_id { 10 } else { *max };
+                // The last version of these has tests with bytes made by hand, in `groups` and `transactions`.
+                let by_hand = [
+                    ApiKey::OffsetCommit,
+                    ApiKey::OffsetFetch,
+                    ApiKey::TxnOffsetCommit,
+                    ApiKey::WriteTxnMarkers,
+                ];
+                let last = max + i16::from(by_hand.contains(key));
                 assert!(
                     (*min..=last).contains(&range.max_version),
                     "{key:?} {range:?}"

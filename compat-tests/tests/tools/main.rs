@@ -19,4 +19,5 @@ mod offsets;
 mod reassign;
 mod recorded;
 mod topics;
+mod transactions;
 mod undelivered;

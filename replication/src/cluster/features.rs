@@ -1,14 +1,24 @@
-//! UpdateFeatures: changes of the finalized feature levels (KIP-584).
+//! Changes of the finalized feature levels (KIP-584): by UpdateFeatures, and at the end of an upgrade.
 
 use std::collections::BTreeMap;
+
+use highwater_storage::types::BrokerId;
 
 use super::configs::config_record;
 use super::error::ClusterError;
 use super::image::{
     ClusterImage, ConfigResource, ELR_FEATURE, METADATA_VERSION_FEATURE, ResourceType,
+    TRANSACTION_VERSION_FEATURE,
 };
 use super::records::{FeatureLevelRecord, FeatureRange, MetadataRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults};
+
+/// Features that earlier releases lacked, and that are turned on once every node has them.
+const ADDED_FEATURES: &[&str] = &[TRANSACTION_VERSION_FEATURE];
+
+/// Level 0 leaves no trace in a snapshot, so an operator's choice is kept as a setting of this broker, which cannot
+/// exist. Earlier releases and Apache Kafka keep such a setting and ignore it.
+const CHOICES: BrokerId = BrokerId(-1);
 
 /// In which direction a level may go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,6 +81,7 @@ pub fn update_features(
         .collect();
     for update in updates.into_values() {
         check_update(image, controllers, update)?;
+        records.extend(remember_choice(image, &update.name, update.level));
         if image.feature_level(&update.name) == update.level {
             continue;
         }
@@ -86,6 +97,38 @@ pub fn update_features(
         );
     }
     Ok(records)
+}
+
+/// The record that keeps [`finalize_added_features`] to the level that an operator chose, if one is needed.
+pub fn remember_choice(image: &ClusterImage, name: &str, level: i16) -> Option<MetadataRecord> {
+    let is_needed = ADDED_FEATURES.contains(&name) && chosen_level(image, name) != Some(level);
+    let resource = ConfigResource::broker(CHOICES);
+    is_needed.then(|| config_record(&resource, name, Some(level.to_string())))
+}
+
+fn chosen_level(image: &ClusterImage, name: &str) -> Option<i16> {
+    let choices = image.configs(&ConfigResource::broker(CHOICES))?;
+    choices.get(name)?.parse().ok()
+}
+
+/// Turns on the features that are off only because an earlier release lacked them, once every node supports them.
+pub fn finalize_added_features(
+    image: &ClusterImage,
+    controllers: ControllerFeatures<'_>,
+) -> Vec<FeatureLevelRecord> {
+    let finalize = |range: &FeatureRange| {
+        let name = range.name.as_str();
+        if !ADDED_FEATURES.contains(&name) || image.feature_level(name) > 0 {
+            return None;
+        }
+        let level = chosen_level(image, name).unwrap_or(range.max_supported_version);
+        let is_due = level > 0 && why_not_supported(image, controllers, name, level).is_none();
+        is_due.then(|| FeatureLevelRecord {
+            name: name.to_owned(),
+            feature_level: level,
+        })
+    };
+    controllers.supported.iter().filter_map(finalize).collect()
 }
 
 fn check_update(
@@ -166,7 +209,8 @@ fn why_not_supported(
         }
     }
     for (id, controller) in image.controllers() {
-        if *id == controllers.node_id {
+        // The registration of a removed voter stays in the metadata.
+        if *id == controllers.node_id || !controllers.quorum.contains(id) {
             continue;
         }
         let reason = why_outside(

@@ -18,6 +18,8 @@ use super::records::{Endpoint, FeatureRange};
 pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
 /// The feature of eligible leader replicas (KIP-966).
 pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
+/// The feature by which clients choose the protocol of transactions (KIP-890).
+pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 
 /// The kinds of resource that have configurations, with Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -264,6 +266,12 @@ impl ClusterImage {
     /// Whether eligible leader replicas are in use.
     pub fn is_elr_enabled(&self) -> bool {
         self.feature_level(ELR_FEATURE) > 0
+    }
+
+    /// The finalized `transaction.version`: from 1 the coordinator's records are flexible, from 2 each transaction
+    /// has its own producer epoch.
+    pub fn transaction_version(&self) -> i16 {
+        self.feature_level(TRANSACTION_VERSION_FEATURE)
     }
 
     /// All registered brokers, fenced ones too, by id.

@@ -123,11 +123,13 @@ impl Partition {
     /// A read without records, with the offsets as of now.
     fn nothing_read(&self) -> PartitionRead {
         let log = self.log();
+        let (log_start_offset, high_watermark) = (log.log_start_offset(), log.high_watermark());
         PartitionRead {
             records: None,
-            log_start_offset: log.log_start_offset(),
-            high_watermark: log.high_watermark(),
-            last_stable_offset: log.last_stable_offset(),
+            log_start_offset,
+            high_watermark,
+            // The high watermark may have moved since.
+            last_stable_offset: log.last_stable_offset().min(high_watermark),
             aborted_transactions: None,
             diverging_epoch: None,
             preferred_read_replica: None,

@@ -125,6 +125,18 @@ broker_config! {
     max_incremental_fetch_session_cache_slots: i32 = "max.incremental.fetch.session.cache.slots",
 
     producer_id_expiration_ms: i32 = "producer.id.expiration.ms",
+    transactional_id_expiration_ms: i32 = "transactional.id.expiration.ms",
+    transaction_max_timeout_ms: i32 = "transaction.max.timeout.ms",
+    transaction_partition_verification_enable: bool = "transaction.partition.verification.enable",
+    transaction_abort_timed_out_transaction_cleanup_interval_ms: i32 = "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+    transaction_remove_expired_transaction_cleanup_interval_ms: i32 = "transaction.remove.expired.transaction.cleanup.interval.ms",
+    add_partitions_to_txn_retry_backoff_ms: i32 = "add.partitions.to.txn.retry.backoff.ms",
+    add_partitions_to_txn_retry_backoff_max_ms: i32 = "add.partitions.to.txn.retry.backoff.max.ms",
+    transaction_state_log_num_partitions: i32 = "transaction.state.log.num.partitions",
+    transaction_state_log_replication_factor: i16 = "transaction.state.log.replication.factor",
+    transaction_state_log_min_isr: i32 = "transaction.state.log.min.isr",
+    transaction_state_log_segment_bytes: i32 = "transaction.state.log.segment.bytes",
+    transaction_state_log_load_buffer_size: i32 = "transaction.state.log.load.buffer.size",
 
     group_min_session_timeout_ms: i32 = "group.min.session.timeout.ms",
     group_max_session_timeout_ms: i32 = "group.max.session.timeout.ms",

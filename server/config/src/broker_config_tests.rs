@@ -230,7 +230,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 14] = [
+    const FOLLOWED_BY_A_PART: [&str; 15] = [
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
         "listener.security.protocol.map",
@@ -245,6 +245,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "num.replica.fetchers",
         "producer.id.expiration.ms",
         "replica.alter.log.dirs.io.max.bytes.per.second",
+        "transaction.partition.verification.enable",
     ];
     let synonyms: Vec<&str> = highwater_storage::TOPIC_CONFIG_KEYS
         .iter()

@@ -46,7 +46,7 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
         "compression.type=lz4\nlog.cleanup.policy=compact\nlog.message.timestamp.type=LogAppendTime\n\
          log.preallocate=true\nunclean.leader.election.enable=true\nlog.cleaner.min.cleanable.ratio=0.1\n\
          max.connections.per.ip.overrides=127.0.0.1:5\nnum.replica.fetchers=2\nlog.segment.bytes=2000000\n\
-         log.cleaner.dedupe.buffer.size=2000000",
+         log.cleaner.dedupe.buffer.size=2000000\ntransaction.partition.verification.enable=false",
     );
     let (config, none) = (node(""), Entries::new());
     let before = config.current();

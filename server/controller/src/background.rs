@@ -1,6 +1,6 @@
 //! What the active controller does by itself: it fences brokers that are silent, gives leaderships back to preferred
 //! leaders, elects unclean leaders where a topic allows it, and the most complete replica where all have crashed.
-//! A node that is not active does none of it.
+//! After an upgrade it turns on the added features. A node that is not active does none of it.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -11,11 +11,13 @@ use highwater_config::DynamicConfig;
 use highwater_host::clock;
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
+use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, sleep_until};
 
+use super::features::supported_features;
 use super::process_probe::processes_gone;
 use super::{BrokerSessions, ControllerError, ControllerHandle, Decision, replication_defaults};
 
@@ -52,6 +54,7 @@ impl ControllerBackground {
         let mut tasks = JoinSet::new();
         tasks.spawn(work.clone().check_sessions());
         tasks.spawn(work.clone().recover_partitions());
+        tasks.spawn(work.clone().finalize_features());
         if current.auto_leader_rebalance_enable {
             let seconds = current.leader_imbalance_check_interval_seconds;
             tasks.spawn(every(millis(seconds.saturating_mul(1000)), {
@@ -235,6 +238,52 @@ impl Work {
             );
         }
         pass.due_ms
+    }
+
+    /// Turns on the features that an earlier release lacked, when the last node has registered with them.
+    async fn finalize_features(self) {
+        let quorum = self.controller.quorum();
+        let mut published = self.controller.publisher().published_offset();
+        let mut active = self.controller.active_controller();
+        let mut voter_set = quorum.voter_set();
+        loop {
+            let node_id = quorum.node_id();
+            let voters: Vec<i32> = quorum.voters().iter().map(|voter| voter.id).collect();
+            let due = move |image: &ClusterImage| {
+                let controllers = ControllerFeatures {
+                    node_id,
+                    supported: &supported_features(),
+                    quorum: &voters,
+                };
+                finalize_added_features(image, controllers)
+            };
+            if self.controller.is_active() && !due(&self.controller.image()).is_empty() {
+                let submitted = self.controller.submit(move |image, _| {
+                    let response = due(image);
+                    let records = response.iter().cloned().map(Into::into).collect();
+                    Decision { records, response }
+                });
+                match submitted.await {
+                    Ok(finalized) => {
+                        for record in finalized {
+                            let (feature, level) = (record.name, record.feature_level);
+                            tracing::info!(
+                                feature,
+                                level,
+                                "finalized a feature that every node supports now"
+                            );
+                        }
+                    }
+                    Err(error) => log_failure("finalizing features", &error),
+                }
+            }
+            tokio::select! {
+                Ok(()) = published.changed() => {}
+                Ok(()) = active.changed() => {}
+                Ok(()) = voter_set.changed() => {}
+                else => return,
+            }
+        }
     }
 
     async fn run_elections(self, kind: &'static str, elections: Elections) {

@@ -4,13 +4,18 @@ use highwater_replication::cluster::records::ConfigRecord;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
 
 use super::features;
+use super::initial_features::InitialFeatures;
 
 /// The key that leader and controller must agree on (KIP-966).
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 /// The records before all others of a new cluster, or what another release left that must change.
-pub(super) fn first_records(image: &ClusterImage, min_insync_replicas: i32) -> Vec<MetadataRecord> {
-    let mut records = features::feature_records(image);
+pub(super) fn first_records(
+    image: &ClusterImage,
+    min_insync_replicas: i32,
+    initial: &InitialFeatures,
+) -> Vec<MetadataRecord> {
+    let mut records = features::feature_records(image, initial);
     let default_broker = ConfigResource::default_broker();
     let is_set = image
         .configs(&default_broker)

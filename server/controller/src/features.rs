@@ -1,8 +1,13 @@
 //! Which features of the cluster (KIP-584) this release has, and the levels a new cluster starts with.
 
-use highwater_replication::cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
+use highwater_replication::cluster::features::remember_choice;
+use highwater_replication::cluster::image::{
+    ELR_FEATURE, METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
+};
 use highwater_replication::cluster::records::{FeatureLevelRecord, FeatureRange};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
+
+use super::initial_features::InitialFeatures;
 
 /// Apache Kafka 4.4's last metadata version, 4.4-IV2.
 const METADATA_VERSION: i16 = 33;
@@ -12,6 +17,7 @@ const METADATA_VERSION: i16 = 33;
 const FEATURES: &[(&str, i16, i16)] = &[
     (METADATA_VERSION_FEATURE, METADATA_VERSION, METADATA_VERSION),
     (ELR_FEATURE, 0, 1),
+    (TRANSACTION_VERSION_FEATURE, 0, 2),
 ];
 
 /// The features of this release with the range of levels it can work with, as ApiVersions and the broker's
@@ -36,7 +42,10 @@ pub fn finalized_features(image: &ClusterImage) -> (i64, Vec<(String, i16)>) {
 
 /// The records that bring the finalized levels to what this release can work with: all of them in a new cluster, else
 /// those that another release left higher (a data directory of Apache Kafka).
-pub(super) fn feature_records(image: &ClusterImage) -> Vec<MetadataRecord> {
+pub(super) fn feature_records(
+    image: &ClusterImage,
+    initial: &InitialFeatures,
+) -> Vec<MetadataRecord> {
     let record = |name: &str, feature_level: i16| {
         FeatureLevelRecord {
             name: name.to_owned(),
@@ -44,13 +53,19 @@ pub(super) fn feature_records(image: &ClusterImage) -> Vec<MetadataRecord> {
         }
         .into()
     };
-    if image.feature_level(METADATA_VERSION_FEATURE) == 0 {
-        return FEATURES
-            .iter()
-            .map(|(name, _, max)| record(name, *max))
-            .collect();
-    }
     let mut records = Vec::new();
+    if image.feature_level(METADATA_VERSION_FEATURE) == 0 {
+        for (name, _, max) in FEATURES {
+            let chosen = initial.0.get(*name).copied();
+            records.push(record(name, chosen.unwrap_or(*max)));
+            records.extend(chosen.and_then(|level| remember_choice(image, name, level)));
+        }
+        return records;
+    }
+    if image.transaction_version() == 0 && is_of_apache_kafka(image) {
+        // There the feature was available, so it is off by choice.
+        records.extend(remember_choice(image, TRANSACTION_VERSION_FEATURE, 0));
+    }
     for (name, level) in image.features() {
         let known = FEATURES.iter().find(|(known, ..)| known == name);
         let (min, max) = known.map_or((0, 0), |(_, min, max)| (*min, *max));
@@ -66,4 +81,59 @@ pub(super) fn feature_records(image: &ClusterImage) -> Vec<MetadataRecord> {
         }
     }
     records
+}
+
+/// Whether Apache Kafka ran this cluster last: only its brokers support older metadata versions.
+fn is_of_apache_kafka(image: &ClusterImage) -> bool {
+    let is_kafkas = |range: &FeatureRange| {
+        range.name == METADATA_VERSION_FEATURE && range.min_supported_version < METADATA_VERSION
+    };
+    let brokers = image.brokers();
+    !brokers.is_empty()
+        && brokers
+            .values()
+            .all(|broker| broker.features.iter().any(is_kafkas))
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
+    use highwater_replication::cluster::records::RegisterBrokerRecord;
+
+    use super::*;
+
+    fn apply(image: &ClusterImage, records: &[MetadataRecord]) -> ClusterImage {
+        let offset = image.offset() + records.len() as i64;
+        image.apply(records, offset, 1).expect("applied").0
+    }
+
+    #[test]
+    fn a_feature_that_was_off_under_apache_kafka_stays_off() {
+        for (oldest_metadata_version, stays_off) in [(7, true), (METADATA_VERSION, false)] {
+            let mut features = supported_features();
+            features[0].min_supported_version = oldest_metadata_version;
+            let broker = RegisterBrokerRecord {
+                features,
+                ..Default::default()
+            };
+            let version = FeatureLevelRecord {
+                name: METADATA_VERSION_FEATURE.to_owned(),
+                feature_level: METADATA_VERSION,
+            };
+            let image = apply(&ClusterImage::empty("a"), &[version.into(), broker.into()]);
+            let image = apply(
+                &image,
+                &feature_records(&image, &InitialFeatures::default()),
+            );
+            let controllers = ControllerFeatures {
+                node_id: 1,
+                supported: &supported_features(),
+                quorum: &[1],
+            };
+            assert_eq!(
+                finalize_added_features(&image, controllers).is_empty(),
+                stays_off
+            );
+        }
+    }
 }

@@ -14,6 +14,7 @@ use highwater_storage::{BrokerEpoch, StorageError};
 use tokio::sync::{mpsc, watch};
 
 use super::handle::ControllerHandle;
+use super::initial_features::InitialFeatures;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
 use super::{ControllerError, Decision, QuorumView};
@@ -59,6 +60,7 @@ impl Controller {
             min_insync_replicas,
         } = settings;
         let dir = replica.dir().to_owned();
+        let initial_features = InitialFeatures::read(dir.parent().unwrap_or(&dir))?;
         let image = Arc::clone(replica.image());
         let view = QuorumView::new(
             settings.node_id,
@@ -84,6 +86,7 @@ impl Controller {
             publisher,
             image,
             min_insync_replicas,
+            initial_features,
             activation,
             state: WriterState::default(),
         };

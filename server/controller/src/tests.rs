@@ -166,6 +166,7 @@ fn a_new_cluster_begins_with_features_and_the_registered_unfenced_broker() {
     let (_logs, controller) = start(dir.path());
     let image = controller.handle().image();
     assert_eq!(image.feature_level("metadata.version"), 33);
+    assert_eq!(image.transaction_version(), 2);
     assert!(image.is_active(BrokerId(1)));
     assert_eq!(
         image.broker(BrokerId(1)).expect("registered").epoch,

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::bootstrap::first_records;
 use super::handle::{ChangeRequest, Release};
+use super::initial_features::InitialFeatures;
 use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
 
@@ -41,6 +42,7 @@ pub(super) struct Writer {
     pub(super) image: Arc<ClusterImage>,
     /// `min.insync.replicas` for a new cluster.
     pub(super) min_insync_replicas: i32,
+    pub(super) initial_features: InitialFeatures,
     /// Tells who waits for it that this node is active, or cannot be.
     pub(super) activation: watch::Sender<Activation>,
     pub(super) state: WriterState,
@@ -402,7 +404,11 @@ impl Writer {
             let reason = Some("the controller that began it is gone".to_owned());
             group.add(&[AbortTransactionRecord { reason }.into()], now_ms)?;
         }
-        let first = first_records(&group.image, self.min_insync_replicas);
+        let first = first_records(
+            &group.image,
+            self.min_insync_replicas,
+            &self.initial_features,
+        );
         group.add(&first, now_ms)
     }
 

@@ -3,8 +3,7 @@
 //! A group belongs to the partition of `__consumer_offsets` that [`partition_for`] names, and is served by the leader
 //! of that partition. Three layers, each knowing only the one below it:
 //!
-//! - [`runtime`]: [`GroupCoordinator`], one lock and one timer task for each partition led here, parked requests,
-//!   appends that wait to be committed, loading and unloading;
+//! - [`runtime`]: [`GroupCoordinator`], which runs requests on the shards that [`highwater_coordinator`] loads and stores;
 //! - [`state`]: [`GroupShard`], all groups of one partition as a state machine without I/O, clock and randomness. Time
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
@@ -23,7 +22,8 @@ pub mod state;
 mod topic;
 
 pub use highwater_config::settings::GroupConfig;
-pub use ids::{GroupId, MemberId, OFFSETS_TOPIC, partition_for};
+pub use highwater_coordinator::partition_for;
+pub use ids::{GroupId, MemberId, OFFSETS_TOPIC};
 pub use offsets_log::OffsetsLog;
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;

@@ -1,10 +1,11 @@
 //! The seam between the group coordinator and the replicated log of `__consumer_offsets`.
 
-use futures_util::future::BoxFuture;
+use highwater_coordinator::Commit;
+pub use highwater_coordinator::{Appended, coordinator_error};
 use kafka_protocol::ResponseError;
 
 use crate::records::GroupRecord;
-use crate::state::ReplayedRecord;
+use crate::state::{ReplayedRecord, TransactionalBatch};
 
 /// The partitions of `__consumer_offsets` that this broker leads.
 pub trait OffsetsLog: Send + Sync + 'static {
@@ -23,38 +24,47 @@ pub trait OffsetsLog: Send + Sync + 'static {
 
     /// Whether there is nothing to read, so that no thread need wait for the disk.
     fn is_empty(&self, partition: i32) -> bool;
+
+    /// As [`append`](Self::append), for a transaction. A log that keeps no producer state refuses it.
+    fn append_transactional(
+        &self,
+        _partition: i32,
+        _leader_epoch: i32,
+        _batch: TransactionalBatch,
+        _records: &[GroupRecord],
+        _now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        Err(ResponseError::UnsupportedForMessageFormat)
+    }
+
+    /// The commit of all that is in the log now; `None` if it is committed, as always in a log without replicas.
+    fn commit_of_end(
+        &self,
+        _partition: i32,
+        _leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        Ok(None)
+    }
 }
 
-/// A batch that was appended.
-pub struct Appended {
-    /// The offset of its first record.
-    pub base_offset: i64,
-    /// Completes when the batch is committed; `None` if it already is.
-    pub commit: Option<BoxFuture<'static, Result<(), ResponseError>>>,
-}
+/// A part of the log. Records that cannot be read are logged and left out.
+pub type LoadedChunk = highwater_coordinator::LoadedChunk<ReplayedRecord>;
 
-/// A part of the log.
-#[derive(Debug, Default)]
-pub struct LoadedChunk {
-    /// Records with their offsets. Records that cannot be read are logged and left out.
-    pub records: Vec<(i64, ReplayedRecord)>,
-    /// Where to read on; `None` at the end of the log.
-    pub next_offset: Option<i64>,
-}
-
-/// What the client of a group is sent when a produce to `__consumer_offsets` failed with `error`: to try again, to look
-/// for the coordinator elsewhere, or that it asked for too much.
-pub fn coordinator_error(error: ResponseError) -> ResponseError {
+/// As [`coordinator_error`], for the verification or the append of a transaction's batch: what concerns the producer
+/// passes.
+pub fn transactional_error(error: ResponseError) -> ResponseError {
     match error {
-        ResponseError::UnknownTopicOrPartition
-        | ResponseError::NotEnoughReplicas
-        | ResponseError::NotEnoughReplicasAfterAppend
-        | ResponseError::RequestTimedOut => ResponseError::CoordinatorNotAvailable,
-        ResponseError::NotLeaderOrFollower
-        | ResponseError::FencedLeaderEpoch
-        | ResponseError::KafkaStorageError => ResponseError::NotCoordinator,
-        ResponseError::CoordinatorNotAvailable | ResponseError::NotCoordinator => error,
-        // Too large for a batch, or a text too long for its field.
-        _ => ResponseError::UnknownServerError,
+        // Clients retry this one without looking for the coordinator again.
+        ResponseError::NetworkException => ResponseError::CoordinatorLoadInProgress,
+        ResponseError::CoordinatorLoadInProgress
+        | ResponseError::InvalidRequest
+        | ResponseError::UnsupportedForMessageFormat
+        | ResponseError::InvalidProducerEpoch
+        | ResponseError::InvalidTxnState
+        | ResponseError::InvalidProducerIdMapping
+        | ResponseError::ConcurrentTransactions
+        | ResponseError::TransactionCoordinatorFenced
+        | ResponseError::TransactionAbortable => error,
+        _ => coordinator_error(error),
     }
 }

@@ -3,29 +3,26 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::FutureExt;
-use highwater_replication::runtime::partition::Partition;
+use highwater_coordinator::{Commit, ReplicatedLog};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_replication::state::commit::Acks;
+use highwater_storage::TxnCheck;
 use highwater_storage::record_batch::{
-    BatchHeader, Batches, Compression, ControlRecord, DecompressLimits, Record, RecordBatchBuilder,
-    decode_records,
+    BatchHeader, Compression, ControlRecord, EndTransactionMarker, NO_SEQUENCE, Record,
+    RecordBatchBuilder,
 };
-use highwater_storage::{AppendOrigin, LeaderEpoch};
-use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
 use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
 use crate::records::GroupRecord;
-use crate::state::ReplayedRecord;
+use crate::state::{ReplayedRecord, TransactionalBatch};
 
 /// How much of the log is read at a time.
 const LOAD_BUFFER_BYTES: usize = 5 * 1024 * 1024;
 
 /// Appends to and reads from the hosted partitions of `__consumer_offsets`.
 pub struct ReplicatedOffsetsLog {
-    replicas: Arc<ReplicaManager>,
+    log: ReplicatedLog,
     compression: Compression,
 }
 
@@ -33,14 +30,13 @@ impl ReplicatedOffsetsLog {
     /// Over these partitions; batches are compressed as `offsets.topic.compression.codec` says.
     pub fn new(replicas: Arc<ReplicaManager>, compression: Compression) -> Self {
         ReplicatedOffsetsLog {
-            replicas,
+            log: ReplicatedLog::new(replicas, OFFSETS_TOPIC, LOAD_BUFFER_BYTES),
             compression,
         }
     }
 
-    fn partition(&self, partition: i32) -> Result<Arc<Partition>, ResponseError> {
-        let hosted = self.replicas.partition(OFFSETS_TOPIC, partition);
-        hosted.map_err(|error| error.error_code())
+    fn builder(&self) -> RecordBatchBuilder {
+        RecordBatchBuilder::new().compression(self.compression)
     }
 }
 
@@ -52,101 +48,73 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         records: &[GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let mut batch = RecordBatchBuilder::new().compression(self.compression);
-        for record in records {
-            let (Ok(key), Ok(value)) = (record.key(), record.value()) else {
-                return Err(ResponseError::InvalidRecord);
-            };
-            batch.append(now_ms, Some(&key), value.as_deref());
-        }
-        let batch = batch.build().map_err(|error| {
-            tracing::error!(%error, "a batch of group records cannot be built");
-            ResponseError::UnknownServerError
-        })?;
-        let partition = self.partition(partition)?;
-        let appended = partition
-            .append_as_leader_in(
-                LeaderEpoch(leader_epoch),
-                &batch,
-                Acks::All,
-                AppendOrigin::Coordinator,
-                now_ms,
-            )
-            .map_err(|error| error.error_code())?;
-        Ok(Appended {
-            base_offset: appended.info.base_offset,
-            commit: appended.commit.map(|commit| {
-                async move {
-                    let committed = commit.committed().await;
-                    committed.map_err(|error| error.error_code())
-                }
-                .boxed()
-            }),
-        })
+        let batch = build(self.builder(), records, now_ms)?;
+        self.log.append(partition, leader_epoch, &batch, now_ms)
+    }
+
+    fn append_transactional(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        batch: TransactionalBatch,
+        records: &[GroupRecord],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let (builder, check) = match batch {
+            TransactionalBatch::Offsets(producer) => {
+                let (id, epoch) = (producer.producer_id, producer.producer_epoch);
+                let builder = self.builder().producer(id, epoch, NO_SEQUENCE);
+                (builder.transactional(), producer.check)
+            }
+            TransactionalBatch::Marker(marker) => {
+                let (id, epoch) = (marker.producer_id, marker.producer_epoch);
+                let end = EndTransactionMarker {
+                    is_commit: marker.is_commit,
+                    coordinator_epoch: marker.coordinator_epoch,
+                };
+                let builder = RecordBatchBuilder::end_transaction(end, id, epoch, now_ms);
+                (builder, TxnCheck::for_marker(marker.transaction_version))
+            }
+        };
+        let batch = build(builder, records, now_ms)?;
+        self.log
+            .append_checked(partition, leader_epoch, &batch, check, now_ms)
     }
 
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
-        let partition = self.partition(partition)?;
-        let log = partition.log();
-        let from_offset = from_offset.max(log.log_start_offset());
-        let log_end_offset = log.log_end_offset();
-        let mut chunk = LoadedChunk::default();
-        if from_offset >= log_end_offset {
-            return Ok(chunk);
-        }
-        let read = log
-            .read_copy(from_offset, LOAD_BUFFER_BYTES, log_end_offset)
-            .map_err(|error| error.error_code())?;
-        let mut next_offset = from_offset;
-        let mut batches = Batches::new(&read.records);
-        loop {
-            let position = batches.position();
-            let Some(batch) = batches.next() else {
-                break;
-            };
-            let (header, bytes) = batch.map_err(|error| {
-                let partition = partition.topic_partition();
-                tracing::error!(%partition, %error, "an offsets partition cannot be read");
-                ResponseError::CorruptMessage
-            })?;
-            let bytes = read.records.slice(position..position + bytes.len());
-            load_batch(&header, &bytes, from_offset, &mut chunk)?;
-            next_offset = header.next_offset();
-        }
-        // Without progress there is nothing more to read.
-        chunk.next_offset =
-            Some(next_offset).filter(|offset| (from_offset + 1..log_end_offset).contains(offset));
-        Ok(chunk)
+        self.log.read(partition, from_offset, |header, record| {
+            Ok(replayed(header, record))
+        })
     }
 
     fn is_empty(&self, partition: i32) -> bool {
-        self.partition(partition).is_ok_and(|partition| {
-            partition.log().log_start_offset() >= partition.log().log_end_offset()
-        })
+        self.log.is_empty(partition)
+    }
+
+    fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        self.log.commit_of_end(partition, leader_epoch)
     }
 }
 
-fn load_batch(
-    header: &BatchHeader,
-    bytes: &Bytes,
-    from_offset: i64,
-    chunk: &mut LoadedChunk,
-) -> Result<(), ResponseError> {
-    let corrupt = |error| {
-        tracing::error!(offset = header.base_offset, %error, "a batch of group records cannot be read");
-        ResponseError::CorruptMessage
-    };
-    for record in decode_records(bytes, DecompressLimits::default()).map_err(corrupt)? {
-        let record = record.map_err(corrupt)?;
-        if record.offset < from_offset {
-            continue;
-        }
-        let offset = record.offset;
-        if let Some(replayed) = replayed(header, record) {
-            chunk.records.push((offset, replayed));
-        }
+fn build(
+    mut batch: RecordBatchBuilder,
+    records: &[GroupRecord],
+    now_ms: i64,
+) -> Result<Bytes, ResponseError> {
+    for record in records {
+        let (Ok(key), Ok(value)) = (record.key(), record.value()) else {
+            return Err(ResponseError::InvalidRecord);
+        };
+        batch.append(now_ms, Some(&key), value.as_deref());
     }
-    Ok(())
+    batch.build().map_err(|error| {
+        tracing::error!(%error, "a batch of group records cannot be built");
+        ResponseError::UnknownServerError
+    })
 }
 
 fn replayed(header: &BatchHeader, record: Record) -> Option<ReplayedRecord> {

@@ -4,10 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_config::DynamicConfig;
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
-use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -18,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use super::controller_channel::{ChannelError, ControllerChannel};
-use super::internal_topics::ClusterSize;
+use super::internal_topics::{ClusterSize, InternalTopic};
 
 /// How long the controller may take, as in Kafka.
 const TIMEOUT_MS: i32 = 30_000;
@@ -26,33 +25,6 @@ const TIMEOUT_MS: i32 = 30_000;
 /// How long a creation is waited for. It counts from the creation's start, so that a controller that is away does not
 /// delay every request.
 const MAX_WAIT: Duration = Duration::from_secs(2);
-
-/// A topic as it is made without being described: Kafka's internal ones by their own settings, others by the defaults
-/// of this broker.
-fn described(name: &str, config: &BrokerConfig) -> CreatableTopic {
-    let topic = CreatableTopic::default().with_name(TopicName(text(name)));
-    if name != GROUP_METADATA_TOPIC {
-        return topic
-            .with_num_partitions(config.num_partitions)
-            .with_replication_factor(replication_factor(config.default_replication_factor));
-    }
-    let set = |key: &'static str, value: &str| {
-        CreatableTopicConfig::default()
-            .with_name(StrBytes::from_static_str(key))
-            .with_value(Some(text(value)))
-    };
-    topic
-        .with_num_partitions(config.offsets_topic_num_partitions)
-        .with_replication_factor(config.offsets_topic_replication_factor)
-        .with_configs(vec![
-            set("cleanup.policy", "compact"),
-            set("compression.type", "producer"),
-            set(
-                "segment.bytes",
-                &config.offsets_topic_segment_bytes.to_string(),
-            ),
-        ])
-}
 
 fn replication_factor(configured: i32) -> i16 {
     i16::try_from(configured).unwrap_or(i16::MAX)
@@ -159,6 +131,14 @@ impl AutoTopicCreation {
         });
         results.iter().for_each(log_result);
         results.retain(|result| refusal(result).is_none());
+        self.until_arrived(&results, deadline).await;
+        let mut in_flight = self.in_flight.lock();
+        for name in names {
+            in_flight.remove(name);
+        }
+    }
+
+    async fn until_arrived(&self, results: &[CreatableTopicResult], deadline: Instant) {
         if let Some(metadata) = &self.metadata {
             // The controller's answer can overtake its records. A topic that is deleted at once may never be seen.
             let arrived = metadata.wait_for(|image| {
@@ -167,10 +147,6 @@ impl AutoTopicCreation {
                     .all(|topic| image.topic(&topic.name).is_some())
             });
             let _ = timeout_at(deadline, arrived).await;
-        }
-        let mut in_flight = self.in_flight.lock();
-        for name in names {
-            in_flight.remove(name);
         }
     }
 
@@ -182,23 +158,44 @@ impl AutoTopicCreation {
         let results = self.create(&[name.to_owned()]).await?;
         match results.iter().find_map(refusal) {
             Some(refusal) => Err(AutoTopicError::Refused(refusal)),
-            None => Ok(()),
+            None => {
+                self.until_arrived(&results, clock::now() + MAX_WAIT).await;
+                Ok(())
+            }
         }
     }
 
-    async fn create(&self, names: &[String]) -> Result<Vec<CreatableTopicResult>, ChannelError> {
+    /// A topic as it is made without being described: Kafka's internal ones by their own settings, others by the
+    /// defaults of this broker.
+    async fn described(&self, name: &str) -> CreatableTopic {
         let config = self.config.current();
+        let topic = CreatableTopic::default().with_name(TopicName(text(name)));
+        let Some(internal) = InternalTopic::named(name) else {
+            return topic
+                .with_num_partitions(config.num_partitions)
+                .with_replication_factor(replication_factor(config.default_replication_factor));
+        };
+        let factor = match (internal.configured_factor(&self.config), &self.cluster) {
+            (Some(factor), _) => factor,
+            (None, Some(cluster)) => cluster.replication_factor(&config).await,
+            (None, None) => 1,
+        };
+        let configs = internal.configs(&self.config, factor).into_iter();
+        let configs = configs.map(|(key, value)| {
+            CreatableTopicConfig::default()
+                .with_name(StrBytes::from_static_str(key))
+                .with_value(Some(StrBytes::from_string(value)))
+        });
+        topic
+            .with_num_partitions(internal.partitions(&config))
+            .with_replication_factor(factor)
+            .with_configs(configs.collect())
+    }
+
+    async fn create(&self, names: &[String]) -> Result<Vec<CreatableTopicResult>, ChannelError> {
         let mut topics = Vec::with_capacity(names.len());
         for name in names {
-            let mut topic = described(name, &config);
-            if let Some(cluster) = self
-                .cluster
-                .as_ref()
-                .filter(|_| name == GROUP_METADATA_TOPIC)
-            {
-                topic.replication_factor = cluster.replication_factor(&self.config).await;
-            }
-            topics.push(topic);
+            topics.push(self.described(name).await);
         }
         let request = CreateTopicsRequest::default()
             .with_topics(topics)

@@ -1,14 +1,14 @@
-//! How many replicas `__consumer_offsets` gets, and the warning when it has too few.
+//! How the topics of the coordinators are made, and the warning when one has too few replicas.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use highwater_config::DynamicConfig;
+use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use tokio::time::{Instant, timeout_at};
 
 /// Kafka's default, which holds here as far as there are brokers.
@@ -16,11 +16,83 @@ const DEFAULT_REPLICATION_FACTOR: usize = 3;
 /// Brokers that were started together have registered within this time.
 const STARTUP_WINDOW: Duration = Duration::from_secs(5);
 
-/// `offsets.topic.replication.factor`, if it is set.
-fn configured(config: &DynamicConfig) -> Option<i16> {
-    config
-        .is_set_at_start("offsets.topic.replication.factor")
-        .then(|| config.current().offsets_topic_replication_factor)
+/// The topic of a coordinator.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum InternalTopic {
+    Offsets,
+    Transactions,
+}
+
+impl InternalTopic {
+    const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|topic| topic.name() == name)
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Offsets => GROUP_METADATA_TOPIC,
+            Self::Transactions => TRANSACTION_STATE_TOPIC,
+        }
+    }
+
+    pub(super) fn partitions(self, config: &BrokerConfig) -> i32 {
+        match self {
+            Self::Offsets => config.offsets_topic_num_partitions,
+            Self::Transactions => config.transaction_state_log_num_partitions,
+        }
+    }
+
+    /// The replication factor, if it is set.
+    pub(super) fn configured_factor(self, config: &DynamicConfig) -> Option<i16> {
+        let current = config.current();
+        let (key, factor) = match self {
+            Self::Offsets => (
+                "offsets.topic.replication.factor",
+                current.offsets_topic_replication_factor,
+            ),
+            Self::Transactions => (
+                "transaction.state.log.replication.factor",
+                current.transaction_state_log_replication_factor,
+            ),
+        };
+        config.is_set_at_start(key).then_some(factor)
+    }
+
+    /// The topic's configuration when it gets `factor` replicas.
+    pub(super) fn configs(
+        self,
+        config: &DynamicConfig,
+        factor: i16,
+    ) -> Vec<(&'static str, String)> {
+        let current = config.current();
+        let min_isr = match config.is_set_at_start("transaction.state.log.min.isr") {
+            true => current.transaction_state_log_min_isr,
+            // Kafka's 2, as far as one broker may still be down.
+            false => (i32::from(factor) - 1).clamp(1, 2),
+        };
+        match self {
+            Self::Offsets => vec![
+                ("cleanup.policy", "compact".to_owned()),
+                ("compression.type", "producer".to_owned()),
+                (
+                    "segment.bytes",
+                    current.offsets_topic_segment_bytes.to_string(),
+                ),
+            ],
+            Self::Transactions => vec![
+                ("cleanup.policy", "compact".to_owned()),
+                ("compression.type", "uncompressed".to_owned()),
+                ("min.insync.replicas", min_isr.to_string()),
+                (
+                    "segment.bytes",
+                    current.transaction_state_log_segment_bytes.to_string(),
+                ),
+                ("unclean.leader.election.enable", "false".to_owned()),
+            ],
+        }
+    }
 }
 
 /// Chooses the replication factor from the size of the cluster.
@@ -38,13 +110,10 @@ impl ClusterSize {
         }
     }
 
-    /// The configured factor, or one replica for each registered broker up to three. A broker that has just started
+    /// One replica for each registered broker up to three. A broker that has just started
     /// waits for the others: a consumer that asks the first one up must not leave all offsets on it.
-    pub(super) async fn replication_factor(&self, config: &DynamicConfig) -> i16 {
-        if let Some(factor) = configured(config) {
-            return factor;
-        }
-        if !config.current().quorum.is_quorum_of_one() {
+    pub(super) async fn replication_factor(&self, config: &BrokerConfig) -> i16 {
+        if !config.quorum.is_quorum_of_one() {
             let complete = self
                 .metadata
                 .wait_for(|image| image.brokers().len() >= DEFAULT_REPLICATION_FACTOR);
@@ -61,19 +130,36 @@ impl ClusterSize {
     }
 }
 
-/// Warns when the topic has fewer replicas than it would be created with: now, and again when the cluster has grown.
+/// Warns when a topic has fewer replicas than it would be created with: now, and again when the cluster has grown.
 pub fn warn_of_too_few_replicas(
     config: &DynamicConfig,
     image: &ClusterImage,
 ) -> MetadataSubscriber {
-    let factor = configured(config).map_or(DEFAULT_REPLICATION_FACTOR, |factor| {
-        factor.unsigned_abs().into()
-    });
+    let checks = InternalTopic::ALL.map(|topic| replica_check(topic, config));
+    checks.iter().for_each(|check| check(image));
+    Box::new(move |image, delta| {
+        if !delta.changed_brokers.is_empty() || !delta.created_topics.is_empty() {
+            checks.iter().for_each(|check| check(image));
+        }
+    })
+}
+
+fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&ClusterImage) + use<> {
+    let factor = topic
+        .configured_factor(config)
+        .map_or(DEFAULT_REPLICATION_FACTOR, |factor| {
+            factor.unsigned_abs().into()
+        });
+    let name = topic.name();
+    let risk = match topic {
+        InternalTopic::Offsets => "groups can lose their offsets",
+        InternalTopic::Transactions => "transactions can lose their state",
+    };
     let warned_for = AtomicUsize::new(0);
-    let check = move |image: &ClusterImage| {
+    move |image| {
         let wanted = factor.min(image.brokers().len());
         let partitions = image
-            .topic(GROUP_METADATA_TOPIC)
+            .topic(name)
             .into_iter()
             .flat_map(|topic| &topic.partitions);
         if let Some(replicas) = partitions.map(|partition| partition.replicas.len()).min()
@@ -81,16 +167,10 @@ pub fn warn_of_too_few_replicas(
             && warned_for.swap(wanted, Ordering::Relaxed) != wanted
         {
             tracing::warn!(
-                "{GROUP_METADATA_TOPIC} has replication factor {replicas}, too few replicas for this cluster: groups can \
-                 lose their offsets with a disk. Give each of its partitions {wanted} replicas with: highwater \
-                 reassign-partitions --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
+                "{name} has replication factor {replicas}, too few replicas for this cluster: {risk} with a disk. \
+                 Give each of its partitions {wanted} replicas with: highwater reassign-partitions \
+                 --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
             );
         }
-    };
-    check(image);
-    Box::new(move |image, delta| {
-        if !delta.changed_brokers.is_empty() || !delta.created_topics.is_empty() {
-            check(image);
-        }
-    })
+    }
 }

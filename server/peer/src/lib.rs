@@ -13,6 +13,7 @@ pub mod leader_endpoint;
 pub mod lifecycle;
 pub mod observer;
 pub mod producer_ids;
+pub mod transactions;
 
 #[cfg(test)]
 mod requests_tests;

@@ -1,8 +1,11 @@
 //! Producer ids for this broker, from blocks of the controller (KIP-730).
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
+use highwater_transactions::ProducerIdSource;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{AllocateProducerIdsRequest, BrokerId};
 use tokio::sync::Mutex;
@@ -21,13 +24,13 @@ pub enum ProducerIdError {
 }
 
 /// Hands out producer ids, each once; asks for a block when one is used up. A block that is lost with a crash is never
-/// given out again.
-#[derive(Debug)]
+/// given out again. Clones share their block.
+#[derive(Debug, Clone)]
 pub struct ProducerIdManager {
     channel: ControllerChannel,
     /// Knows who this broker is.
     controller: ControllerHandle,
-    block: Mutex<Range<i64>>,
+    block: Arc<Mutex<Range<i64>>>,
 }
 
 impl ProducerIdManager {
@@ -36,7 +39,7 @@ impl ProducerIdManager {
         Self {
             channel,
             controller,
-            block: Mutex::new(0..0),
+            block: Arc::new(Mutex::new(0..0)),
         }
     }
 
@@ -69,5 +72,16 @@ impl ProducerIdManager {
         let next = first.checked_add(response.producer_id_len.into());
         next.map(|next| first..next)
             .ok_or_else(|| ProducerIdError::Refused("a block beyond the last id".to_owned()))
+    }
+}
+
+impl ProducerIdSource for ProducerIdManager {
+    fn allocate(&self) -> BoxFuture<'static, Option<i64>> {
+        let manager = self.clone();
+        Box::pin(async move {
+            let id = manager.next_producer_id().await;
+            id.inspect_err(|error| tracing::warn!(%error, "no producer id can be given out"))
+                .ok()
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
 use highwater_network::StopFlag;
+use highwater_peer::transactions::{MarkerWriter, TxnVerifier};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 
 use crate::fetch_session::FetchSessionCache;
@@ -19,6 +20,10 @@ pub struct RecordsPart {
     pub fetch_max_bytes: i32,
     /// The cluster's metadata.
     pub controller: ControllerHandle,
+    /// Asks coordinators about transactional batches.
+    pub verifier: Arc<TxnVerifier>,
+    /// Ends transactions in the partitions.
+    pub marker_writer: MarkerWriter,
     /// Counts and logs what is refused.
     pub refusals: Refusals,
     /// Ends the wait of parked replies.

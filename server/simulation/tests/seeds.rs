@@ -38,6 +38,9 @@ fn no_seed_breaks_an_invariant() {
     for done in [
         "produce",
         "commit offset",
+        "commit transaction",
+        "fence producer",
+        "late request",
         "reassign",
         "move replica",
         "power cut",

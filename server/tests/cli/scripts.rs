@@ -181,6 +181,10 @@ fn a_refused_format_writes_nothing() {
     refused("-s -f x=1", "Unsupported feature: x.");
     refused("-s -f share.version=1", "Cannot set share.version to 1");
     refused("-s -f kraft.version=0", "Cannot set kraft.version to 0");
+    refused(
+        "-s -f transaction.version=3",
+        "No feature:transaction.version with feature level 3",
+    );
     refused("-s -S x", "--add-scram is not supported");
     kafka.set("controller.quorum.voters=1@$CONTROLLER");
     refused("-s", "You cannot specify controller.quorum.voters");
@@ -188,6 +192,33 @@ fn a_refused_format_writes_nothing() {
         kafka.exits(1, INFO),
         "Found problem:\n  data does not exist\n\n"
     );
+}
+
+#[test]
+fn a_new_cluster_has_the_transaction_version_that_it_was_formatted_with() {
+    for (options, level) in [
+        ("", "2"),
+        ("-f transaction.version=0", "0"),
+        ("-r 3.9", "0"),
+        ("-r 3.9 -f transaction.version=1", "1"),
+    ] {
+        let kafka = Installation::new();
+        kafka.exits(0, &format!("{FORMAT} -s -t a {options}"));
+        let _node = kafka.start();
+        let listed = kafka.exits(
+            0,
+            "bin/kafka-transactions.sh --bootstrap-server $BROKER list",
+        );
+        assert_eq!(
+            listed,
+            "TransactionalId\tCoordinator\tProducerId\tTransactionState\t\n"
+        );
+        let row = kafka.exits(
+            0,
+            "bin/kafka-features.sh --bootstrap-server $BROKER describe | grep transaction",
+        );
+        assert_eq!(row.split_whitespace().nth(7), Some(level), "{options}");
+    }
 }
 
 #[test]

@@ -124,6 +124,27 @@ fn wait_until_in_sync(broker: SocketAddr) {
     }
 }
 
+fn wait_for_transaction_version(broker: SocketAddr, level: &str) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    loop {
+        let output = run(&[
+            "features",
+            "--bootstrap-server",
+            &broker.to_string(),
+            "describe",
+        ]);
+        let text = String::from_utf8_lossy(&output.stdout);
+        let mut words = text
+            .split_whitespace()
+            .skip_while(|word| *word != "transaction.version");
+        if words.nth(6) == Some(level) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{text}{}", stderr(&output));
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
 fn assert_served(broker: SocketAddr, expected: &Expected) {
     wait_until_in_sync(broker);
     let topics = tool(broker, "topics --describe --exclude-internal");
@@ -195,13 +216,18 @@ fn a_killed_broker_of_2edcb69_opens_whole() {
     };
     let (_reserved, address) = reserve_port();
     // The second start reads what the first has made of the files.
-    for _ in 0..2 {
+    for transaction_version in ["2", "0"] {
         let broker = start(
             highwater(&["start"]),
             &log_dir,
             &[&format!("listeners=PLAINTEXT://{address}")],
         );
         assert_served(address, &expected);
+        // The feature is new to this folder. Turned off by the operator, it stays off.
+        wait_for_transaction_version(address, transaction_version);
+        let disable =
+            format!("features --bootstrap-server {address} disable --feature transaction.version");
+        assert!(run(&Vec::from_iter(disable.split(' '))).status.success());
         broker.stop();
         assert!(segments(&log_dir) == expected.segments);
     }
@@ -248,6 +274,7 @@ fn a_stopped_cluster_of_2edcb69_opens_whole() {
                 .map(|thread| thread.join().expect("ready"))
         });
         assert_served(*address, &expected);
+        wait_for_transaction_version(*address, "2");
         drop(running);
         for log_dir in &log_dirs {
             assert!(segments(log_dir) == expected.segments, "{log_dir:?}");

@@ -33,5 +33,6 @@ mod signals;
 mod table;
 mod tool;
 mod topics;
+mod transactions;
 
 pub use tool::{Tool, is_tool, named_by_program, scripts, with_kafka_values};

@@ -12,7 +12,7 @@ use crate::error::ToolError;
 use crate::{
     broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
     consumer_groups, consumer_perf_test, delete_records, dump_log, features, get_offsets,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign, topics,
+    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign, topics, transactions,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
@@ -85,6 +85,10 @@ pub enum Tool {
     /// Describe and change the levels of features
     #[command(display_order = 114)]
     Features(features::FeaturesArguments),
+
+    /// List and describe transactions, and find and abort those that hang
+    #[command(display_order = 121)]
+    Transactions(transactions::TransactionsArguments),
 }
 
 impl Tool {
@@ -135,6 +139,7 @@ impl Tool {
             Tool::ProducerPerfTest(arguments) => producer_perf_test::run(arguments, out).await,
             Tool::Cluster(command) => cluster_tool::run(command, out).await,
             Tool::Features(arguments) => features::run(arguments, out).await,
+            Tool::Transactions(arguments) => transactions::run(arguments, out).await,
             Tool::DumpLog(arguments) => dump_log::run(&arguments, out),
         }
     }

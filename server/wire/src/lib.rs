@@ -6,11 +6,14 @@
 
 mod decode;
 pub mod error_code;
+mod flexible;
 pub mod java;
 pub mod kafka_names;
 pub mod reply;
 pub mod request_shape;
 pub mod topic_id_requests;
+pub mod txn_offset_commit;
+pub mod write_txn_markers;
 
 pub use decode::{DecodeError, decode};
 pub use highwater_replication::primitives;

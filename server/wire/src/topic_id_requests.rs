@@ -1,12 +1,10 @@
 //! OffsetCommit and OffsetFetch requests in version 10, which name topics by id. kafka-protocol knows the fields and the
 //! responses, but decodes the requests up to version 9 only.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use bytes::Bytes;
-use highwater_replication::primitives::{Prefix, Reader};
-use kafka_protocol::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
+use highwater_replication::primitives::Reader;
+use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use kafka_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
@@ -14,10 +12,12 @@ use kafka_protocol::messages::{
     GroupId, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
 };
 use kafka_protocol::protocol::buf::{ByteBuf, ByteBufMut};
-use kafka_protocol::protocol::{
-    Decodable, Encodable, HeaderVersion, Message, Request, StrBytes, VersionRange,
-};
+use kafka_protocol::protocol::{Decodable, Encodable, Request};
 use uuid::Uuid;
+
+use crate::flexible::{
+    array, message_up_to, nested, nullable_array, nullable_string, read_from, string,
+};
 
 /// The version from which topics are named by id.
 pub const TOPIC_IDS: i16 = 10;
@@ -35,19 +35,7 @@ pub struct OffsetFetch(pub OffsetFetchRequest);
 /// The traits of a request, but for decoding, from the request of kafka-protocol.
 macro_rules! request_up_to_topic_ids {
     ($request:ty, $inner:ty, $response:ty) => {
-        impl Message for $request {
-            const VERSIONS: VersionRange = VersionRange {
-                min: <$inner>::VERSIONS.min,
-                max: TOPIC_IDS,
-            };
-            const DEPRECATED_VERSIONS: Option<VersionRange> = <$inner>::DEPRECATED_VERSIONS;
-        }
-
-        impl HeaderVersion for $request {
-            fn header_version(version: i16) -> i16 {
-                <$inner>::header_version(version)
-            }
-        }
+        message_up_to!($request, $inner, TOPIC_IDS);
 
         impl Encodable for $request {
             fn encode<B: ByteBufMut>(&self, buf: &mut B, version: i16) -> Result<()> {
@@ -87,18 +75,6 @@ impl Decodable for OffsetFetch {
     }
 }
 
-/// Advances `buf` by what `read` consumes. `read` also gets the whole body, so that strings share its memory.
-fn read_from<T>(
-    buf: &mut impl ByteBuf,
-    read: fn(&mut Reader<'_>, &Bytes) -> Result<T>,
-) -> Result<T> {
-    let body = buf.peek_bytes(0..buf.remaining());
-    let mut reader = Reader::new(&body);
-    let request = read(&mut reader, &body)?;
-    buf.advance(body.len() - reader.remaining().len());
-    Ok(request)
-}
-
 fn commit(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetCommitRequest> {
     let request = OffsetCommitRequest::default()
         .with_group_id(GroupId(string(reader, body)?))
@@ -113,16 +89,9 @@ fn commit(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetCommitRequest> 
 fn commit_topic(reader: &mut Reader<'_>) -> Result<OffsetCommitRequestTopic> {
     let topic = OffsetCommitRequestTopic::default()
         .with_topic_id(Uuid::from_bytes(reader.array()?))
-        .with_partitions(array(reader, commit_partition)?);
+        .with_partitions(array(reader, |reader| nested(reader, TOPIC_NAMES))?);
     reader.skip_tagged_fields()?;
     Ok(topic)
-}
-
-fn commit_partition(reader: &mut Reader<'_>) -> Result<OffsetCommitRequestPartition> {
-    let mut remaining = reader.remaining();
-    let partition = OffsetCommitRequestPartition::decode(&mut remaining, TOPIC_NAMES)?;
-    *reader = Reader::new(remaining);
-    Ok(partition)
 }
 
 fn fetch(reader: &mut Reader<'_>, body: &Bytes) -> Result<OffsetFetchRequest> {
@@ -151,37 +120,11 @@ fn fetch_topic(reader: &mut Reader<'_>) -> Result<OffsetFetchRequestTopics> {
     Ok(topic)
 }
 
-fn nullable_string(reader: &mut Reader<'_>, body: &Bytes) -> Result<Option<StrBytes>> {
-    let Some(bytes) = reader.nullable_bytes(Prefix::Compact)? else {
-        return Ok(None);
-    };
-    Ok(Some(StrBytes::from_utf8(body.slice_ref(bytes))?))
-}
-
-fn string(reader: &mut Reader<'_>, body: &Bytes) -> Result<StrBytes> {
-    nullable_string(reader, body)?.context("string is null")
-}
-
-fn nullable_array<T>(
-    reader: &mut Reader<'_>,
-    mut element: impl FnMut(&mut Reader<'_>) -> Result<T>,
-) -> Result<Option<Vec<T>>> {
-    let count = reader.length(Prefix::Compact)?;
-    count
-        .map(|count| (0..count).map(|_| element(reader)).collect())
-        .transpose()
-}
-
-fn array<T>(
-    reader: &mut Reader<'_>,
-    element: impl FnMut(&mut Reader<'_>) -> Result<T>,
-) -> Result<Vec<T>> {
-    nullable_array(reader, element)?.context("array is null")
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::{BufMut, Bytes};
+    use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
+    use kafka_protocol::protocol::StrBytes;
 
     use super::*;
 

@@ -10,7 +10,7 @@ use super::recovery_mark::LastBatch;
 use super::{AppendInfo, AppendOrigin, Log, Writer};
 use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
-use crate::producer_state::BatchMetadata;
+use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
     BatchHeader, Batches, NO_TIMESTAMP, ValidationRules, validate_produced, verify_crc,
 };
@@ -31,7 +31,22 @@ impl Log {
         origin: AppendOrigin,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_produced(records, leader_epoch, origin, now_ms)
+        self.append_transactional(records, leader_epoch, origin, TxnCheck::None, now_ms)
+    }
+
+    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn append_transactional(
+        &self,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        origin: AppendOrigin,
+        check: TxnCheck,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        self.append_produced(records, leader_epoch, origin, check, now_ms)
             .inspect_err(|error| self.on_append_error(error))
     }
 
@@ -40,6 +55,7 @@ impl Log {
         records: &Bytes,
         leader_epoch: LeaderEpoch,
         origin: AppendOrigin,
+        check: TxnCheck,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
         let config = self.config.load_full();
@@ -59,11 +75,15 @@ impl Log {
             partition_leader_epoch: leader_epoch.0,
             ..batch.header()
         };
-        if let Some(original) =
-            self.check_producer(&mut writer.producers, &header, batch.bytes(), origin)?
-        {
+        let checked = self.check_producer(&mut writer.producers, &header, batch.bytes(), origin);
+        if let Ok(Some(original)) = checked {
             return Ok(self.duplicate_info(&original));
         }
+        // A transaction that has ended is reported before a wrong sequence.
+        if check != TxnCheck::None {
+            writer.producers.check_transaction(&header, check)?;
+        }
+        checked?;
         self.write_epoch_before_append(leader_epoch, base_offset)?;
         let mut active = self.active_segment()?;
         if Self::is_roll_due(
@@ -78,6 +98,9 @@ impl Log {
         }
         let mut parts = [IoSlice::new(&raw_header), IoSlice::new(batch.records())];
         self.write(&mut writer, &active, &mut parts)?;
+        if header.is_transactional() {
+            writer.producers.verifications.on_append(&header, check);
+        }
         let position = active.size();
         self.publish(
             &mut writer,
@@ -137,6 +160,8 @@ impl Log {
         let config = self.config.load_full();
         let mut writer = self.writer.lock();
         self.check_open()?;
+        // Another leader may have ended the transactions.
+        writer.producers.verifications.clear();
         let info = self
             .append_batches(&mut writer, records, leader_epoch, &config, now_ms)
             // Epochs are noted before their batches are written.

@@ -141,6 +141,7 @@ impl Log {
         let mut pass = Pass {
             log: self,
             truncations: dirty.truncations,
+            first_uncleanable_offset: dirty.first_uncleanable_offset,
             config: &config,
             rules,
             transactions: TransactionFilter::new(aborted),
@@ -235,6 +236,8 @@ impl KeyNotes<'_> {
 struct Pass<'a> {
     log: &'a Log,
     truncations: u64,
+    /// Lies within a segment when a transaction is open there.
+    first_uncleanable_offset: i64,
     config: &'a LogConfig,
     rules: CompactionRules,
     transactions: TransactionFilter,
@@ -295,6 +298,7 @@ impl Pass<'_> {
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
                     .map_err(|error| error.to_string())?;
                 match compacted {
+                    _ if header.base_offset >= self.first_uncleanable_offset => output.push(bytes),
                     CompactedBatch::Dropped => Ok(()),
                     CompactedBatch::Kept => output.push(bytes),
                     CompactedBatch::Replaced(bytes) => output.push(&bytes),

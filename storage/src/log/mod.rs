@@ -219,15 +219,19 @@ impl Log {
 
     /// Sets the high watermark, clamped to log start and end; gives what it became.
     pub fn set_high_watermark(&self, offset: i64) -> i64 {
+        // Before the flag is read, so that it covers every marker below the offset.
+        let offset = offset.min(self.log_end_offset());
+        let ends_txns = self.has_unreplicated_txns.load(Ordering::Acquire);
+        let mut writer = ends_txns.then(|| self.writer.lock());
         let clamped = offset
             .max(self.log_start_offset())
             .min(self.log_end_offset());
-        self.high_watermark.store(clamped, Ordering::Release);
-        if self.has_unreplicated_txns.load(Ordering::Acquire) {
-            let mut writer = self.writer.lock();
+        // The last stable offset moves first: a reader that sees this high watermark sleeps until the next one.
+        if let Some(writer) = &mut writer {
             writer.producers.on_high_watermark_updated(clamped);
             self.publish_unstable_offset(&writer.producers, clamped);
         }
+        self.high_watermark.store(clamped, Ordering::Release);
         clamped
     }
 

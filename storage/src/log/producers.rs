@@ -12,7 +12,8 @@ use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::producer_state::{
-    BatchMetadata, CompletedTxn, HistoryScan, ProducerStateManager, SequenceCheck, snapshot_file,
+    BatchMetadata, CompletedTxn, HistoryScan, ProducerStateManager, SequenceCheck,
+    VerificationGuard, snapshot_file,
 };
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
@@ -130,9 +131,34 @@ impl Log {
     /// Forgets idle producers.
     pub(crate) fn expire_producers(&self, now_ms: i64, expiration_ms: i64) {
         let mut writer = self.writer.lock();
-        if !writer.producers.is_empty() {
-            writer.producers.remove_expired(now_ms, expiration_ms);
-        }
+        writer.producers.remove_expired(now_ms, expiration_ms);
+    }
+
+    /// Takes the guard for a transactional batch that begins with `sequence`, before its coordinator is asked. `None` if
+    /// the transaction is open here, so that nobody has to be asked.
+    ///
+    /// # Errors
+    /// `InvalidProducerEpoch` when a newer epoch is known.
+    pub fn begin_verification(
+        &self,
+        producer_id: i64,
+        producer_epoch: i16,
+        sequence: i32,
+        now_ms: i64,
+    ) -> Result<Option<VerificationGuard>, AppendError> {
+        let producers = &mut self.writer.lock().producers;
+        producers.begin_verification(producer_id, producer_epoch, sequence, now_ms)
+    }
+
+    /// How many producers are known.
+    pub fn producer_count(&self) -> usize {
+        self.writer.lock().producers.len()
+    }
+
+    /// Whether a transaction is open whose last batch is older than `max_age_ms`.
+    pub fn has_late_transaction(&self, now_ms: i64, max_age_ms: i64) -> bool {
+        let producers = &self.writer.lock().producers;
+        producers.has_late_transaction(now_ms, max_age_ms)
     }
 
     /// The producers that are known, by id: an idle one until a sweep forgets it, as in Apache Kafka.

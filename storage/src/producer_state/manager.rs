@@ -7,6 +7,7 @@ use tracing::warn;
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
+use super::verification::{TxnCheck, VerificationGuard, Verifications};
 use crate::errors::AppendError;
 use crate::record_batch::{
     BATCH_HEADER_BYTES, BatchHeader, ControlRecord, EndTransactionMarker, NO_PRODUCER_EPOCH,
@@ -54,6 +55,8 @@ pub struct ProducerStateManager {
     /// First offset of each ended transaction whose marker is not below the high watermark yet, and
     /// the marker's offset.
     unreplicated_txns: BTreeMap<i64, i64>,
+    /// Only a leader has any; they are in no batch and no snapshot.
+    pub(crate) verifications: Verifications,
     map_end_offset: i64,
     last_snapshot_offset: i64,
 }
@@ -66,6 +69,7 @@ impl ProducerStateManager {
             producers: HashMap::new(),
             ongoing_txns: BTreeMap::new(),
             unreplicated_txns: BTreeMap::new(),
+            verifications: Verifications::default(),
             map_end_offset: 0,
             last_snapshot_offset: 0,
         }
@@ -123,6 +127,27 @@ impl ProducerStateManager {
             )));
         }
         Ok(SequenceCheck::Append)
+    }
+
+    pub(crate) fn begin_verification(
+        &mut self,
+        producer_id: i64,
+        epoch: i16,
+        sequence: i32,
+        now_ms: i64,
+    ) -> Result<Option<VerificationGuard>, AppendError> {
+        let entry = self.producers.get(&producer_id);
+        self.verifications
+            .begin(entry, producer_id, epoch, sequence, now_ms)
+    }
+
+    pub(crate) fn check_transaction(
+        &self,
+        header: &BatchHeader,
+        check: TxnCheck,
+    ) -> Result<(), AppendError> {
+        let entry = self.producers.get(&header.producer_id);
+        self.verifications.check(entry, header, check)
     }
 
     fn check_epoch(
@@ -297,6 +322,7 @@ impl ProducerStateManager {
     /// Forgets producers without an open transaction whose last batch is `producer.id.expiration.ms`
     /// old. Gives how many there were.
     pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
+        self.verifications.remove_expired(now_ms, expiration_ms);
         let before = self.producers.len();
         self.producers
             .retain(|_, entry| !is_expired(entry, now_ms, expiration_ms));
@@ -312,6 +338,7 @@ impl ProducerStateManager {
         self.producers = HashMap::new();
         self.ongoing_txns.clear();
         self.unreplicated_txns.clear();
+        self.verifications.clear();
         self.map_end_offset = offset;
         self.last_snapshot_offset = offset;
     }
@@ -384,6 +411,11 @@ impl ProducerStateManager {
         self.producers
             .iter()
             .map(|(producer_id, entry)| (*producer_id, entry))
+    }
+
+    /// How many producers are known.
+    pub fn len(&self) -> usize {
+        self.producers.len()
     }
 
     /// Whether no producer is known.

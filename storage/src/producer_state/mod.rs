@@ -16,8 +16,10 @@ mod history;
 mod manager;
 mod snapshot;
 pub mod snapshot_file;
+mod verification;
 
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub use manager::{CompletedTxn, ProducerStateManager, SequenceCheck};
 pub use snapshot::{ProducerSnapshot, SnapshotEntry, SnapshotError};
+pub use verification::{TxnCheck, VerificationGuard};

@@ -136,7 +136,10 @@ pub fn validate_produced(
     let batch = records.slice(..size);
     let header = check_batch(&batch, rules, origin)?;
     let compression = header.compression().map_err(refusal)?;
-    let target = rules.codec.filter(|codec| codec.compression != compression);
+    // Control batches are read without a codec.
+    let target = rules
+        .codec
+        .filter(|codec| codec.compression != compression && !header.is_control());
     let payload = &batch[BATCH_HEADER_BYTES..];
     check_framing(compression, payload).map_err(refusal)?;
 
@@ -249,7 +252,10 @@ fn check_batch(
             header.base_offset
         )));
     }
-    check_size(batch.len(), rules, origin)?;
+    // A marker that is refused would leave its transaction open for ever.
+    if is_client || !header.is_control() {
+        check_size(batch.len(), rules, origin)?;
+    }
     verify_crc(batch).map_err(refusal)?;
     if header.records_count <= 0 {
         return Err(invalid(format!(

@@ -1,5 +1,6 @@
 //! rdkafka (the Rust client) as a test client; see ../README.md.
 
+mod transact;
 mod workload;
 
 use std::io::Read;
@@ -286,6 +287,7 @@ fn main() {
         "consume" => consume(&args[1], &args[2], &args[3..]),
         "member" => member(&args[1], &args[2], &args[3..]),
         "admin" => admin(&args[1], &args[2]),
+        "transact" => transact::transact(&args[1]),
         "send-unique" => workload::send_unique(&args[1], &args[2], &args[3..]),
         "poll-values" => workload::poll_values(&args[1], &args[2], &args[3..]),
         other => panic!("no command {other}"),

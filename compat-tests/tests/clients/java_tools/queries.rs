@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 42] = [
+const APIS: [(&str, &str, Option<&str>); 49] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -160,6 +160,11 @@ const APIS: [(&str, &str, Option<&str>); 42] = [
     ("DeleteRecords(21)", "0 to 2", None),
     ("InitProducerId(22)", "0 to 5", None),
     ("OffsetForLeaderEpoch(23)", "2 to 4", None),
+    ("AddPartitionsToTxn(24)", "0 to 5", None),
+    ("AddOffsetsToTxn(25)", "0 to 4", None),
+    ("EndTxn(26)", "0 to 5", None),
+    ("WriteTxnMarkers(27)", "1 to 2", None),
+    ("TxnOffsetCommit(28)", "0 to 6", None),
     ("DescribeAcls(29)", "1 to 3", None),
     ("CreateAcls(30)", "1 to 3", None),
     ("DeleteAcls(31)", "1 to 3", None),
@@ -179,6 +184,8 @@ const APIS: [(&str, &str, Option<&str>); 42] = [
     ("DescribeCluster(60)", "0 to 2", None),
     ("DescribeProducers(61)", "0", None),
     ("UnregisterBroker(64)", "0", None),
+    ("DescribeTransactions(65)", "0", None),
+    ("ListTransactions(66)", "0 to 2", None),
     ("ListConfigResources(74)", "0 to 1", None),
     ("DescribeTopicPartitions(75)", "0", None),
     ("AddRaftVoter(80)", "0 to 1", Some("0")),

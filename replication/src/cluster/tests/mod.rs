@@ -11,6 +11,7 @@ mod create_topics;
 mod delete_topics;
 mod directories;
 mod elections;
+mod feature_migration;
 mod features;
 mod inert;
 mod liveness;

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use highwater_storage::{AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch, TopicId};
+use highwater_storage::{
+    AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch, TopicId, TxnCheck,
+};
 
 use super::role::{Partition, Role};
 use super::view::{PartitionView, RoleView};
@@ -53,7 +55,7 @@ impl Partition {
         origin: AppendOrigin,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
-        self.append(None, records, acks, origin, now_ms)
+        self.append_transactional(None, records, acks, origin, TxnCheck::None, now_ms)
     }
 
     /// As [`append_as_leader`](Self::append_as_leader), but only in this leader epoch: for a
@@ -69,15 +71,27 @@ impl Partition {
         origin: AppendOrigin,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
-        self.append(Some(leader_epoch), records, acks, origin, now_ms)
+        self.append_transactional(
+            Some(leader_epoch),
+            records,
+            acks,
+            origin,
+            TxnCheck::None,
+            now_ms,
+        )
     }
 
-    fn append(
+    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
+    ///
+    /// # Errors
+    /// As there, and when `leader_epoch` is given and is not the current one.
+    pub fn append_transactional(
         self: &Arc<Self>,
         leader_epoch: Option<LeaderEpoch>,
         records: &Bytes,
         acks: Acks,
         origin: AppendOrigin,
+        check: TxnCheck,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
         // Before the lock, which a replica that follows may hold while it cuts its log.
@@ -101,7 +115,9 @@ impl Partition {
                 });
             }
             let epoch = leader.leader_epoch();
-            let appended = self.log.append_as_leader(records, epoch, origin, now_ms);
+            let appended = self
+                .log
+                .append_transactional(records, epoch, origin, check, now_ms);
             let info = appended.inspect_err(|error| self.on_append_error(error))?;
             let next = if leader.followers().is_empty() {
                 leader.on_append(self.offsets(), &Moment::IRRELEVANT)

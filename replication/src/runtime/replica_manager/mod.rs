@@ -147,6 +147,11 @@ impl ReplicaManager {
         }
     }
 
+    /// The metadata that the partitions' roles come from. While it is applied, it is ahead of the published image.
+    pub fn image(&self) -> arc_swap::Guard<Arc<ClusterImage>> {
+        self.context.image()
+    }
+
     fn reconfigure(&self, image: &ClusterImage, topic: &str) {
         let Some(hosted) = self.hosted.read().by_name.get(topic).cloned() else {
             return;

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
 use highwater_groups::GroupCoordinator;
-use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 
-use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart};
+use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart, TransactionsPart};
 
 /// Borrows a handler's part. The type of the handler's first parameter selects it at compile time.
 pub(super) trait FromBroker<'a> {
@@ -30,13 +29,13 @@ borrowed_from! {
     Arc<RecordsPart> => parts.records;
     GroupsPart => parts.groups;
     Arc<GroupsPart> => parts.groups;
+    TransactionsPart => parts.transactions;
     ClusterPart => parts.cluster;
     Arc<ClusterPart> => parts.cluster;
     ControllerPart => parts.controller;
     Arc<ControllerPart> => parts.controller;
     ControllerHandle => controller;
     GroupCoordinator => groups;
-    ProducerIdManager => producer_ids;
     ReplicaManager => replicas;
     Arc<ReplicaManager> => replicas;
 }

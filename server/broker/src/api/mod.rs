@@ -12,6 +12,7 @@ mod controller;
 mod groups;
 mod records;
 mod topics;
+mod transactions;
 
 // From a frame to its handler.
 mod api_versions;
@@ -25,6 +26,7 @@ pub mod table;
 // Shared by several families.
 mod cluster_nodes;
 mod config_entries;
+mod coordinator_answer;
 mod metadata_change;
 
 pub use context::RequestContext;

@@ -9,12 +9,16 @@ use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
 
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
-use super::{acls, api_versions, cluster, configs, controller, envelope, groups, records, topics};
+use super::{
+    acls, api_versions, cluster, configs, controller, envelope, groups, records, topics,
+    transactions,
+};
 use crate::node::Broker;
 
 const FAMILIES: &[&[ApiEntry]] = &[
     records::APIS,
     groups::APIS,
+    transactions::APIS,
     topics::APIS,
     configs::APIS,
     acls::APIS,

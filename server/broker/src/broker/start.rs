@@ -16,12 +16,14 @@ use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, LogManager, StorageError};
+use highwater_transactions::TransactionCoordinator;
 
 use super::background::Background;
 use super::membership::{Membership, MembershipParts};
@@ -32,7 +34,9 @@ use super::wiring::{
     group_coordinator, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
-use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag};
+use crate::node::{
+    Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag, TransactionsPart,
+};
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
@@ -215,7 +219,9 @@ impl RunningBroker {
         broker.replicas.load_since(stored, &image, now_ms());
         self.is_catching_up = false;
         broker.groups.on_start(&image, id);
-        let mut subscribers = broker_subscribers(id, &broker.replicas, &broker.groups);
+        broker.transactions.on_start(&image, id);
+        let mut subscribers =
+            broker_subscribers(id, &broker.replicas, &broker.groups, &broker.transactions);
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
@@ -269,6 +275,7 @@ impl RunningBroker {
         }
         broker.stop.set();
         broker.replicas.wake_all();
+        broker.transactions.shutdown();
         broker.groups.shutdown();
         server.stop(CONNECTION_GRACE).await;
         if let Some(background) = background {
@@ -326,8 +333,27 @@ fn broker(
         controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),
         controller.clone(),
     );
-    let auto_topics = AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config))
-        .in_cluster(Arc::clone(controller.publisher()));
+    let metadata = || Arc::clone(controller.publisher());
+    let marker_writer = MarkerWriter::new(Arc::clone(&replicas), Arc::clone(&groups));
+    let markers = Arc::new(MarkerChannel::new(
+        &current,
+        metadata(),
+        marker_writer.clone(),
+    ));
+    let transactions = TransactionCoordinator::new(
+        &current,
+        Arc::clone(&replicas),
+        markers.clone(),
+        Box::new(producer_ids.clone()),
+    );
+    let verifier = Arc::new(TxnVerifier::new(
+        Arc::clone(&config),
+        metadata(),
+        Arc::clone(&replicas),
+        Arc::clone(&transactions),
+    ));
+    let auto_topics =
+        AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
     let (refusals, stop) = (Refusals::default(), StopFlag::default());
     let parts = Parts {
         records: Arc::new(RecordsPart {
@@ -335,15 +361,24 @@ fn broker(
             fetch_sessions: fetch_sessions.clone(),
             fetch_max_bytes: current.fetch_max_bytes,
             controller: controller.clone(),
+            verifier: Arc::clone(&verifier),
+            marker_writer,
             refusals: refusals.clone(),
             stop: stop.clone(),
         }),
         groups: Arc::new(GroupsPart {
             groups: Arc::clone(&groups),
+            verifier: Arc::clone(&verifier),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),
             stop: stop.clone(),
         }),
+        transactions: TransactionsPart {
+            transactions: Arc::clone(&transactions),
+            groups: Arc::clone(&groups),
+            producer_ids: producer_ids.clone(),
+            controller: controller.clone(),
+        },
         cluster: Arc::new(ClusterPart {
             controller: controller.clone(),
             broker_sessions: Arc::clone(&broker_sessions),
@@ -365,6 +400,9 @@ fn broker(
         refusals,
         replicas,
         groups,
+        transactions,
+        markers,
+        verifier,
         fetch_sessions,
         fetch_max_bytes: current.fetch_max_bytes,
         config,

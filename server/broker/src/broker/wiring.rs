@@ -22,6 +22,7 @@ use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
+use highwater_transactions::TransactionCoordinator;
 
 use super::start_error::StartError;
 
@@ -229,6 +230,7 @@ pub(super) fn broker_subscribers(
     id: BrokerId,
     replicas: &Arc<ReplicaManager>,
     groups: &Arc<GroupCoordinator>,
+    transactions: &Arc<TransactionCoordinator>,
 ) -> Vec<MetadataSubscriber> {
     let follow_partitions: MetadataSubscriber = {
         let replicas = Arc::clone(replicas);
@@ -238,5 +240,9 @@ pub(super) fn broker_subscribers(
         let groups = Arc::clone(groups);
         Box::new(move |image, delta| groups.on_metadata(image, delta, id))
     };
-    vec![follow_partitions, follow_groups]
+    let follow_transactions: MetadataSubscriber = {
+        let transactions = Arc::clone(transactions);
+        Box::new(move |image, delta| transactions.on_metadata(image, delta, id))
+    };
+    vec![follow_partitions, follow_groups, follow_transactions]
 }

@@ -1,16 +1,18 @@
 //! What the console shows: brokers, controllers, topics, partitions with the log end offset and the high watermark of
-//! each replica, and groups with their lag.
+//! each replica, groups with their lag, and open transactions.
 //!
 //! Leaders, in-sync replicas and epochs come from this node's copy of the metadata and cost no request. Where a value
 //! lives on another broker, that one is asked over its listener for brokers in Kafka's own requests, and only for the
 //! partitions of the page that is watched: the log end offset by ListOffsets as the debugging consumer (replica -2),
 //! which every replica answers for itself; its high watermark by a Fetch at that offset, which has no records; groups
-//! by ListGroups, DescribeGroups and OffsetFetch. A broker that does not answer in time is shown as one that did not.
+//! by ListGroups, DescribeGroups and OffsetFetch; transactions by ListTransactions and DescribeTransactions.
+//! A broker that does not answer in time is shown as one that did not.
 
 mod groups;
 mod metadata;
 pub mod offsets;
 mod peers;
+mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,14 +36,14 @@ use crate::node::Broker;
 
 /// Time for a broker to answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long what is known of groups is shown before it is asked for again, by whomever.
-const GROUPS_INTERVAL: Duration = Duration::from_secs(3);
+/// How long what is known of groups and transactions is shown before it is asked for again, by whomever.
+const COORDINATORS_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The console of one broker.
 pub struct Console {
     broker: Arc<Broker>,
     peers: Peers,
-    groups: Mutex<Option<(Instant, Arc<Vec<GroupRow>>)>>,
+    coordinated: Mutex<Option<(Instant, Rows)>>,
 }
 
 impl Console {
@@ -55,7 +57,7 @@ impl Console {
         Console {
             broker,
             peers: Peers::new(listener_name, client),
-            groups: Mutex::default(),
+            coordinated: Mutex::default(),
         }
     }
 
@@ -64,11 +66,12 @@ impl Console {
         let image = self.broker.image();
         let quorum = self.broker.controller.quorum_status(self.broker.now_ms());
         let page = Page::of(&image, query);
-        let (answers, groups) = tokio::join!(self.offsets(&image, &page), self.groups(&image));
+        let (answers, coordinated) =
+            tokio::join!(self.offsets(&image, &page), self.coordinated(&image));
         let mut rows = metadata::rows(&image, &quorum, self.broker.controller.broker_id(), &page);
         rows.extend(metadata::broker_rows(&image, &answers));
         rows.extend(metadata::partition_rows(&page, &image, &answers));
-        rows.extend(groups.iter().map(GroupRow::to_row));
+        rows.extend(coordinated);
         rows
     }
 
@@ -96,13 +99,13 @@ impl Console {
         join_all(asked).await.into_iter().collect()
     }
 
-    /// The groups, as of a moment ago at most.
-    async fn groups(&self, image: &ClusterImage) -> Arc<Vec<GroupRow>> {
-        let mut known = self.groups.lock().await;
-        if let Some((asked, groups)) = &*known
-            && asked.elapsed() < GROUPS_INTERVAL
+    /// The groups and transactions, as of a moment ago at most.
+    async fn coordinated(&self, image: &ClusterImage) -> Rows {
+        let mut known = self.coordinated.lock().await;
+        if let Some((asked, rows)) = &*known
+            && asked.elapsed() < COORDINATORS_INTERVAL
         {
-            return Arc::clone(groups);
+            return rows.clone();
         }
         let active: BTreeSet<BrokerId> = image
             .brokers()
@@ -110,6 +113,25 @@ impl Console {
             .filter(|broker| broker.is_active())
             .map(|broker| broker.id)
             .collect();
+        let (mut rows, transactions) = tokio::join!(
+            self.groups(image, &active),
+            self.transactions(image, &active)
+        );
+        rows.extend(transactions);
+        *known = Some((clock::now(), rows.clone()));
+        rows
+    }
+
+    async fn transactions(&self, image: &ClusterImage, active: &BTreeSet<BrokerId>) -> Rows {
+        let asked = active.iter().map(async |broker| {
+            let open = self.ask(image, *broker, transactions::of_coordinator).await;
+            open.unwrap_or_default()
+        });
+        let found = join_all(asked).await.into_iter().flatten().collect();
+        transactions::rows(found, self.broker.now_ms())
+    }
+
+    async fn groups(&self, image: &ClusterImage, active: &BTreeSet<BrokerId>) -> Rows {
         let asked = active.iter().map(async |broker| {
             let groups = self.ask(image, *broker, groups::of_coordinator).await;
             groups.unwrap_or_default()
@@ -120,9 +142,7 @@ impl Console {
         for group in &mut found {
             group.set_ends(&ends);
         }
-        let groups = Arc::new(found);
-        *known = Some((clock::now(), Arc::clone(&groups)));
-        groups
+        found.iter().map(GroupRow::to_row).collect()
     }
 
     /// Where consumers of what the groups have committed stand at the latest: the high watermarks, from the leaders.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_records::refusals::RefusalReason;
 use highwater_replication::runtime::partition::{Partition, RoleView};
 
-use super::families::{Families, Labels};
+use super::families::{Families, Labels, number};
 use crate::node::Broker;
 
 /// Kafka's numbers of a broker's states.
@@ -284,8 +284,4 @@ fn logs(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         "Offsets between the last stable offset and the high watermark.",
         |partition| partition.log().high_watermark() - partition.log().last_stable_offset(),
     )
-}
-
-fn number(count: usize) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
 }

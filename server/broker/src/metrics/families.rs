@@ -117,3 +117,8 @@ fn labelled<'s, S: EncodeLabelSet>(
 ) -> Result<MetricEncoder<'s>, fmt::Error> {
     encoder.encode_family(labels)
 }
+
+/// A count as the value of a gauge.
+pub(super) fn number(count: usize) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}

@@ -6,6 +6,7 @@ mod broker;
 mod families;
 mod network;
 mod process;
+mod transactions;
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,6 +38,7 @@ impl Collector for BrokerCollector {
         let mut families = Families(encoder);
         network::encode(&mut families, &self.0.network_metrics)?;
         broker::encode(&mut families, &self.0)?;
+        transactions::encode(&mut families, &self.0)?;
         process::encode(&mut families)
     }
 }

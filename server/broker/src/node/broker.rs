@@ -12,10 +12,12 @@ use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannel, ControllerChannels};
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::transactions::{MarkerChannel, TxnVerifier};
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_transactions::TransactionCoordinator;
 
 use super::parts::Parts;
 
@@ -29,6 +31,12 @@ pub struct Broker {
     pub replicas: Arc<ReplicaManager>,
     /// The consumer groups that this broker coordinates.
     pub groups: Arc<GroupCoordinator>,
+    /// The transactional ids that this broker coordinates.
+    pub transactions: Arc<TransactionCoordinator>,
+    /// Sends the markers of these transactions.
+    pub markers: Arc<MarkerChannel>,
+    /// Asks coordinators about transactional writes to this broker.
+    pub verifier: Arc<TxnVerifier>,
     /// The incremental fetch sessions of this broker's clients.
     pub fetch_sessions: FetchSessionCache,
     /// The most that one fetch response holds (`fetch.max.bytes`), in bytes.

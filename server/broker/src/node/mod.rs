@@ -6,4 +6,4 @@ mod parts;
 pub use broker::Broker;
 pub(crate) use highwater_network::StopFlag;
 pub(crate) use highwater_records::RecordsPart;
-pub(crate) use parts::{ClusterPart, ControllerPart, GroupsPart, Parts};
+pub(crate) use parts::{ClusterPart, ControllerPart, GroupsPart, Parts, TransactionsPart};

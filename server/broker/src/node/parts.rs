@@ -7,13 +7,17 @@ use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
 use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
+use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
+use highwater_transactions::TransactionCoordinator;
 
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
 pub(crate) struct Parts {
     pub(crate) records: Arc<RecordsPart>,
     pub(crate) groups: Arc<GroupsPart>,
+    pub(crate) transactions: TransactionsPart,
     pub(crate) cluster: Arc<ClusterPart>,
     pub(crate) controller: Arc<ControllerPart>,
 }
@@ -21,9 +25,18 @@ pub(crate) struct Parts {
 /// For the APIs that manage consumer groups and their offsets.
 pub(crate) struct GroupsPart {
     pub(crate) groups: Arc<GroupCoordinator>,
+    pub(crate) verifier: Arc<TxnVerifier>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,
     pub(crate) stop: StopFlag,
+}
+
+/// For the APIs of the transaction coordinator.
+pub(crate) struct TransactionsPart {
+    pub(crate) transactions: Arc<TransactionCoordinator>,
+    pub(crate) groups: Arc<GroupCoordinator>,
+    pub(crate) producer_ids: ProducerIdManager,
+    pub(crate) controller: ControllerHandle,
 }
 
 /// For the APIs that describe and change topics, configurations and the cluster.

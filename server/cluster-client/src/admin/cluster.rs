@@ -347,14 +347,22 @@ impl Cluster {
     /// # Errors
     /// When nobody answers or no coordinator is available, which is retriable.
     pub(crate) async fn try_coordinator(&self, group: &str) -> Result<i32, KafkaError> {
-        let key = StrBytes::from_string(group.to_owned());
+        self.find_coordinator(GROUP_KEY, group).await
+    }
+
+    pub(super) async fn find_coordinator(
+        &self,
+        key_type: i8,
+        key: &str,
+    ) -> Result<i32, KafkaError> {
+        let key = StrBytes::from_string(key.to_owned());
         if self.known.lock().is_empty() {
             self.refresh().await?;
         }
         let request = |_| {
             FindCoordinatorRequest::default()
                 .with_key(key.clone())
-                .with_key_type(GROUP_KEY)
+                .with_key_type(key_type)
         };
         let (_, response) = ask_any(self.known_clients(), async |client| {
             client.call_within(FIND_ONE_COORDINATOR, request).await

@@ -2,6 +2,7 @@
 
 use highwater_client::ClientError;
 use highwater_wire::kafka_names::constant_name;
+use kafka_protocol::ResponseError;
 
 /// An error with the class and text that Kafka's Java client uses for it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -21,8 +22,9 @@ impl KafkaError {
     /// The error for a code that is not 0, with the broker's text if it has one.
     pub fn new(code: i16, text: Option<&str>) -> Self {
         let (class, default_text) = super::exceptions::describe(code);
-        let is_retriable = kafka_protocol::ResponseError::try_from_code(code)
-            .is_some_and(|error| error.is_retriable());
+        let is_retriable = ResponseError::try_from_code(code).is_some_and(|error| {
+            error.is_retriable() || error == ResponseError::ConcurrentTransactions
+        });
         KafkaError {
             class,
             message: text.unwrap_or(default_text).to_owned(),

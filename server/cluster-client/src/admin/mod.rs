@@ -10,10 +10,12 @@ mod leaders;
 mod log_dirs;
 mod metadata;
 mod offsets;
+mod producers;
 mod properties;
 mod reachable;
 mod topic_partition;
 mod topics;
+mod transactions;
 
 pub use cluster::{Cluster, Endpoint, NodeInfo};
 pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
@@ -22,9 +24,12 @@ pub use log_dirs::replicas_in;
 pub use metadata::{asked as asked_topic, topic_name};
 pub(crate) use offsets::offsets_of;
 pub use offsets::{Committed, Committer, EARLIEST, LATEST};
+pub use producers::AbortSpec;
 pub use properties::{ClientProperties, read_properties};
 pub use topic_partition::{Results, TopicPartition, by_topic};
 pub use topics::{PartitionInfo, TopicDescription, TopicListing};
+pub use transactions::TransactionDescription;
+pub(crate) use transactions::transactional_id;
 
 /// `request.timeout.ms` of Kafka's AdminClient, which a node is given for what it is asked to do.
 pub const REQUEST_TIMEOUT_MS: i32 = 30_000;

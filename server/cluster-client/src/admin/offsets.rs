@@ -7,7 +7,9 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+};
 use kafka_protocol::messages::{
     BrokerId, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
     OffsetFetchResponse,
@@ -112,6 +114,28 @@ impl Cluster {
             };
             let (_, response) = client.call_within(2..=9, request).await?;
             committed(&response)
+        })
+        .await
+    }
+
+    /// What a group has committed for these partitions, once no transaction has offsets for them pending (KIP-447).
+    pub(crate) async fn stable_offsets<'a>(
+        &self,
+        group: &str,
+        partitions: impl IntoIterator<Item = &'a TopicPartition>,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
+        let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
+            OffsetFetchRequestTopic::default()
+                .with_name(topic_name(topic))
+                .with_partition_indexes(indexes)
+        });
+        let request = OffsetFetchRequest::default()
+            .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+            .with_topics(Some(topics.collect()));
+        self.ask_coordinator("listConsumerGroupOffsets", group, async |coordinator| {
+            let client = self.client(coordinator).await?;
+            let request = |version| request.clone().with_require_stable(version >= 7);
+            committed(&client.call_within(2..=7, request).await?.1)
         })
         .await
     }

@@ -125,7 +125,11 @@ impl Consumer {
         if !self.positions.values().any(is_open) {
             return Ok(());
         }
-        let committed = self.cluster.committed(group).await?;
+        let open = self
+            .positions
+            .iter()
+            .filter_map(|(partition, position)| is_open(position).then_some(partition));
+        let committed = self.cluster.stable_offsets(group, open).await?;
         for (partition, position) in &mut self.positions {
             if !is_open(position) {
                 continue;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use highwater_storage::record_batch::{BatchError, Compression, increment_sequence};
+use highwater_storage::record_batch::{BatchError, RecordBatchBuilder, increment_sequence};
 use tokio::time::Instant;
 
 use super::batch::{Batch, ProducerId};
@@ -77,7 +77,8 @@ pub(super) struct Accumulator {
     batch_size: usize,
     linger: Duration,
     delivery_timeout: Duration,
-    compression: Compression,
+    /// What each batch starts from.
+    empty: RecordBatchBuilder,
     queues: BTreeMap<i32, Queue>,
     /// Bytes of the buffer that no batch takes.
     available_memory: usize,
@@ -85,11 +86,15 @@ pub(super) struct Accumulator {
 
 impl Accumulator {
     pub(super) fn new(config: &ProducerConfig) -> Self {
+        let empty = RecordBatchBuilder::new().compression(config.compression);
         Accumulator {
             batch_size: config.batch_size,
             linger: config.linger,
             delivery_timeout: config.delivery_timeout,
-            compression: config.compression,
+            empty: match config.transactional_id {
+                Some(_) => empty.transactional(),
+                None => empty,
+            },
             queues: BTreeMap::new(),
             available_memory: config.buffer_memory,
         }
@@ -135,11 +140,10 @@ impl Accumulator {
         } else {
             queue.close();
         }
-        let (compression, batch_size) = (self.compression, self.batch_size);
         let batch = queue.open.get_or_insert_with(|| {
-            let memory = memory_of_batch(record, batch_size);
+            let memory = memory_of_batch(record, self.batch_size);
             self.available_memory = self.available_memory.saturating_sub(memory);
-            Batch::new(compression, memory, now)
+            Batch::new(self.empty.clone(), memory, now)
         });
         batch.append(record, now);
         let is_full = batch.uncompressed_size_in_bytes() >= self.batch_size;

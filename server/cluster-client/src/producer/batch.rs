@@ -1,7 +1,7 @@
 //! A batch on its way from the first record to the answer.
 
 use bytes::Bytes;
-use highwater_storage::record_batch::{BatchError, Compression, RecordBatchBuilder};
+use highwater_storage::record_batch::{BatchError, RecordBatchBuilder};
 use tokio::time::Instant;
 
 use super::record::{Pending, Record};
@@ -29,9 +29,9 @@ pub(super) struct Batch {
 
 impl Batch {
     /// An empty batch that takes so many bytes of the buffer.
-    pub(super) fn new(compression: Compression, memory: usize, now: Instant) -> Self {
+    pub(super) fn new(builder: RecordBatchBuilder, memory: usize, now: Instant) -> Self {
         Batch {
-            builder: RecordBatchBuilder::new().compression(compression),
+            builder,
             sealed: None,
             records: Vec::new(),
             created: now,

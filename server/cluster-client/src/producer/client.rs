@@ -15,6 +15,7 @@ use super::in_flight::{InFlight, Refresh};
 use super::partitioner::Partitioner;
 use super::record::{Pending, Record};
 use super::request;
+use super::transaction::Transaction;
 use crate::admin::{Cluster, KafkaError};
 
 /// A record that is acknowledged or given up.
@@ -40,6 +41,7 @@ pub struct Producer {
     pub(super) id: Option<ProducerId>,
     /// Another producer id is needed; nothing is sent before it is there.
     pub(super) id_refresh: Refresh,
+    pub(super) transaction: Option<Transaction>,
     pub(super) partitioner: Partitioner,
     pub(super) accumulator: Accumulator,
     /// All that is asked of the cluster and not answered.
@@ -77,6 +79,7 @@ impl Producer {
             leaders: Vec::new(),
             leaders_refresh: Refresh::default(),
             id: None,
+            transaction: None,
             id_refresh: Refresh::default(),
             requests: FuturesUnordered::new(),
             in_flight: BTreeMap::new(),
@@ -88,7 +91,12 @@ impl Producer {
             config,
         };
         producer.await_topic().await?;
-        if producer.config.is_idempotent {
+        if let Some(id) = &producer.config.transactional_id {
+            let timeout_ms = producer.config.transaction_timeout_ms;
+            let transaction = Transaction::init(&producer.cluster, id, timeout_ms).await?;
+            producer.id = Some(transaction.producer);
+            producer.transaction = Some(transaction);
+        } else if producer.config.is_idempotent {
             let cluster = &producer.cluster;
             let id = cluster.retry("initProducerId", async || {
                 request::producer_id(cluster).await
@@ -150,6 +158,11 @@ impl Producer {
         let partition = self
             .partitioner
             .choose(key, size, &self.leaders, random::u32) as i32;
+        if let Some(transaction) = &mut self.transaction {
+            transaction
+                .add(&self.cluster, &self.topic, partition)
+                .await?;
+        }
         let deadline = Instant::now() + self.config.max_block;
         while !self.accumulator.has_capacity(partition, &record) {
             if Instant::now() >= deadline {
@@ -175,6 +188,9 @@ impl Producer {
 
     /// Fails a record that is in no batch.
     pub(super) fn give_up(&mut self, record: &Record, error: KafkaError) {
+        if let Some(transaction) = &mut self.transaction {
+            transaction.fail(&error);
+        }
         let now = Instant::now();
         self.completions.push_back(Completion {
             record: Pending::of(record, now),
@@ -223,6 +239,23 @@ impl Producer {
         self.accumulator.close(Instant::now(), true);
         while !self.accumulator.is_empty() {
             self.step(None).await?;
+        }
+        Ok(())
+    }
+
+    /// Commits the records that were sent since the last commit.
+    ///
+    /// # Errors
+    /// Without `transactional.id`, when one of the records was given up, or when the coordinator refuses.
+    pub async fn commit_transaction(&mut self) -> Result<(), KafkaError> {
+        self.flush().await?;
+        let Some(transaction) = &mut self.transaction else {
+            return Err(KafkaError::config("transactions need a transactional.id"));
+        };
+        transaction.commit(&self.cluster).await?;
+        if self.id != Some(transaction.producer) {
+            self.id = Some(transaction.producer);
+            self.accumulator.reset_sequences();
         }
         Ok(())
     }

@@ -29,6 +29,8 @@ const KNOWN: &[&str] = &[
     "retry.backoff.ms",
     "security.protocol",
     "socket.connection.setup.timeout.ms",
+    "transaction.timeout.ms",
+    "transactional.id",
 ];
 
 /// Properties that Kafka's producer knows besides; those that end in a dot are all that begin so.
@@ -51,7 +53,6 @@ const REFUSED: &[&str] = &[
     "send.buffer.bytes",
     "socket.connection.setup.timeout.max.ms",
     "transaction.",
-    "transactional.id",
     "value.serializer",
 ];
 
@@ -85,6 +86,10 @@ pub struct ProducerConfig {
     pub(crate) request_timeout: Duration,
     /// The backoff before another attempt.
     pub(crate) retry_backoff: Duration,
+    /// With one, all records are sent in transactions.
+    pub(crate) transactional_id: Option<String>,
+    /// How long a transaction may stay open before the coordinator aborts it.
+    pub(crate) transaction_timeout_ms: i32,
 }
 
 impl ProducerConfig {
@@ -103,6 +108,7 @@ impl ProducerConfig {
         let linger = properties.millis("linger.ms", 5)?;
         let request_timeout = properties.millis("request.timeout.ms", 30_000)?;
         let max_in_flight = properties.number("max.in.flight.requests.per.connection", 5)?;
+        let is_idempotent = idempotence(properties, acks, max_in_flight)?;
         Ok(ProducerConfig {
             acks,
             batch_size: properties.number("batch.size", 16_384)?.max(1),
@@ -114,7 +120,9 @@ impl ProducerConfig {
                     properties.invalid("compression.type", reason)
                 })?,
             },
-            is_idempotent: idempotence(properties, acks, max_in_flight)?,
+            is_idempotent,
+            transactional_id: transactional_id(properties, is_idempotent)?,
+            transaction_timeout_ms: properties.number("transaction.timeout.ms", 60_000)?,
             max_in_flight: max_in_flight.max(1),
             max_request_size: properties.number("max.request.size", 1_048_576)?,
             buffer_memory: properties.number("buffer.memory", 33_554_432)?,
@@ -124,6 +132,20 @@ impl ProducerConfig {
             request_timeout,
             retry_backoff: properties.millis("retry.backoff.ms", 100)?,
         })
+    }
+}
+
+fn transactional_id(
+    properties: &ClientProperties,
+    is_idempotent: bool,
+) -> Result<Option<String>, KafkaError> {
+    const NAME: &str = "transactional.id";
+    match properties.get(NAME) {
+        Some("") => Err(properties.invalid(NAME, "String must be non-empty")),
+        Some(_) if !is_idempotent => Err(KafkaError::config(
+            "Cannot set a transactional.id without also enabling idempotence.",
+        )),
+        id => Ok(id.map(str::to_owned)),
     }
 }
 
@@ -223,7 +245,7 @@ mod tests {
             ("acks", "2"),
             ("batch.size", "x"),
             ("compression.type", "zip"),
-            ("transactional.id", "t"),
+            ("transactional.id", ""),
             ("interceptor.classes", "x"),
         ] {
             let error = config(&[(key, value)]).expect_err(key);

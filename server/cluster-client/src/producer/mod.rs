@@ -9,6 +9,7 @@ mod partitioner;
 mod record;
 mod request;
 mod sender;
+mod transaction;
 
 pub use client::{Completion, Producer};
 pub use config::ProducerConfig;

@@ -11,6 +11,7 @@ use super::batch::Batch;
 use super::client::{Completion, Producer};
 use super::in_flight::Outcome;
 use super::request;
+use super::transaction::Transaction;
 use crate::admin::KafkaError;
 use crate::warnings::warn;
 
@@ -25,6 +26,9 @@ impl Producer {
     /// Gives up what has waited too long and asks for whatever may be asked for now.
     pub(super) fn pump(&mut self, now: Instant) -> Result<(), KafkaError> {
         self.expire(now);
+        if let Some(transaction) = &self.transaction {
+            transaction.check()?;
+        }
         self.accumulator.close(now, false);
         if !self.accumulator.is_empty() && self.leaders_refresh.begin(now) {
             let (cluster, topic) = (Arc::clone(&self.cluster), self.topic.clone());
@@ -64,7 +68,7 @@ impl Producer {
 
     /// A batch that has a sequence number is given up: those after it need a new producer id.
     fn on_gap(&mut self) {
-        if self.config.is_idempotent {
+        if self.config.is_idempotent && self.transaction.is_none() {
             self.id_refresh.request();
         }
     }
@@ -133,17 +137,20 @@ impl Producer {
     fn begin(&mut self, leader: i32, client: Arc<Client>, batches: Vec<(i32, Batch)>) {
         let timeout = self.config.request_timeout;
         let acks = self.config.acks;
-        let request = request::produce(&self.topic, acks, timeout, &batches);
+        let transaction = self.transaction.as_ref();
+        let versions = transaction.map_or(request::VERSIONS, Transaction::produce_versions);
+        let request = request::produce(&self.topic, acks, timeout, &batches)
+            .with_transactional_id(transaction.map(|transaction| transaction.id.clone()));
         *self.in_flight.entry(leader).or_default() += 1;
         self.requests.push(Box::pin(async move {
             let result = match acks {
                 // All there is to know is that it was written.
                 0 => client
-                    .send_unanswered_within(request::VERSIONS, |_| request)
+                    .send_unanswered_within(versions, |_| request)
                     .await
                     .map(|()| BTreeMap::new()),
                 _ => client
-                    .call_within(request::VERSIONS, |_| request)
+                    .call_within(versions, |_| request)
                     .await
                     .map(|(_, response)| request::errors(&response)),
             };
@@ -264,6 +271,10 @@ impl Producer {
     fn on_failure(&mut self, partition: i32, batch: Batch, error: &KafkaError, now: Instant) {
         let is_lost_sequence = matches!(error.code, OUT_OF_ORDER | UNKNOWN_PRODUCER);
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
+            if self.transaction.is_some() {
+                // Sequences cannot begin again inside a transaction.
+                return self.complete(partition, &batch, Some(error), now);
+            }
             self.on_gap();
         }
         let may_retry = (error.is_retriable || (is_lost_sequence && self.config.is_idempotent))
@@ -293,6 +304,9 @@ impl Producer {
     }
 
     fn report(&mut self, batch: &Batch, error: Option<&KafkaError>, now: Instant) {
+        if let (Some(transaction), Some(error)) = (&mut self.transaction, error) {
+            transaction.fail(error);
+        }
         let records = batch.records.iter();
         self.completions.extend(records.map(|record| Completion {
             record: *record,

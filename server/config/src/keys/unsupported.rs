@@ -58,18 +58,7 @@ table! {
         "alter.config.policy.class.name": Class, refused_unless_default() => "Class that judges changes of configurations.";
     }
     PRODUCERS {
-        "transactional.id.expiration.ms": Int = "604800000", at_least(1) => "An unused transactional id is forgotten after this time.";
-        "transaction.max.timeout.ms": Int = "900000", at_least(1) => "Longest transaction time-out a producer may ask for.";
-        "transaction.partition.verification.enable": Boolean = "true", cluster_wide() => "Whether a transactional write is checked against the coordinator.";
-        "transaction.two.phase.commit.enable": Boolean = "false" => "Whether transactions may be part of a two-phase commit elsewhere.";
-        "transaction.state.log.replication.factor": Short = "3", default_here("1").at_least(1) => "Replicas of `__transaction_state`.";
-        "transaction.state.log.num.partitions": Int = "50", at_least(1) => "Partitions of `__transaction_state`.";
-        "transaction.state.log.min.isr": Int = "2", default_here("1").at_least(1) => "min.insync.replicas of `__transaction_state`.";
-        "transaction.state.log.segment.bytes": Int = "104857600", at_least(1) => "Segment size of `__transaction_state`.";
-        "transaction.abort.timed.out.transaction.cleanup.interval.ms": Int = "10000", at_least(1) => "How often overdue transactions are looked for.";
-        "transaction.remove.expired.transaction.cleanup.interval.ms": Int = "3600000", at_least(1) => "How often expired transactional ids are looked for.";
-        "add.partitions.to.txn.retry.backoff.ms": Int = "20", at_least(1) => "First wait of the broker before it asks the coordinator again.";
-        "add.partitions.to.txn.retry.backoff.max.ms": Int = "100", at_least(0) => "Longest wait of the broker before it asks the coordinator again.";
+        "transaction.two.phase.commit.enable": Boolean = "false" => "Whether transactions may be part of a two-phase commit elsewhere. Needs InitProducerId 6, which Apache Kafka 4.4 does not offer either.";
     }
     GROUPS {
         "group.coordinator.rebalance.protocols": List = "classic,consumer,streams", default_here("classic").list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served.";

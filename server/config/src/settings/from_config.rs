@@ -14,6 +14,7 @@ use super::client::ClientConfig;
 use super::cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
 use super::groups::GroupConfig;
 use super::network::{ListenerConfig, ListenerKind, NetworkConfig};
+use super::transactions::TransactionConfig;
 use crate::broker_config::BrokerConfig;
 use crate::keys::RACK_AWARE_REPLICA_SELECTOR;
 use crate::roles::QuorumVoter;
@@ -192,6 +193,20 @@ impl BrokerConfig {
             reserve_ahead_bytes: self.log_reserve_ahead_bytes.unsigned_abs(),
             writeback_bytes: self.log_writeback_bytes.unsigned_abs(),
             recovery_mark_bytes: self.log_recovery_mark_bytes.unsigned_abs(),
+        }
+    }
+
+    /// The settings of the transaction coordinator.
+    pub fn transactions(&self) -> TransactionConfig {
+        TransactionConfig {
+            max_timeout_ms: self.transaction_max_timeout_ms,
+            id_expiration_ms: self.transactional_id_expiration_ms.into(),
+            expiration_interval_ms: self
+                .transaction_remove_expired_transaction_cleanup_interval_ms
+                .into(),
+            abort_interval_ms: self
+                .transaction_abort_timed_out_transaction_cleanup_interval_ms
+                .into(),
         }
     }
 

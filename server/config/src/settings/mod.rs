@@ -6,9 +6,11 @@ mod cluster;
 mod from_config;
 mod groups;
 mod network;
+mod transactions;
 
 pub use backoff::Backoff;
 pub use client::ClientConfig;
 pub use cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
 pub use groups::GroupConfig;
 pub use network::{ListenerConfig, ListenerKind, NetworkConfig};
+pub use transactions::TransactionConfig;

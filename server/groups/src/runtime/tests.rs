@@ -1,93 +1,17 @@
 //! The coordinator over a log in memory, with tokio's clock stopped.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::memory_log::MemoryLog;
 use super::*;
-use crate::GroupShard;
-use crate::offsets_log::{Appended, LoadedChunk};
-use crate::records::GroupRecord;
-use crate::state::{MemberProtocol, OffsetToCommit, ReplayedRecord};
+use crate::state::{MemberProtocol, OffsetToCommit};
+
+mod memory_log;
+mod transactions;
 
 const PARTITIONS: i32 = 4;
-
-/// A log in memory. Batches are committed at once, or when the high watermark is moved.
-struct MemoryLog {
-    partitions: Mutex<BTreeMap<i32, Vec<GroupRecord>>>,
-    high_watermark: Option<watch::Sender<i64>>,
-    error: Mutex<Option<ResponseError>>,
-}
-
-impl MemoryLog {
-    fn new(high_watermark: Option<watch::Sender<i64>>) -> Arc<Self> {
-        Arc::new(MemoryLog {
-            partitions: Mutex::default(),
-            high_watermark,
-            error: Mutex::default(),
-        })
-    }
-}
-
-impl OffsetsLog for MemoryLog {
-    fn append(
-        &self,
-        partition: i32,
-        _: i32,
-        records: &[GroupRecord],
-        _: i64,
-    ) -> Result<Appended, ResponseError> {
-        if let Some(error) = self.error.lock().take() {
-            return Err(error);
-        }
-        let mut partitions = self.partitions.lock();
-        let log = partitions.entry(partition).or_default();
-        let base_offset = log.len() as i64;
-        log.extend_from_slice(records);
-        let end_offset = log.len() as i64;
-        let commit = self.high_watermark.as_ref().map(|high_watermark| {
-            let mut high_watermark = high_watermark.subscribe();
-            async move {
-                let reached = high_watermark
-                    .wait_for(|reached| *reached >= end_offset)
-                    .await;
-                reached
-                    .map(drop)
-                    .map_err(|_| ResponseError::NotLeaderOrFollower)
-            }
-            .boxed()
-        });
-        Ok(Appended {
-            base_offset,
-            commit,
-        })
-    }
-
-    fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
-        // One record at a time, so that loading takes several reads.
-        let partitions = self.partitions.lock();
-        let log = partitions
-            .get(&partition)
-            .map(Vec::as_slice)
-            .unwrap_or_default();
-        let mut chunk = LoadedChunk::default();
-        if let Some(record) = log.get(from_offset as usize) {
-            let record = ReplayedRecord::Plain(record.clone());
-            chunk.records.push((from_offset, record));
-            chunk.next_offset = Some(from_offset + 1);
-        }
-        Ok(chunk)
-    }
-
-    fn is_empty(&self, partition: i32) -> bool {
-        self.partitions
-            .lock()
-            .get(&partition)
-            .is_none_or(Vec::is_empty)
-    }
-}
 
 fn config() -> GroupConfig {
     GroupConfig {
@@ -149,11 +73,8 @@ fn committed(coordinator: &GroupCoordinator, group: &str) -> Option<i64> {
     coordinator.with_offsets(group, offset).unwrap()
 }
 
-async fn wait<T>(answer: Answer<T>) -> T {
-    match answer {
-        Answer::Ready(answer) => answer,
-        Answer::Parked(later) => later.await,
-    }
+async fn wait<T: Send + 'static>(answer: Answer<T>) -> T {
+    answer.wait().await
 }
 
 fn ready<T>(answer: Answer<T>) -> T {

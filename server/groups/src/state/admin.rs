@@ -8,10 +8,10 @@ use kafka_protocol::ResponseError;
 use super::effects::Effects;
 use super::group::{Group, GroupState};
 use super::offsets::tombstone;
+use super::pending::partitions_of;
 use super::replies::ReplyToken;
 use super::shard::GroupShard;
 use crate::ids::{GroupId, MemberId};
-use crate::records::GroupRecord;
 
 /// A group as DescribeGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,15 +67,6 @@ impl Group {
             protocol: protocol.unwrap_or_default(),
         }
     }
-
-    /// Tombstones for all offsets and then the group.
-    fn tombstones(&self) -> Vec<GroupRecord> {
-        let offsets = self.offsets.iter().flat_map(|(topic, partitions)| {
-            let partitions = partitions.keys();
-            partitions.map(|partition| tombstone(&self.id, topic, *partition))
-        });
-        offsets.chain([self.tombstone()]).collect()
-    }
 }
 
 impl GroupShard {
@@ -94,7 +85,10 @@ impl GroupShard {
             if group.state != GroupState::Empty {
                 return Err(ResponseError::NonEmptyGroup);
             }
-            records.extend(group.tombstones());
+            for (topic, partition) in partitions_of(self.stored_offsets(group_id)) {
+                records.push(tombstone(group_id, topic, partition));
+            }
+            records.push(group.tombstone());
             Ok(())
         };
         let results = group_ids.iter().map(delete).collect();

@@ -7,6 +7,7 @@ use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 
 use super::member::Member;
+use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
 use crate::ids::{GroupId, MemberId};
@@ -100,6 +101,15 @@ pub enum AfterAppend {
     Apply {
         /// The request that waits, if any.
         token: Option<ReplyToken>,
+        /// The records of the batch.
+        records: Vec<GroupRecord>,
+    },
+    /// As `Apply`, for a batch that is written as part of a transaction.
+    Transactional {
+        /// The request that waits.
+        token: ReplyToken,
+        /// Whose offsets, or which marker.
+        batch: TransactionalBatch,
         /// The records of the batch.
         records: Vec<GroupRecord>,
     },

@@ -3,10 +3,14 @@
 //! Kafka's rule: the offsets of a group with a protocol type are kept from the moment it became Empty; while it is
 //! Stable, only those of topics that no consumer subscribes to run out, from the commit; during a rebalance none do. A
 //! simple group's offsets are kept from their commit. An Empty group without offsets goes with the last of them.
+//! A pending offset keeps its group and the committed offset of its partition, whose tombstone would drop it too.
+
+use std::collections::BTreeSet;
 
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
 use super::offsets::tombstone;
+use super::pending::partitions_of;
 use super::shard::GroupShard;
 use super::timers::{Now, TimerKey};
 use crate::records::GroupRecord;
@@ -27,10 +31,10 @@ impl GroupShard {
         self.schedule_expiry(now);
         let mut records = Vec::new();
         for group in self.groups.values() {
-            let all_expired =
-                group.expired_offsets(now, self.config.offsets_retention_ms, &mut records);
-            let in_transaction = self.open_transactions.has_group(&group.id);
-            if all_expired && group.is_unused() && !in_transaction {
+            let pending = partitions_of(self.pending.all(&group.id));
+            let retention_ms = self.config.offsets_retention_ms;
+            let all_expired = group.expired_offsets(now, retention_ms, &pending, &mut records);
+            if all_expired && group.is_unused() && pending.is_empty() {
                 records.push(group.tombstone());
             }
         }
@@ -57,12 +61,19 @@ impl Group {
     }
 
     /// Adds tombstones for expired offsets; true if no offset is left after them.
-    fn expired_offsets(&self, now: Now, retention_ms: i64, records: &mut Vec<GroupRecord>) -> bool {
+    fn expired_offsets(
+        &self,
+        now: Now,
+        retention_ms: i64,
+        pending: &BTreeSet<(&str, i32)>,
+        records: &mut Vec<GroupRecord>,
+    ) -> bool {
         let mut all_expired = true;
         for (topic, partitions) in &self.offsets {
             let is_consumed = self.is_subscribed_to(topic);
             for (partition, committed) in partitions {
-                if !is_consumed && self.is_expired(committed, now, retention_ms) {
+                let is_used = is_consumed || pending.contains(&(&**topic, *partition));
+                if !is_used && self.is_expired(committed, now, retention_ms) {
                     records.push(tombstone(&self.id, topic, *partition));
                 } else {
                     all_expired = false;

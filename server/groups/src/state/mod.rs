@@ -15,12 +15,15 @@ mod join;
 mod member;
 mod membership;
 mod offsets;
+mod pending;
+mod producer;
 mod rebalance;
 mod replay;
 mod replies;
 mod shard;
 mod sync;
 mod timers;
+mod transactions;
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +35,7 @@ pub use join::JoinRequest;
 pub use member::{Member, MemberProtocol};
 pub use membership::LeavingMember;
 pub use offsets::{CommitRequest, OffsetToCommit};
+pub use producer::{TransactionMarker, TransactionalBatch, TransactionalProducer};
 pub use replay::ReplayedRecord;
 pub use replies::{CommitOutcome, GroupReply, JoinMember, JoinReply, ReplyToken, SyncReply};
 pub use shard::GroupShard;

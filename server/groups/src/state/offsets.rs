@@ -1,5 +1,6 @@
 //! Committing, fetching and deleting offsets.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
@@ -7,13 +8,14 @@ use uuid::Uuid;
 
 use super::effects::{Effects, Step};
 use super::group::{Group, GroupState};
+use super::pending::{InFlight, OffsetKey, keys, partitions_of};
 use super::replies::{CommitOutcome, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::GroupId;
 use crate::records::{GroupRecord, OffsetCommitValue};
 
-/// An OffsetCommit request, for partitions that exist.
+/// An OffsetCommit or TxnOffsetCommit request, for partitions that exist.
 #[derive(Clone, Debug)]
 pub struct CommitRequest {
     /// The group.
@@ -63,15 +65,23 @@ impl GroupShard {
             group.touch_committing(step, request);
             Ok(())
         });
-        let validated = validated.unwrap_or(if request.generation < 0 {
-            // The group comes to be when the first commit is on disk.
-            Ok(())
-        } else {
-            Err(request.unknown_group_error)
-        });
-        if let Err(error) = validated {
+        if let Err(error) = validated.unwrap_or_else(|| request.validate_without_group()) {
             return effects.refuse(token, error);
         }
+        let (outcome, records) = self.begin_commit(request, false, token, now);
+        effects.apply(records, Some(token));
+        (outcome, effects)
+    }
+
+    /// The result for each offset, and the records of those that are accepted, which are in flight from now on.
+    pub(super) fn begin_commit(
+        &mut self,
+        request: &CommitRequest,
+        is_transactional: bool,
+        token: ReplyToken,
+        now: Now,
+    ) -> (CommitOutcome, Vec<GroupRecord>) {
+        let mut partitions = Vec::with_capacity(request.offsets.len());
         let max_bytes = self.config.offset_metadata_max_bytes;
         let mut records = Vec::new();
         let mut results = Vec::with_capacity(request.offsets.len());
@@ -82,10 +92,29 @@ impl GroupShard {
             } else {
                 results.push(Ok(()));
                 records.push(offset.record(request, now));
+                partitions.push((offset.topic.clone(), offset.partition, offset.topic_id));
             }
         }
-        effects.apply(records, Some(token));
-        (Ok(results), effects)
+        if !partitions.is_empty() {
+            let batch = InFlight {
+                is_transactional,
+                partitions,
+            };
+            self.pending.begin_append(&request.group_id, token, batch);
+        }
+        (Ok(results), records)
+    }
+
+    /// Every offset of a group that is in the log, committed or pending: what a deletion must cover.
+    pub(super) fn stored_offsets<'a>(
+        &'a self,
+        group_id: &str,
+    ) -> impl Iterator<Item = OffsetKey<'a>> + use<'a> {
+        let committed = self.groups.get(group_id).map(Group::offsets);
+        committed
+            .into_iter()
+            .flat_map(keys)
+            .chain(self.pending.all(group_id))
     }
 
     /// Deletes offsets of partitions that exist. A result that is `Ok` holds once the answer under `token` says so.
@@ -103,12 +132,12 @@ impl GroupShard {
             return effects.refuse(token, ResponseError::NonEmptyGroup);
         }
         let mut records = Vec::new();
+        let stored = partitions_of(self.stored_offsets(group_id));
         let delete = |(topic, partition): &(Arc<str>, i32)| {
             if group.is_subscribed_to(topic) {
                 return Err(ResponseError::GroupSubscribedToTopic);
             }
-            let committed = group.offsets.get(topic);
-            if committed.is_some_and(|partitions| partitions.contains_key(partition)) {
+            if stored.contains(&(&**topic, *partition)) {
                 records.push(tombstone(group_id, topic, *partition));
             }
             Ok(())
@@ -121,34 +150,61 @@ impl GroupShard {
     /// Drops what groups committed for topics that were deleted. An offset of a later topic with the same name stays.
     pub fn on_topics_deleted(&mut self, topics: &[(Arc<str>, Uuid)]) -> Effects {
         let mut effects = Effects::default();
-        for group in self.groups.values() {
-            let mut records = Vec::new();
-            for (topic, topic_id) in topics {
-                for (partition, committed) in group.offsets.get(topic).into_iter().flatten() {
-                    if committed.topic_id.is_nil() || committed.topic_id == *topic_id {
-                        records.push(tombstone(&group.id, topic, *partition));
+        let deleted: BTreeMap<&str, Uuid> =
+            topics.iter().map(|(name, id)| (&**name, *id)).collect();
+        let group_ids = self.groups.keys().chain(self.pending.groups_in_flight());
+        for group_id in group_ids.collect::<BTreeSet<_>>() {
+            // A tombstone drops all offsets of its partition, so all must be of the deleted topic.
+            let (mut gone, mut kept) = (BTreeSet::new(), BTreeSet::new());
+            for (topic, partition, topic_id) in self.stored_offsets(group_id) {
+                match deleted.get(topic) {
+                    Some(id) if topic_id.is_nil() || topic_id == *id => {
+                        gone.insert((topic, partition))
                     }
-                }
+                    Some(_) => kept.insert((topic, partition)),
+                    None => continue,
+                };
             }
-            effects.apply(records, None);
+            let records = gone
+                .difference(&kept)
+                .map(|(topic, partition)| tombstone(group_id, topic, *partition));
+            effects.apply(records.collect(), None);
         }
         effects
     }
 }
 
+impl CommitRequest {
+    /// Whether it names no generation, member or instance.
+    pub(super) fn is_anonymous(&self) -> bool {
+        self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none()
+    }
+
+    /// Without a generation, the group comes to be when its first offset is on disk.
+    pub(super) fn validate_without_group(&self) -> Result<(), ResponseError> {
+        if self.generation < 0 {
+            Ok(())
+        } else {
+            Err(self.unknown_group_error)
+        }
+    }
+}
+
 impl Group {
-    fn validate_commit(&self, request: &CommitRequest) -> Result<(), ResponseError> {
+    /// Only a member of the current generation may move the offsets of a group that has members.
+    pub(super) fn validate_generation(&self, request: &CommitRequest) -> Result<(), ResponseError> {
         if request.generation < 0 && self.state == GroupState::Empty {
             return Ok(());
-        }
-        if request.generation < 0 && request.member_id.is_empty() && request.instance_id.is_none() {
-            // A consumer without group management must not move the offsets of a group that has members.
-            return Err(ResponseError::UnknownMemberId);
         }
         self.validate_member(&request.member_id, request.instance_id.as_deref())?;
         if request.generation != self.generation {
             return Err(ResponseError::IllegalGeneration);
         }
+        Ok(())
+    }
+
+    fn validate_commit(&self, request: &CommitRequest) -> Result<(), ResponseError> {
+        self.validate_generation(request)?;
         if self.state == GroupState::CompletingRebalance {
             return Err(ResponseError::RebalanceInProgress);
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
+use super::pending::{put, remove};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::GroupId;
@@ -35,23 +36,42 @@ impl GroupShard {
     /// Applies one record of the log, in order.
     pub fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
         match record {
-            ReplayedRecord::Plain(record) => self.apply(offset, record, now),
             ReplayedRecord::Transactional {
                 producer_id,
-                record,
+                record:
+                    GroupRecord::OffsetCommit {
+                        group,
+                        topic,
+                        partition,
+                        value: Some(value),
+                    },
             } => {
-                let open = self.open_transactions.by_producer.entry(producer_id);
-                open.or_default().push((offset, record));
+                let group_id = self.group_or_simple(&group, now).id.clone();
+                let pending = committed_offset(offset, value);
+                self.pending
+                    .insert(producer_id, group_id, &topic, partition, pending);
+            }
+            // As in Kafka, only offsets wait for their marker.
+            ReplayedRecord::Plain(record) | ReplayedRecord::Transactional { record, .. } => {
+                self.apply(offset, record, now);
             }
             ReplayedRecord::EndTransaction {
                 producer_id,
                 committed,
-            } => {
-                let ended = self.open_transactions.by_producer.remove(&producer_id);
-                for (offset, record) in ended.into_iter().flatten() {
-                    if committed {
-                        self.apply(offset, record, now);
-                    }
+            } => self.apply_marker(producer_id, committed, now),
+        }
+    }
+
+    fn apply_marker(&mut self, producer_id: i64, committed: bool, now: Now) {
+        let ended = self.pending.end_transaction(producer_id);
+        if !committed {
+            return;
+        }
+        for (group_id, topics) in ended {
+            for (topic, partitions) in topics {
+                let offsets = &mut self.group_or_simple(&group_id, now).offsets;
+                for (partition, offset) in partitions {
+                    put(offsets, &topic, partition, offset);
                 }
             }
         }
@@ -110,7 +130,15 @@ impl GroupShard {
                 topic,
                 partition,
                 value: Some(value),
-            } => self.apply_offset(record_offset, &group, &topic, partition, value, now),
+            } => {
+                let offsets = &mut self.group_or_simple(&group, now).offsets;
+                put(
+                    offsets,
+                    &topic,
+                    partition,
+                    committed_offset(record_offset, value),
+                );
+            }
             GroupRecord::OffsetCommit {
                 group,
                 topic,
@@ -127,61 +155,18 @@ impl GroupShard {
         }
     }
 
-    fn apply_offset(
-        &mut self,
-        record_offset: i64,
-        group_id: &str,
-        topic: &str,
-        partition: i32,
-        value: OffsetCommitValue,
-        now: Now,
-    ) {
-        if !self.groups.contains_key(group_id) {
-            let group_id = GroupId::from(group_id);
-            let group = Group::new(group_id.clone(), now.wall_ms);
-            self.groups.insert(group_id, group);
-        }
-        let Some(group) = self.groups.get_mut(group_id) else {
-            return;
-        };
-        let partitions = match group.offsets.get_mut(topic) {
-            Some(partitions) => partitions,
-            None => group.offsets.entry(Arc::from(topic)).or_default(),
-        };
-        let is_outdated = |committed: &CommittedOffset| committed.record_offset > record_offset;
-        if partitions.get(&partition).is_some_and(is_outdated) {
-            // A transaction was committed that wrote its offset before this one was written.
-            return;
-        }
-        partitions.insert(
-            partition,
-            CommittedOffset {
-                offset: value.offset,
-                leader_epoch: value.leader_epoch,
-                metadata: value.metadata.into(),
-                commit_timestamp_ms: value.commit_timestamp_ms,
-                expire_timestamp_ms: value.expire_timestamp_ms,
-                topic_id: value.topic_id,
-                record_offset,
-            },
-        );
+    /// An offset of an unknown group makes a simple group.
+    fn group_or_simple(&mut self, group_id: &str, now: Now) -> &mut Group {
+        let known = self.groups.get(group_id).map(|group| group.id.clone());
+        let entry = self.groups.entry(known.unwrap_or_else(|| group_id.into()));
+        entry.or_insert_with_key(|group_id| Group::new(group_id.clone(), now.wall_ms))
     }
 
     fn apply_offset_tombstone(&mut self, group_id: &str, topic: &str, partition: i32) {
-        if let Some(group) = self.groups.get_mut(group_id)
-            && let Some(partitions) = group.offsets.get_mut(topic)
-        {
-            partitions.remove(&partition);
-            if partitions.is_empty() {
-                group.offsets.remove(topic);
-            }
+        if let Some(group) = self.groups.get_mut(group_id) {
+            remove(&mut group.offsets, topic, partition);
         }
-        for records in self.open_transactions.by_producer.values_mut() {
-            records.retain(|(_, record)| {
-                !matches!(record, GroupRecord::OffsetCommit { group, topic: t, partition: p, .. }
-                    if group == group_id && t == topic && *p == partition)
-            });
-        }
+        self.pending.remove(group_id, topic, partition);
     }
 
     /// A group with members is Stable: it is written when its assignment is.
@@ -244,5 +229,17 @@ impl GroupShard {
             simple.offsets = group.offsets;
             self.groups.insert(simple.id.clone(), simple);
         }
+    }
+}
+
+fn committed_offset(record_offset: i64, value: OffsetCommitValue) -> CommittedOffset {
+    CommittedOffset {
+        offset: value.offset,
+        leader_epoch: value.leader_epoch,
+        metadata: value.metadata.into(),
+        commit_timestamp_ms: value.commit_timestamp_ms,
+        expire_timestamp_ms: value.expire_timestamp_ms,
+        topic_id: value.topic_id,
+        record_offset,
     }
 }

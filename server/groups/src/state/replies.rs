@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+pub use highwater_coordinator::ReplyToken;
 use kafka_protocol::ResponseError;
 
 use crate::ids::MemberId;
-
-/// The caller's name for a request that is answered through [`Effects`](super::Effects).
-pub type ReplyToken = u64;
 
 /// An answer to a parked request.
 #[derive(Clone, Debug, PartialEq, Eq)]

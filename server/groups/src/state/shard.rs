@@ -1,6 +1,6 @@
 //! [`GroupShard`]: routes timers and results of appends to the groups.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use highwater_config::settings::GroupConfig;
@@ -8,26 +8,11 @@ use kafka_protocol::ResponseError;
 
 use super::effects::{AfterAppend, Effects, Step};
 use super::group::Group;
-use super::replies::GroupReply;
+use super::pending::PendingOffsets;
+use super::replies::{GroupReply, ReplyToken};
 use super::timers::{Now, TimerKey, TimerQueue};
 use crate::ids::GroupId;
 use crate::records::GroupRecord;
-
-/// Offsets that were committed in transactions which have not ended.
-#[derive(Debug, Default)]
-pub(super) struct OpenTransactions {
-    pub(super) by_producer: BTreeMap<i64, Vec<(i64, GroupRecord)>>,
-}
-
-impl OpenTransactions {
-    /// Whether a transaction has committed offsets for the group.
-    pub(super) fn has_group(&self, group_id: &str) -> bool {
-        let mut records = self.by_producer.values().flatten();
-        records.any(|(_, record)| {
-            matches!(record, GroupRecord::OffsetCommit { group, .. } if group == group_id)
-        })
-    }
-}
 
 /// All groups of one `__consumer_offsets` partition. See [`state`](super).
 #[derive(Debug)]
@@ -35,7 +20,7 @@ pub struct GroupShard {
     pub(super) config: Arc<GroupConfig>,
     pub(super) groups: HashMap<GroupId, Group>,
     pub(super) timers: TimerQueue,
-    pub(super) open_transactions: OpenTransactions,
+    pub(super) pending: PendingOffsets,
 }
 
 impl GroupShard {
@@ -45,7 +30,7 @@ impl GroupShard {
             config,
             groups: HashMap::new(),
             timers: TimerQueue::default(),
-            open_transactions: OpenTransactions::default(),
+            pending: PendingOffsets::default(),
         }
     }
 
@@ -135,14 +120,33 @@ impl GroupShard {
                 debug_assert!(found.is_some(), "a group with members is never removed");
             }
             AfterAppend::Apply { token, records } => {
+                if let Some(token) = token {
+                    self.end_commit(&records, token);
+                }
                 let written =
                     result.map(|base_offset| self.apply_committed(base_offset, records, now));
                 if let Some(token) = token {
                     effects.replies.push((token, GroupReply::Written(written)));
                 }
             }
+            AfterAppend::Transactional {
+                token,
+                batch,
+                records,
+            } => {
+                self.end_commit(&records, token);
+                let written = result
+                    .map(|base_offset| self.apply_transactional(base_offset, batch, records, now));
+                effects.replies.push((token, GroupReply::Written(written)));
+            }
         }
         effects
+    }
+
+    fn end_commit(&mut self, records: &[GroupRecord], token: ReplyToken) {
+        if let Some(GroupRecord::OffsetCommit { group, .. }) = records.first() {
+            self.pending.end_append(group, token);
+        }
     }
 
     /// Answers every parked request with NOT_COORDINATOR: the partition is no longer led here.

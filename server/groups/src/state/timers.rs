@@ -2,16 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{GroupId, MemberId};
+pub use highwater_coordinator::Now;
 
-/// The time of an event, on both clocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Now {
-    /// Milliseconds since 1970, for what is stored.
-    pub wall_ms: i64,
-    /// Milliseconds of a clock that never jumps, for timeouts.
-    pub monotonic_ms: i64,
-}
+use crate::ids::{GroupId, MemberId};
 
 /// When the join phase ends.
 #[derive(Clone, Copy, Debug)]

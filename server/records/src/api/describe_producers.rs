@@ -1,4 +1,4 @@
-//! DescribeProducers: the idempotent and transactional producers that a partition knows (KIP-664).
+//! DescribeProducers: the idempotent and transactional producers that a replica knows (KIP-664).
 
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
@@ -52,7 +52,7 @@ fn producers(
 ) -> Result<Vec<ProducerState>, ResponseError> {
     let partition = partitions::by_name(part, topic, index)?;
     partition
-        .check_leader(None)
+        .check_served(None, false)
         .map_err(|error| error.error_code())?;
     let states = partition.log().active_producers();
     let described = states.into_iter().map(|state| {

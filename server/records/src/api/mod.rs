@@ -6,6 +6,7 @@ pub mod fetch;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+pub mod write_txn_markers;
 
 mod current_leader;
 mod partitions;

@@ -1,7 +1,12 @@
 //! Produce: appends record batches to partitions that this broker leads.
 //!
 //! Stage 1 appends everything, in the order of arrival; with `acks=all` and batches that are not
-//! committed yet, stage 2 waits for them while the connection goes on.
+//! committed yet, stage 2 waits for them while the connection goes on. A transaction's first batch in a
+//! partition is verified before stage 1, and holds back the connection's later requests until then.
+
+mod admission;
+mod refusal;
+mod transactional;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,13 +14,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_host::clock;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::{ClusterImage, topic_name};
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::commit_wait::CommitWait;
-use highwater_replication::runtime::error::PartitionError;
-use highwater_replication::runtime::partition::{Appended, Partition};
+use highwater_replication::runtime::partition::Appended;
 use highwater_replication::state::commit::Acks;
-use highwater_storage::record_batch::{BatchHeader, Compression};
-use highwater_storage::{AppendError, AppendOrigin, RecordError, TopicId};
+use highwater_storage::{AppendOrigin, TopicId};
 use highwater_wire::error_code::ErrorCode;
 use highwater_wire::{CloseReason, DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
@@ -28,25 +31,19 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 
+use self::admission::admit;
+use self::refusal::Refusal;
+use self::transactional::Checks;
 use super::current_leader::{CurrentLeaders, means_another_leader};
-use super::partitions;
 use super::pending::{EntryIndex, settle_each};
 use crate::part::RecordsPart;
 
-/// The first version whose error for a partition outside of a transaction is TRANSACTION_ABORTABLE.
-const TRANSACTION_ABORTABLE_FROM: i16 = 11;
-/// The first version that accepts zstd (KIP-110).
-const ZSTD_FROM: i16 = 7;
 /// The first version whose clients know KAFKA_STORAGE_ERROR; earlier ones look for the leader again.
 const STORAGE_ERROR_FROM: i16 = 4;
-/// The first version that names topics by id.
-const TOPIC_IDS_FROM: i16 = 13;
 /// The first version that reports who leads instead (KIP-951).
 const CURRENT_LEADER_FROM: i16 = 10;
 /// The first version with an error message and the errors of single records (KIP-467).
 const RECORD_ERRORS_FROM: i16 = 8;
-/// The client id with which Kafka's own tools may write to internal topics.
-const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// How far this broker's metadata may be behind that of the broker from which the client learned of a new topic.
 const METADATA_LAG: Duration = Duration::from_millis(100);
 
@@ -65,16 +62,24 @@ pub fn decode_and_handle(
 /// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
     let image = part.controller.publisher().peek();
-    if image.brokers().len() == 1 || has_known_topic(&image, &request) {
-        return produce(part, ctx, request).into();
+    let is_known = image.brokers().len() == 1 || has_known_topic(&image, &request);
+    let is_transactional = transactional::is_transactional(&request);
+    if is_known && !is_transactional {
+        return produce(part, ctx, request, Checks::new()).into();
     }
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     Dispatched::Running(Box::pin(async move {
-        let metadata = part.controller.publisher();
-        let known = metadata.wait_for(|image| has_known_topic(image, &request));
-        // Topics that are still unknown get their error below.
-        let _ = tokio::time::timeout(METADATA_LAG, known).await;
-        produce(&part, &ctx, request)
+        if !is_known {
+            let metadata = part.controller.publisher();
+            let known = metadata.wait_for(|image| has_known_topic(image, &request));
+            // Topics that are still unknown get their error below.
+            let _ = tokio::time::timeout(METADATA_LAG, known).await;
+        }
+        let checks = match is_transactional {
+            true => transactional::verify(&part, &ctx, &request).await,
+            false => Checks::new(),
+        };
+        produce(&part, &ctx, request, checks)
     }))
 }
 
@@ -88,13 +93,18 @@ fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
         })
 }
 
-fn produce(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Reply {
+fn produce(
+    part: &Arc<RecordsPart>,
+    ctx: &RequestContext,
+    request: ProduceRequest,
+    checks: Checks,
+) -> Reply {
     let now_ms = clock::now_ms();
     let acks = Acks::from_wire(request.acks);
     let mut producing = Producing {
         part,
         ctx,
-        request: &request,
+        checks,
         acks,
         now_ms,
         waits: Vec::new(),
@@ -207,82 +217,10 @@ fn name_leaders(part: &RecordsPart, ctx: &RequestContext, response: &mut Produce
     response.node_endpoints = nodes.collect();
 }
 
-/// Why one partition's records are refused, with what the client is sent. As in Apache Kafka there is a text only beside
-/// single records that are at fault.
-struct Refusal {
-    error: ResponseError,
-    message: Option<String>,
-    record_errors: Vec<RecordError>,
-    /// Where the log begins, if it was asked; else -1.
-    log_start_offset: i64,
-}
-
-impl From<ResponseError> for Refusal {
-    fn from(error: ResponseError) -> Self {
-        Self {
-            error,
-            message: None,
-            record_errors: Vec::new(),
-            log_start_offset: -1,
-        }
-    }
-}
-
-impl Refusal {
-    fn of_append(part: &RecordsPart, partition: &Partition, error: PartitionError) -> Self {
-        let topic_partition = partition.topic_partition();
-        tracing::debug!(%topic_partition, %error, "refused a batch");
-        part.refusals
-            .on_partition_error(&error, topic_partition, &"a producer", clock::now_ms());
-        let code = error.error_code();
-        let log_start_offset = if reports_log_start(&error) {
-            partition.log().log_start_offset()
-        } else {
-            -1
-        };
-        let (message, record_errors) = match error {
-            PartitionError::Append(
-                AppendError::InvalidRecord {
-                    message,
-                    record_errors,
-                }
-                | AppendError::InvalidTimestamp {
-                    message,
-                    record_errors,
-                },
-            ) if !record_errors.is_empty() => (Some(message), record_errors),
-            _ => (None, Vec::new()),
-        };
-        Self {
-            error: code,
-            message,
-            record_errors,
-            log_start_offset,
-        }
-    }
-}
-
-/// Whether Apache Kafka reports where the log begins beside this error: not when it has not come to the log, and not for
-/// what it expects to go wrong.
-fn reports_log_start(error: &PartitionError) -> bool {
-    match error {
-        PartitionError::NotEnoughReplicas { .. } => true,
-        PartitionError::Append(error) => !matches!(
-            error,
-            AppendError::NotOneBatch(_)
-                | AppendError::CorruptMessage(_)
-                | AppendError::MessageTooLarge { .. }
-                | AppendError::RecordListTooLarge { .. }
-                | AppendError::Storage(_)
-        ),
-        _ => false,
-    }
-}
-
 struct Producing<'a> {
     part: &'a RecordsPart,
     ctx: &'a RequestContext,
-    request: &'a ProduceRequest,
+    checks: Checks,
     acks: Option<Acks>,
     now_ms: i64,
     waits: Vec<(EntryIndex, CommitWait)>,
@@ -313,7 +251,7 @@ impl Producing<'_> {
         entry_index: EntryIndex,
     ) -> PartitionProduceResponse {
         let response = PartitionProduceResponse::default().with_index(data.index);
-        match self.append(topic, data) {
+        match self.append(topic, data, entry_index) {
             Ok(Appended { info, commit }) => {
                 if let Some(wait) = commit {
                     self.waits.push((entry_index, wait));
@@ -365,54 +303,21 @@ impl Producing<'_> {
     }
 
     fn append(
-        &self,
+        &mut self,
         topic: &TopicProduceData,
         data: &PartitionProduceData,
+        entry_index: EntryIndex,
     ) -> Result<Appended, Refusal> {
+        let check = self
+            .checks
+            .remove(&entry_index)
+            .transpose()?
+            .unwrap_or_default();
         let acks = self.acks.ok_or(ResponseError::InvalidRequiredAcks)?;
-        let partition = self.find(topic, data.index)?;
-        let records = data
-            .records
-            .as_ref()
-            .filter(|records| !records.is_empty())
-            .ok_or(ResponseError::InvalidRecord)?;
-        if let Ok(header) = BatchHeader::parse(records) {
-            self.check_header(&header)?;
-        }
+        let (partition, records) = admit(self.part, self.ctx, topic, data)?;
+        let origin = AppendOrigin::Client;
         partition
-            .append_as_leader(records, acks, AppendOrigin::Client, self.now_ms)
+            .append_transactional(None, records, acks, origin, check, self.now_ms)
             .map_err(|error| Refusal::of_append(self.part, &partition, error))
-    }
-
-    fn find(&self, topic: &TopicProduceData, index: i32) -> Result<Arc<Partition>, Refusal> {
-        let partition = if self.ctx.api_version >= TOPIC_IDS_FROM {
-            partitions::by_id(self.part, topic.topic_id, index)?
-        } else {
-            partitions::by_name(self.part, &topic.name, index)?
-        };
-        let internal = topic_name::is_internal(&partition.topic_partition().topic);
-        if internal && self.ctx.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
-            return Err(ResponseError::InvalidTopicException.into());
-        }
-        Ok(partition)
-    }
-
-    /// What depends on the request's version, and transactions, which this broker does not
-    /// coordinate: no transactional batch belongs to a running transaction.
-    fn check_header(&self, header: &BatchHeader) -> Result<(), Refusal> {
-        if header.is_transactional() {
-            return Err(match &self.request.transactional_id {
-                None => ResponseError::TransactionalIdAuthorizationFailed.into(),
-                Some(_) if self.ctx.api_version >= TRANSACTION_ABORTABLE_FROM => {
-                    ResponseError::TransactionAbortable.into()
-                }
-                Some(_) => ResponseError::InvalidTxnState.into(),
-            });
-        }
-        if self.ctx.api_version < ZSTD_FROM && header.compression().ok() == Some(Compression::Zstd)
-        {
-            return Err(ResponseError::UnsupportedCompressionType.into());
-        }
-        Ok(())
     }
 }

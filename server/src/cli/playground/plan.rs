@@ -139,6 +139,7 @@ impl Plan {
             ("offsets.topic.replication.factor", "3".to_owned()),
             ("offsets.topic.num.partitions", "3".to_owned()),
             ("transaction.state.log.replication.factor", "3".to_owned()),
+            ("transaction.state.log.num.partitions", "3".to_owned()),
         ])
     }
 

@@ -24,6 +24,12 @@ pub(super) async fn run(
 ) -> Result<(), ToolError> {
     let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(ToolError::failed)?;
     let properties = arguments.properties()?;
+    if properties.get("transactional.id").is_some() {
+        // Kafka's tool fails at the first record.
+        return ToolError::refuse(
+            "The producer property transactional.id is not supported: this tool never commits.",
+        );
+    }
     for text in arguments.deprecations() {
         writeln!(out, "{text}")?;
     }

@@ -1,9 +1,11 @@
 //! What `producer-perf-test` can be asked.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use highwater_cluster_client::admin::ClientProperties;
+use highwater_storage::TopicId;
 
 use crate::error::ToolError;
 use crate::properties::client_properties;
@@ -88,11 +90,11 @@ pub struct ProducerPerfTestArguments {
     #[arg(long)]
     print_metrics: bool,
 
-    /// Not supported: there are no transactions
+    /// Produce in transactions with this id; overrides the property transactional.id
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
 
-    /// Not supported: there are no transactions
+    /// Produce in transactions, and commit each after so long [default with a transactional id: 3000]
     #[arg(long, value_name = "MS")]
     transaction_duration_ms: Option<u64>,
 }
@@ -111,6 +113,8 @@ pub(super) struct Plan {
     pub(super) properties: ClientProperties,
     pub(super) servers: String,
     pub(super) keys: KeyDistribution,
+    /// `None` without transactions.
+    pub(super) transaction_duration: Option<Duration>,
 }
 
 impl ProducerPerfTestArguments {
@@ -134,10 +138,8 @@ impl ProducerPerfTestArguments {
                 "--print-metrics is not supported: the metrics are those of Kafka's Java client.",
             );
         }
-        if self.transactional_id.is_some() || self.transaction_duration_ms.is_some() {
-            return ToolError::refuse(
-                "Transactions are not supported: leave --transactional-id and --transaction-duration-ms out.",
-            );
+        if self.transaction_duration_ms == Some(0) {
+            return ToolError::refuse("--transaction-duration-ms should be greater than zero.");
         }
         if self.num_records == 0 {
             return ToolError::refuse("--num-records should be greater than zero.");
@@ -159,7 +161,7 @@ impl ProducerPerfTestArguments {
             .as_ref()
             .or(self.producer_config.as_ref());
         let options = self.command_property.iter().chain(&self.producer_props);
-        let properties = client_properties(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
         let servers = self.bootstrap_server.clone();
         let servers = servers.or_else(|| properties.get("bootstrap.servers").map(str::to_owned));
         let Some(servers) = servers else {
@@ -169,10 +171,31 @@ impl ProducerPerfTestArguments {
             );
         };
         Ok(Plan {
+            transaction_duration: self.set_up_transactions(&mut properties),
             properties,
             servers,
             keys: self.keys()?,
         })
+    }
+
+    /// An id or a duration turns transactions on; the other has a default. Returns the duration.
+    fn set_up_transactions(&self, properties: &mut ClientProperties) -> Option<Duration> {
+        const ID: &str = "transactional.id";
+        match (
+            &self.transactional_id,
+            properties.get(ID),
+            self.transaction_duration_ms,
+        ) {
+            (Some(id), ..) => properties.set(ID, id),
+            (None, Some(_), _) => {}
+            (None, None, Some(_)) => {
+                properties.set(ID, &format!("performance-producer-{}", TopicId::random()))
+            }
+            (None, None, None) => return None,
+        }
+        Some(Duration::from_millis(
+            self.transaction_duration_ms.unwrap_or(3000),
+        ))
     }
 
     fn keys(&self) -> Result<KeyDistribution, ToolError> {
@@ -246,8 +269,8 @@ mod tests {
                 "print-metrics",
             ),
             (
-                "--record-size 5 --bootstrap-server a:1 --transactional-id x",
-                "Transactions",
+                "--record-size 5 --bootstrap-server a:1 --transaction-duration-ms 0",
+                "transaction-duration-ms",
             ),
             (
                 "--record-size 5 --bootstrap-server a:1 --warmup-records 10",
@@ -264,6 +287,30 @@ mod tests {
         ] {
             let error = plan(line).expect_err(line);
             assert!(error.contains(text), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn an_id_or_a_duration_turns_transactions_on() {
+        for (options, id, ms) in [
+            ("--command-property transactional.id=a", "a", 3000),
+            (
+                "--command-property transactional.id=a --transactional-id b",
+                "b",
+                3000,
+            ),
+            ("--transaction-duration-ms 7", "performance-producer-", 7),
+        ] {
+            let found =
+                plan(&format!("--record-size 5 --bootstrap-server a:1 {options}")).expect(options);
+            assert!(
+                found
+                    .properties
+                    .get("transactional.id")
+                    .expect(options)
+                    .starts_with(id)
+            );
+            assert_eq!(found.transaction_duration, Some(Duration::from_millis(ms)));
         }
     }
 }

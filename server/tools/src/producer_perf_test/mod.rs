@@ -42,6 +42,7 @@ pub(super) async fn run(
     let began = Instant::now();
     let mut stats = Stats::new(arguments.num_records, interval, false, began);
     let mut steady: Option<(Instant, Stats)> = None;
+    let mut transaction_began = None;
     for number in 0..arguments.num_records {
         let now = Instant::now();
         if warmup > 0 && number == warmup {
@@ -56,11 +57,20 @@ pub(super) async fn run(
             timestamp: now_ms(),
         };
         producer.send(record).await?;
+        if let Some(duration) = plan.transaction_duration
+            && now - *transaction_began.get_or_insert(now) >= duration
+        {
+            producer.commit_transaction().await?;
+            transaction_began = None;
+        }
         note(&mut producer, &mut stats, &mut steady, out)?;
         if let Some(rest) = pause(number + 1, began.elapsed(), arguments.throughput) {
             producer.work_until(Instant::now() + rest).await?;
             note(&mut producer, &mut stats, &mut steady, out)?;
         }
+    }
+    if transaction_began.is_some() {
+        producer.commit_transaction().await?;
     }
     producer.flush().await?;
     note(&mut producer, &mut stats, &mut steady, out)?;

@@ -106,6 +106,16 @@ function groupRow(row) {
     cell('Partitions', h('div', null, worst, more > 0 ? h('div', {class: 'small quiet'}, `and ${more} more`) : null), 'wide'));
 }
 
+function transactionRow(row) {
+  const more = row.partition_count - row.partitions.length;
+  return h('tr', null,
+    rowHead(row.id),
+    cell('State', badge('', '', row.state)),
+    cell('Producer', h('span', {class: 'number'}, `${row.producer_id}, epoch ${row.producer_epoch}`)),
+    cell('Open for', h('span', {class: 'number'}, `${numberText(row.open_seconds)} s of ${numberText(row.timeout_ms / 1000)}`)),
+    cell('Partitions', h('div', {class: 'small'}, row.partitions.join(', '), more > 0 ? ` and ${more} more` : null), 'wide'));
+}
+
 function table(rows, prefix, id, make) {
   const entries = rowsOf(rows, prefix);
   keyed(byId(id), entries, make);
@@ -123,6 +133,7 @@ function draw(rows) {
   table(rows, 'partition/', 'partitions', partitionRow);
   table(rows, 'topic/', 'topics', topicRow);
   table(rows, 'group/', 'groups', groupRow);
+  table(rows, 'transaction/', 'transactions', transactionRow);
   keyed(byId('tiles'), tiles(cluster, brokers).map((element, at) => [at, element.outerHTML]),
     (_, at) => tiles(cluster, brokers)[at]);
   say(byId('alarm'), `${cluster.under_replicated} partitions are under-replicated, ${cluster.offline} have no leader.`);

@@ -15,6 +15,8 @@ use super::*;
 use crate::decode::{DecodeError, decode};
 use crate::request_shape::schema::RequestShape;
 use crate::topic_id_requests::{OffsetCommit, OffsetFetch, TOPIC_IDS};
+use crate::txn_offset_commit::TxnOffsetCommit;
+use crate::write_txn_markers::WriteTxnMarkers;
 
 /// A request with one element in every array, and where its counts are.
 #[derive(Default)]
@@ -140,6 +142,8 @@ impl Served {
         match self.key {
             ApiKey::OffsetCommit => decode::<OffsetCommit>(self.version, body).map(drop),
             ApiKey::OffsetFetch => decode::<OffsetFetch>(self.version, body).map(drop),
+            ApiKey::TxnOffsetCommit => decode::<TxnOffsetCommit>(self.version, body).map(drop),
+            ApiKey::WriteTxnMarkers => decode::<WriteTxnMarkers>(self.version, body).map(drop),
             key => {
                 let mut body = checked(key as i16, self.version, body)?;
                 let decoded = RequestKind::decode(key, &mut body, self.version);
@@ -153,11 +157,15 @@ impl Served {
 
 /// All that a broker can serve: [`requests`], and the versions with decoders of our own.
 fn served() -> impl Iterator<Item = Served> {
-    let own = requests()
-        .filter(|(_, key, version)| {
-            matches!(key, ApiKey::OffsetCommit | ApiKey::OffsetFetch) && version + 1 == TOPIC_IDS
-        })
-        .map(|(shape, key, _)| (shape, key, TOPIC_IDS));
+    let own = requests().filter_map(|(shape, key, version)| {
+        let own = match key {
+            ApiKey::OffsetCommit | ApiKey::OffsetFetch => TOPIC_IDS,
+            ApiKey::TxnOffsetCommit => TxnOffsetCommit::VERSIONS.max,
+            ApiKey::WriteTxnMarkers => WriteTxnMarkers::VERSIONS.max,
+            _ => return None,
+        };
+        (version + 1 == own).then_some((shape, key, own))
+    });
     requests().chain(own).map(|(shape, key, version)| Served {
         shape,
         key,

@@ -18,6 +18,7 @@ mod reserved_space;
 mod retention;
 mod slow_disk;
 mod synced_names;
+mod transactions;
 mod upkeep;
 mod verbs;
 

@@ -11,7 +11,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
 
-use super::group_answer::{code, owned, reply};
+use crate::api::coordinator_answer::{code, owned, reply};
 
 type GroupResult = Result<(), ResponseError>;
 

@@ -9,7 +9,7 @@ use kafka_protocol::messages::describe_groups_response::{DescribedGroup, Describ
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 use kafka_protocol::protocol::StrBytes;
 
-use super::group_answer::{code, text, text_option};
+use crate::api::coordinator_answer::{code, text, text_option};
 
 /// From this version on the operations that the client may do are reported on request (KIP-430).
 const AUTHORIZED_OPERATIONS: i16 = 3;

@@ -1,4 +1,4 @@
-//! FindCoordinator (key 10): which broker serves a group.
+//! FindCoordinator (key 10): which broker serves a group or a transactional id.
 
 use std::sync::Arc;
 
@@ -6,44 +6,47 @@ use futures_util::future::FutureExt;
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_records::advertised::Node;
+use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
+use highwater_transactions::coordinator_of;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::group_answer::code;
 use crate::api::cluster_nodes::nodes;
+use crate::api::coordinator_answer::code;
 use crate::node::GroupsPart;
 
 /// From this version on a request asks for any number of keys (KIP-699).
 const BATCH: i16 = 4;
 /// From this version on an error may have a text.
 const ERROR_MESSAGE: i16 = 1;
-/// The key type of groups; those of transactions and share groups (2) have no coordinator here.
+/// The key type of groups; that of share groups (2) has no coordinator here.
 const GROUP: i8 = 0;
 /// The key type of transactional ids.
 const TRANSACTION: i8 = 1;
 
-/// Finds the coordinator of groups. The first question has `__consumer_offsets` made, and is answered when it is there.
+/// Finds coordinators. The first question has their internal topic made, and is answered when it is there.
 pub(super) fn handle(
     part: &Arc<GroupsPart>,
     ctx: &RequestContext,
     request: FindCoordinatorRequest,
 ) -> Reply {
-    let asks_for_group = request.key_type == GROUP
-        && (ctx.api_version < BATCH || !request.coordinator_keys.is_empty());
-    if !asks_for_group || part.controller.image().topic(OFFSETS_TOPIC).is_some() {
+    let topic = match request.key_type {
+        GROUP => OFFSETS_TOPIC,
+        TRANSACTION => TRANSACTION_STATE_TOPIC,
+        _ => return respond(part, ctx, request).into(),
+    };
+    let has_keys = ctx.api_version < BATCH || !request.coordinator_keys.is_empty();
+    if !has_keys || part.controller.image().topic(topic).is_some() {
         return respond(part, ctx, request).into();
     }
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     let made = async move {
-        let made = part
-            .stop
-            .until_set(part.auto_topics.ensure(OFFSETS_TOPIC))
-            .await;
+        let made = part.stop.until_set(part.auto_topics.ensure(topic)).await;
         if let Some(Err(error)) = made {
-            tracing::warn!(topic = OFFSETS_TOPIC, %error, "internal topic cannot be made");
+            tracing::warn!(topic, %error, "internal topic cannot be made");
         }
         respond(&part, &ctx, request)
     };
@@ -98,7 +101,6 @@ fn single(ctx: &RequestContext, found: Result<Node, ResponseError>) -> FindCoord
 fn message(error: ResponseError) -> StrBytes {
     StrBytes::from_static_str(match error {
         ResponseError::InvalidRequest => "no coordinator is served for this type of key",
-        ResponseError::TransactionalIdAuthorizationFailed => "transactions are not served",
         _ => "the coordinator is not available yet",
     })
 }
@@ -109,18 +111,15 @@ fn find(
     key_type: i8,
     key: &str,
 ) -> Result<Node, ResponseError> {
-    match key_type {
-        GROUP => {}
-        // As InitProducerId answers. librdkafka gives up at this error and asks again and again at any other.
-        TRANSACTION => return Err(ResponseError::TransactionalIdAuthorizationFailed),
-        _ => return Err(ResponseError::InvalidRequest),
-    }
     let image = part.controller.image();
-    let partition = part.groups.partition_for(key);
-    let leader = image
-        .partition(OFFSETS_TOPIC, partition)
-        .and_then(|partition| partition.leader)
-        .ok_or(ResponseError::CoordinatorNotAvailable)?;
+    let leader = match key_type {
+        GROUP => image
+            .partition(OFFSETS_TOPIC, part.groups.partition_for(key))
+            .and_then(|partition| partition.leader),
+        TRANSACTION => coordinator_of(&image, key),
+        _ => return Err(ResponseError::InvalidRequest),
+    };
+    let leader = leader.ok_or(ResponseError::CoordinatorNotAvailable)?;
     nodes(&part.controller, ctx, &image, false)
         .into_iter()
         .find(|node| node.id.0 == leader.0)

@@ -5,7 +5,7 @@ use highwater_network::RequestContext;
 use highwater_wire::Reply;
 use kafka_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 
-use super::group_answer::code;
+use crate::api::coordinator_answer::code;
 
 /// Restarts the member's session timeout.
 pub(super) fn handle(

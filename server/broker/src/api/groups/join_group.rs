@@ -11,7 +11,7 @@ use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::group_answer::{code, owned, owned_option, reply, text, text_option};
+use crate::api::coordinator_answer::{code, owned, owned_option, reply, text, text_option};
 
 /// From this version on a new dynamic member is first sent its id (KIP-394).
 const REQUIRES_KNOWN_MEMBER_ID: i16 = 4;

@@ -9,7 +9,7 @@ use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
-use super::group_answer::{code, owned, owned_option};
+use crate::api::coordinator_answer::{code, owned, owned_option};
 
 /// From this version on a request names any number of members (KIP-345).
 const BATCH: i16 = 3;

@@ -7,7 +7,7 @@ use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::group_answer::{code, text};
+use crate::api::coordinator_answer::{code, text};
 
 /// From this version on a group's state is reported (KIP-518).
 const STATES: i16 = 4;

@@ -1,9 +1,9 @@
 //! Consumer groups and their offsets.
 
+mod commit_results;
 mod delete_groups;
 mod describe_groups;
 mod find_coordinator;
-mod group_answer;
 mod heartbeat;
 mod join_group;
 mod leave_group;
@@ -12,8 +12,10 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod sync_group;
+mod txn_offset_commit;
 
 use highwater_wire::topic_id_requests;
+use highwater_wire::txn_offset_commit::TxnOffsetCommit;
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
@@ -29,6 +31,7 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync SyncGroup(SyncGroupRequest) => sync_group::handle;
         sync DescribeGroups(DescribeGroupsRequest) => describe_groups::handle;
         sync ListGroups(ListGroupsRequest) => list_groups::handle;
+        async TxnOffsetCommit(TxnOffsetCommit) => txn_offset_commit::handle;
         sync DeleteGroups(DeleteGroupsRequest) => delete_groups::handle;
         sync OffsetDelete(OffsetDeleteRequest) => offset_delete::handle;
     }

@@ -12,7 +12,7 @@ use kafka_protocol::messages::offset_delete_response::{
 };
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse, TopicName};
 
-use super::group_answer::{code, owned, reply, text};
+use crate::api::coordinator_answer::{code, owned, reply, text};
 use crate::node::GroupsPart;
 
 /// Deletes committed offsets. Partitions that do not exist are refused one by one.

@@ -1,5 +1,7 @@
 //! OffsetFetch (key 9): how far groups have come.
 
+use std::collections::BTreeSet;
+
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterImage;
@@ -17,7 +19,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::{GroupId, OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use super::group_answer::{code, text};
+use crate::api::coordinator_answer::{code, text};
 use crate::node::GroupsPart;
 
 /// From this version on a request asks for any number of groups (KIP-709).
@@ -26,6 +28,33 @@ const BATCH: i16 = 8;
 const ALL_TOPICS: i16 = 2;
 /// What is reported of a partition without a committed offset.
 const NO_OFFSET: i64 = -1;
+
+/// The offsets of one group.
+#[derive(Clone, Copy)]
+struct Offsets<'a> {
+    committed: Option<&'a TopicOffsets>,
+    /// Partitions with an offset in an open transaction, if the client wants to wait for these (KIP-447).
+    unstable: Option<&'a BTreeSet<(&'a str, i32)>>,
+}
+
+impl Offsets<'_> {
+    fn response(
+        self,
+        ctx: &RequestContext,
+        topic: &str,
+        partition: i32,
+        committed: Option<&CommittedOffset>,
+    ) -> OffsetFetchResponsePartitions {
+        if self
+            .unstable
+            .is_some_and(|unstable| unstable.contains(&(topic, partition)))
+        {
+            let error = code(ctx, Some(ResponseError::UnstableOffsetCommit));
+            return partition_response(partition, None).with_error_code(error);
+        }
+        partition_response(partition, committed)
+    }
+}
 
 /// Looks up committed offsets: of the partitions asked for, or of all that there are.
 pub(super) fn handle(
@@ -39,7 +68,7 @@ pub(super) fn handle(
             let OffsetFetchRequestGroup {
                 group_id, topics, ..
             } = group;
-            fetch(part, ctx, &image, group_id, topics)
+            fetch(part, ctx, &image, group_id, topics, request.require_stable)
         });
         let response = OffsetFetchResponse::default().with_groups(groups.collect());
         return ctx.encode(&response).into();
@@ -56,7 +85,14 @@ pub(super) fn handle(
         topics.collect::<Vec<_>>()
     });
     let asked = topics.clone().unwrap_or_default();
-    let group = fetch(part, ctx, &image, request.group_id, topics);
+    let group = fetch(
+        part,
+        ctx,
+        &image,
+        request.group_id,
+        topics,
+        request.require_stable,
+    );
     ctx.encode(&single_group(ctx, group, &asked)).into()
 }
 
@@ -108,8 +144,9 @@ fn fetch(
     image: &ClusterImage,
     group_id: GroupId,
     topics: Option<Vec<OffsetFetchRequestTopics>>,
+    require_stable: bool,
 ) -> OffsetFetchResponseGroup {
-    let looked_up = part.groups.with_offsets(&group_id, |offsets| match topics {
+    let look = |offsets: Offsets<'_>| match topics {
         Some(topics) if ctx.api_version >= TOPIC_IDS => {
             partitions_by_id(ctx, image, offsets, topics)
         }
@@ -117,12 +154,21 @@ fn fetch(
             .into_iter()
             .map(|topic| {
                 let TopicName(name) = &topic.name;
-                let response = some_partitions(image, offsets, name, &topic.partition_indexes);
+                let response = some_partitions(ctx, image, offsets, name, &topic.partition_indexes);
                 response.with_name(topic.name)
             })
             .collect(),
         None => all_partitions(ctx, image, offsets),
-    });
+    };
+    let looked_up = part
+        .groups
+        .with_offsets_and_unstable(&group_id, |committed, unstable| {
+            let unstable = require_stable.then_some(unstable);
+            look(Offsets {
+                committed,
+                unstable,
+            })
+        });
     let response = OffsetFetchResponseGroup::default().with_group_id(group_id);
     match looked_up {
         Ok(topics) => response.with_topics(topics),
@@ -134,7 +180,7 @@ fn fetch(
 fn partitions_by_id(
     ctx: &RequestContext,
     image: &ClusterImage,
-    offsets: Option<&TopicOffsets>,
+    offsets: Offsets<'_>,
     topics: Vec<OffsetFetchRequestTopics>,
 ) -> Vec<OffsetFetchResponseTopics> {
     let mut known = Vec::new();
@@ -142,7 +188,7 @@ fn partitions_by_id(
     for topic in topics {
         let indexes = &topic.partition_indexes;
         if let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) {
-            let response = some_partitions(image, offsets, &found.name, indexes);
+            let response = some_partitions(ctx, image, offsets, &found.name, indexes);
             known.push(response.with_topic_id(topic.topic_id));
         } else {
             let partitions = indexes.iter().map(|partition| {
@@ -159,16 +205,17 @@ fn partitions_by_id(
 }
 
 fn some_partitions(
+    ctx: &RequestContext,
     image: &ClusterImage,
-    offsets: Option<&TopicOffsets>,
+    offsets: Offsets<'_>,
     topic: &str,
     indexes: &[i32],
 ) -> OffsetFetchResponseTopics {
-    let committed = offsets.and_then(|offsets| offsets.get(topic));
+    let committed = offsets.committed.and_then(|offsets| offsets.get(topic));
     let partitions = indexes.iter().map(|partition| {
         let committed = committed.and_then(|partitions| partitions.get(partition));
         let committed = committed.filter(|committed| is_current(image, topic, committed));
-        partition_response(*partition, committed)
+        offsets.response(ctx, topic, *partition, committed)
     });
     OffsetFetchResponseTopics::default().with_partitions(partitions.collect())
 }
@@ -177,17 +224,20 @@ fn some_partitions(
 fn all_partitions(
     ctx: &RequestContext,
     image: &ClusterImage,
-    offsets: Option<&TopicOffsets>,
+    offsets: Offsets<'_>,
 ) -> Vec<OffsetFetchResponseTopics> {
     let by_id = ctx.api_version >= TOPIC_IDS;
     let topics = offsets
+        .committed
         .into_iter()
         .flatten()
         .filter_map(|(name, partitions)| {
             let current = partitions
                 .iter()
                 .filter(|(_, committed)| is_current(image, name, committed))
-                .map(|(partition, committed)| partition_response(*partition, Some(committed)));
+                .map(|(partition, committed)| {
+                    offsets.response(ctx, name, *partition, Some(committed))
+                });
             let response = OffsetFetchResponseTopics::default().with_partitions(current.collect());
             if by_id {
                 Some(response.with_topic_id(image.topic(name)?.id.0))

@@ -8,7 +8,7 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
-use super::group_answer::{code, owned, owned_option, reply, text_option};
+use crate::api::coordinator_answer::{code, owned, owned_option, reply, text_option};
 
 /// From this version on a member must name the protocol that it was sent (KIP-559).
 const NAMES_PROTOCOL: i16 = 5;

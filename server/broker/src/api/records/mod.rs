@@ -1,10 +1,10 @@
 //! Records: writing and reading them, the offsets of a log, and producers.
 
-mod init_producer_id;
-
 use highwater_records::api::{
     delete_records, describe_producers, fetch, list_offsets, offset_for_leader_epoch, produce,
+    write_txn_markers,
 };
+use highwater_wire::write_txn_markers::WriteTxnMarkers;
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
@@ -17,6 +17,6 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) => offset_for_leader_epoch::handle;
         async DeleteRecords(DeleteRecordsRequest) => delete_records::handle;
         sync DescribeProducers(DescribeProducersRequest) => describe_producers::handle;
-        async InitProducerId(InitProducerIdRequest) => init_producer_id::handle;
+        sync WriteTxnMarkers(WriteTxnMarkers) => write_txn_markers::handle;
     }
 };

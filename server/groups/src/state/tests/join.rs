@@ -24,10 +24,10 @@ fn a_lone_member_leads_generation_one() {
 fn a_new_group_is_written_empty_as_kafka_does() {
     let mut h = Harness::without_delay();
     h.join(newcomer("g", "a"));
-    let GroupRecord::GroupMetadata {
+    let ReplayedRecord::Plain(GroupRecord::GroupMetadata {
         group,
         value: Some(value),
-    } = &h.log[0]
+    }) = &h.log[0]
     else {
         panic!("{:?}", h.log);
     };

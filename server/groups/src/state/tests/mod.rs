@@ -15,8 +15,10 @@ mod expiry;
 mod join;
 mod model;
 mod offsets;
+mod oracle;
 mod static_members;
 mod sync;
+mod transactions;
 
 /// Every rule below is tested with this session and rebalance timeout unless it says otherwise.
 const SESSION_MS: i32 = 10_000;
@@ -65,11 +67,19 @@ fn newcomer(group: &str, new_member_id: &str) -> JoinRequest {
     }
 }
 
+fn read_back(record: &GroupRecord) -> GroupRecord {
+    let value = record.value().unwrap();
+    let read = GroupRecord::decode(&record.key().unwrap(), value.as_deref());
+    let read = read.unwrap().unwrap();
+    assert_eq!(read, *record, "a record is read as it was written");
+    read
+}
+
 struct Harness {
     config: Arc<GroupConfig>,
     shard: GroupShard,
     now: Now,
-    log: Vec<GroupRecord>,
+    log: Vec<ReplayedRecord>,
     replies: BTreeMap<ReplyToken, GroupReply>,
     outstanding: BTreeSet<ReplyToken>,
     next_token: ReplyToken,
@@ -132,7 +142,13 @@ impl Harness {
                     Some(error) => Err(error),
                     None => {
                         let base_offset = self.log.len() as i64;
-                        self.log.extend(append.records);
+                        let records = append.records.iter().map(read_back);
+                        self.log.extend(match append.then {
+                            AfterAppend::Transactional { batch, .. } => {
+                                batch.replayed(records.collect())
+                            }
+                            _ => records.map(ReplayedRecord::Plain).collect(),
+                        });
                         Ok(base_offset)
                     }
                 };
@@ -188,14 +204,25 @@ impl Harness {
         self.run_effects(effects);
     }
 
+    /// As a restart, but what was not committed is lost.
+    fn fail_over(&mut self) {
+        for (base_offset, then) in self.uncommitted.drain(..) {
+            self.log.truncate(base_offset as usize);
+            if let AfterAppend::Apply {
+                token: Some(token), ..
+            }
+            | AfterAppend::Transactional { token, .. } = then
+            {
+                self.outstanding.remove(&token);
+            }
+        }
+        self.restart();
+    }
+
     fn replayed(&self) -> GroupShard {
         let mut shard = GroupShard::new(self.config.clone());
         for (offset, record) in (0..).zip(&self.log) {
-            let value = record.value().unwrap();
-            let read = GroupRecord::decode(&record.key().unwrap(), value.as_deref());
-            let read = read.unwrap().unwrap();
-            assert_eq!(read, *record, "a record is read as it was written");
-            shard.replay(offset, ReplayedRecord::Plain(read), self.now);
+            shard.replay(offset, record.clone(), self.now);
         }
         shard
     }

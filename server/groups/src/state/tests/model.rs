@@ -39,6 +39,16 @@ enum Op {
         offset: i64,
         retention_ms: Option<i64>,
     },
+    CommitInTransaction {
+        producer_id: i64,
+        group: u8,
+        partition: i32,
+        offset: i64,
+    },
+    Marker {
+        producer_id: i64,
+        is_commit: bool,
+    },
     DeleteOffsets {
         group: u8,
         partition: i32,
@@ -54,6 +64,8 @@ enum Op {
     HoldCommits,
     Commits,
     Restart,
+    /// The next leader lacks what was not committed.
+    FailOver,
 }
 
 fn op() -> impl Strategy<Value = Op> {
@@ -80,6 +92,11 @@ fn op() -> impl Strategy<Value = Op> {
         1 => Just(Op::HoldCommits),
         2 => Just(Op::Commits),
         2 => Just(Op::Restart),
+        1 => Just(Op::FailOver),
+        5 => (0..3_i64, group(), 0..3, 0..100_i64).prop_map(
+            |(producer_id, group, partition, offset)| Op::CommitInTransaction { producer_id, group, partition, offset }
+        ),
+        4 => (0..3_i64, any::<bool>()).prop_map(|(producer_id, is_commit)| Op::Marker { producer_id, is_commit }),
     ]
 }
 
@@ -192,6 +209,26 @@ impl Model {
                     ..commit(&Self::group_name(group), "", -1, offset)
                 });
             }
+            Op::CommitInTransaction {
+                producer_id,
+                group,
+                partition,
+                offset,
+            } => {
+                let request = CommitRequest {
+                    offsets: ["t", "u"]
+                        .map(|topic| to_commit(topic, partition, offset))
+                        .into(),
+                    ..commit(&Self::group_name(group), "", -1, offset)
+                };
+                self.h.commit_in(producer_id, &request).unwrap();
+            }
+            Op::Marker {
+                producer_id,
+                is_commit,
+            } => {
+                self.h.end(producer_id, is_commit);
+            }
             Op::DeleteOffsets { group, partition } => {
                 let token = self.h.token();
                 let partitions = [(Arc::from("t"), partition)];
@@ -221,6 +258,7 @@ impl Model {
                 self.h.holds_commits = false;
                 self.h.commit();
             }
+            Op::FailOver => self.h.fail_over(),
             Op::Restart => {
                 self.h.holds_commits = false;
                 self.h.commit();
@@ -242,6 +280,8 @@ impl Model {
                 .collect()
         };
         assert_eq!(offsets(&self.h.shard), offsets(&replayed));
+        assert_eq!(self.h.shard.pending, replayed.pending);
+        oracle::assert_offsets_match_log(&self.h);
         for live in self.h.shard.groups() {
             live.assert_consistent(&self.h);
             let Some(stored) = replayed.group(live.id()) else {

@@ -75,7 +75,7 @@ pub(super) fn format(
         "--add-scram is not supported: only PLAINTEXT is served."
     );
     check_quorum(arguments, &config.quorum)?;
-    let wanted = arguments
+    let (wanted, features) = arguments
         .levels
         .check(arguments.initial().is_some() && config.quorum.voters.is_empty())
         .map_err(anyhow::Error::msg)?;
@@ -107,9 +107,11 @@ pub(super) fn format(
         .formatted
         .iter()
         .find(|dir| settings.is_metadata_dir(dir))
-        && let Some(initial) = arguments.initial()
     {
-        initial.write(dir)?;
+        features.write(dir)?;
+        if let Some(initial) = arguments.initial() {
+            initial.write(dir)?;
+        }
         if let Some(directory_id) = directory_id {
             let properties = MetaProperties {
                 cluster_id: arguments.cluster_id.clone(),
@@ -132,7 +134,11 @@ pub(super) fn format(
             "I/O error trying to read log directory {dir}. Ignoring..."
         )?;
     }
-    writeln!(out, "Bootstrap metadata: {}", levels::bootstrap_metadata())?;
+    writeln!(
+        out,
+        "Bootstrap metadata: {}",
+        levels::bootstrap_metadata(&features)
+    )?;
     for dir in &dirs.formatted {
         let kind = match settings.is_metadata_dir(dir) {
             true if arguments.standalone || directory_id.is_some() => "dynamic metadata voter",

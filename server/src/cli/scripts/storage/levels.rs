@@ -1,8 +1,10 @@
-//! The feature levels that `storage format` is asked for. A new cluster always starts with the highest supported ones.
+//! The feature levels that `storage format` is asked for. By default a new cluster has the highest supported ones.
 
 use clap::Args;
-use highwater_controller::supported_features;
-use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
+use highwater_controller::{InitialFeatures, supported_features};
+use highwater_replication::cluster::image::{
+    METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
+};
 use highwater_tools::releases;
 
 /// Its level follows from the kind of quorum, and is no record of the metadata.
@@ -20,8 +22,13 @@ pub(super) struct LevelArguments {
 }
 
 impl LevelArguments {
-    /// Refuses levels that the cluster will not have. Returns the name of the metadata version that is asked for.
-    pub(super) fn check(&self, is_dynamic_quorum: bool) -> Result<&'static str, String> {
+    /// Refuses levels that the cluster cannot have. Returns the name of the metadata version that is asked for, and
+    /// the levels of other features that differ from the default.
+    pub(super) fn check(
+        &self,
+        is_dynamic_quorum: bool,
+    ) -> Result<(&'static str, InitialFeatures), String> {
+        let mut chosen = InitialFeatures::default();
         let mut version = match &self.release_version {
             Some(release) => releases::metadata_version(release)?,
             None => initial_level(METADATA_VERSION_FEATURE),
@@ -41,10 +48,19 @@ impl LevelArguments {
                          --no-initial-controllers and no controller.quorum.voters, and 0 otherwise."
                     ));
                 }
-                (name, level) => check_level(name, level)?,
+                (name, level) => {
+                    check_level(name, level)?;
+                    chosen.0.insert(name.to_owned(), level);
+                }
             }
         }
-        releases::metadata_version_name(version)
+        for (name, level) in releases::default_levels(version) {
+            if name == TRANSACTION_VERSION_FEATURE {
+                chosen.0.entry(name.to_owned()).or_insert(level);
+            }
+        }
+        chosen.0.retain(|name, level| *level != initial_level(name));
+        Ok((releases::metadata_version_name(version)?, chosen))
     }
 }
 
@@ -58,13 +74,11 @@ fn check_level(name: &str, level: i16) -> Result<(), String> {
         ));
     }
     match initial_level(name) {
-        initial if initial == level => Ok(()),
+        highest if (0..=highest).contains(&level) => Ok(()),
         0 => Err(format!(
             "Cannot set {name} to {level}: only level 0 is supported."
         )),
-        initial => Err(format!(
-            "Cannot set {name} to {level}: a new cluster starts at level {initial}, which kafka-features.sh can change."
-        )),
+        _ => Err(format!("No feature:{name} with feature level {level}")),
     }
 }
 
@@ -81,13 +95,17 @@ pub(super) fn initial_version() -> Result<&'static str, String> {
 }
 
 /// The levels of a new cluster, as Kafka prints them.
-pub(super) fn bootstrap_metadata() -> String {
+pub(super) fn bootstrap_metadata(chosen: &InitialFeatures) -> String {
     let mut records = Vec::new();
     for feature in supported_features() {
-        if feature.name != KRAFT_VERSION {
+        let level = *chosen
+            .0
+            .get(&feature.name)
+            .unwrap_or(&feature.max_supported_version);
+        if feature.name != KRAFT_VERSION && level > 0 {
             records.push(format!(
                 "ApiMessageAndVersion(FeatureLevelRecord(name='{}', featureLevel={}) at version 0)",
-                feature.name, feature.max_supported_version
+                feature.name, level
             ));
         }
     }

@@ -1,0 +1,171 @@
+//! TxnOffsetCommit (key 28): a producer commits a group's offsets as part of its transaction.
+
+use highwater_groups::offsets_log::transactional_error;
+use highwater_groups::runtime::Answer;
+use highwater_groups::state::{CommitRequest, OffsetToCommit, TransactionalProducer};
+use highwater_network::RequestContext;
+use highwater_replication::cluster::ClusterImage;
+use highwater_transactions::ProducerIdAndEpoch;
+use highwater_wire::txn_offset_commit::{TOPIC_IDS, TxnOffsetCommit, TxnOffsetCommitAnswer};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::txn_offset_commit_response::{
+    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+};
+use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use uuid::Uuid;
+
+use super::commit_results::Results;
+use crate::api::coordinator_answer::{code, owned, owned_option, reply};
+use crate::node::GroupsPart;
+
+/// From this version on clients retry COORDINATOR_LOAD_IN_PROGRESS.
+const LOAD_IN_PROGRESS: i16 = 2;
+/// From this version on clients know TRANSACTION_ABORTABLE.
+const ABORTABLE: i16 = 4;
+/// From this version on the request itself adds the group's partition to the transaction (KIP-890).
+const ADDS_PARTITION: i16 = 5;
+
+/// Appends the offsets once the transaction coordinator has confirmed that it will send a marker for them. Later
+/// requests of the connection wait for the append, but not for its commit.
+pub(super) async fn handle(
+    part: &GroupsPart,
+    ctx: RequestContext,
+    TxnOffsetCommit { request, topic_ids }: TxnOffsetCommit,
+) -> Reply {
+    let mut results = Results::default();
+    let offsets = known_offsets(&part.controller.image(), &request, &topic_ids, &mut results);
+    if offsets.is_empty() {
+        return respond(&ctx, results).into();
+    }
+    let commit = CommitRequest {
+        group_id: owned(&request.group_id),
+        member_id: owned(&request.member_id),
+        instance_id: owned_option(request.group_instance_id.as_ref()),
+        generation: request.generation_id,
+        retention_ms: None,
+        unknown_group_error: if ctx.api_version >= TOPIC_IDS {
+            ResponseError::GroupIdNotFound
+        } else {
+            ResponseError::IllegalGeneration
+        },
+        offsets,
+    };
+    let answer = match verify(part, ctx.api_version, &request).await {
+        Ok(producer) => part.groups.commit_transactional_offsets(&commit, producer),
+        Err(error) => Answer::Ready(Err(error)),
+    };
+    reply(&ctx, answer, move |ctx, outcome| {
+        let outcome = outcome.map_err(|error| error_for_version(error, ctx.api_version));
+        results.add_outcome(&commit.offsets, outcome);
+        respond(ctx, results)
+    })
+}
+
+fn known_offsets(
+    image: &ClusterImage,
+    request: &TxnOffsetCommitRequest,
+    topic_ids: &[Uuid],
+    results: &mut Results,
+) -> Vec<OffsetToCommit> {
+    let mut offsets = Vec::new();
+    for (place, topic) in request.topics.iter().enumerate() {
+        let topic_id = topic_ids.get(place).copied();
+        for partition in &topic.partitions {
+            let known = results.find(image, &topic.name, topic_id, partition.partition_index);
+            offsets.extend(known.map(|known| OffsetToCommit {
+                topic: known.name.clone(),
+                topic_id: known.id.0,
+                partition: partition.partition_index,
+                offset: partition.committed_offset,
+                leader_epoch: partition.committed_leader_epoch,
+                metadata: owned(partition.committed_metadata.as_deref().unwrap_or_default()),
+            }));
+        }
+    }
+    offsets
+}
+
+async fn verify(
+    part: &GroupsPart,
+    api_version: i16,
+    request: &TxnOffsetCommitRequest,
+) -> Result<TransactionalProducer, ResponseError> {
+    let partition = part.groups.served_partition(&request.group_id)?;
+    let producer = ProducerIdAndEpoch {
+        id: request.producer_id.0,
+        epoch: request.producer_epoch,
+    };
+    // With verification off nobody else would refuse it, and no marker can end a transaction without a producer.
+    if producer.id < 0 {
+        return Err(ResponseError::InvalidProducerIdMapping);
+    }
+    let adds_partition = api_version >= ADDS_PARTITION;
+    let verifying = part.verifier.verify_offsets(
+        &request.transactional_id,
+        producer,
+        adds_partition,
+        partition,
+    );
+    let verified = part.stop.until_set(verifying).await;
+    let verified = verified.ok_or(ResponseError::CoordinatorNotAvailable)?;
+    Ok(TransactionalProducer {
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        check: verified.map_err(transactional_error)?,
+    })
+}
+
+fn error_for_version(error: ResponseError, api_version: i16) -> ResponseError {
+    match error {
+        ResponseError::CoordinatorLoadInProgress if api_version < LOAD_IN_PROGRESS => {
+            ResponseError::CoordinatorNotAvailable
+        }
+        ResponseError::TransactionAbortable if api_version < ABORTABLE => {
+            ResponseError::InvalidTxnState
+        }
+        _ => error,
+    }
+}
+
+fn respond(ctx: &RequestContext, results: Results) -> ResponseBody {
+    let mut response = TxnOffsetCommitResponse::default();
+    let mut topic_ids = Vec::new();
+    for topic in results.topics {
+        let partitions = topic.partitions.into_iter().map(|(partition, error)| {
+            TxnOffsetCommitResponsePartition::default()
+                .with_partition_index(partition)
+                .with_error_code(code(ctx, error))
+        });
+        let mut answer =
+            TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+        if ctx.api_version >= TOPIC_IDS {
+            topic_ids.push(topic.topic_id);
+        } else {
+            answer.name = topic.name;
+        }
+        response.topics.push(answer);
+    }
+    ctx.encode(&TxnOffsetCommitAnswer {
+        response,
+        topic_ids,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_clients_get_errors_that_they_know() {
+        let codes = |error| {
+            [1, 2, 3, 4]
+                .map(|version| error_for_version(transactional_error(error), version).code())
+        };
+        assert_eq!(codes(ResponseError::NetworkException), [15, 14, 14, 14]);
+        assert_eq!(
+            codes(ResponseError::TransactionAbortable),
+            [48, 48, 48, 120]
+        );
+    }
+}

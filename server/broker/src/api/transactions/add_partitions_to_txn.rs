@@ -1,0 +1,153 @@
+//! AddPartitionsToTxn (key 24): a client adds partitions to its transaction, or their leader adds or verifies them.
+
+use highwater_network::RequestContext;
+use highwater_replication::cluster::topic_name::is_internal;
+use highwater_storage::TopicPartition;
+use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
+use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::add_partitions_to_txn_request::{
+    AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
+use kafka_protocol::messages::add_partitions_to_txn_response::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
+};
+use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+
+use super::fenced::producer_code;
+use crate::api::coordinator_answer::reply;
+use crate::node::TransactionsPart;
+
+const PRODUCER_FENCED: i16 = 2;
+/// From this version on the request comes from a broker, with any number of transactions (KIP-890).
+const BATCH: i16 = 4;
+
+/// One for each partition of a transaction, in the order of the request.
+type Results = Vec<Result<(), ResponseError>>;
+
+pub(super) fn handle(
+    part: &TransactionsPart,
+    ctx: &RequestContext,
+    request: AddPartitionsToTxnRequest,
+) -> Reply {
+    let response = AddPartitionsToTxnResponse::default();
+    if ctx.api_version < BATCH {
+        let transaction = AddPartitionsToTxnTransaction::default()
+            .with_transactional_id(request.v3_and_below_transactional_id)
+            .with_producer_id(request.v3_and_below_producer_id)
+            .with_producer_epoch(request.v3_and_below_producer_epoch)
+            .with_topics(request.v3_and_below_topics);
+        return reply(ctx, add(part, ctx, &transaction), move |ctx, results| {
+            let topics = topic_results(ctx, transaction.topics, results);
+            ctx.encode(&response.with_results_by_topic_v3_and_below(topics))
+        });
+    }
+    let transactions = request.transactions;
+    let answers = transactions
+        .iter()
+        .map(|transaction| add(part, ctx, transaction));
+    reply(ctx, all(answers.collect()), move |ctx, results| {
+        let results = transactions
+            .into_iter()
+            .zip(results)
+            .map(|(transaction, results)| {
+                AddPartitionsToTxnResult::default()
+                    .with_transactional_id(transaction.transactional_id)
+                    .with_topic_results(topic_results(ctx, transaction.topics, results))
+            });
+        ctx.encode(&response.with_results_by_transaction(results.collect()))
+    })
+}
+
+fn add(
+    part: &TransactionsPart,
+    ctx: &RequestContext,
+    transaction: &AddPartitionsToTxnTransaction,
+) -> Answer<Results> {
+    let is_from_client = ctx.api_version < BATCH;
+    let image = part.controller.image();
+    let (mut partitions, mut refusals) = (Vec::new(), Vec::new());
+    for topic in &transaction.topics {
+        let known = image.topic(&topic.name);
+        for &index in &topic.partitions {
+            refusals.push(Err(match known {
+                _ if is_from_client && is_internal(&topic.name) => {
+                    ResponseError::TopicAuthorizationFailed
+                }
+                Some(known) if known.partition(index).is_some() => {
+                    partitions.push(TopicPartition::new(known.name.clone(), index));
+                    ResponseError::OperationNotAttempted
+                }
+                _ => ResponseError::UnknownTopicOrPartition,
+            }));
+        }
+    }
+    let count = partitions.len();
+    if count < refusals.len() {
+        return Answer::Ready(refusals);
+    }
+    let id = &transaction.transactional_id;
+    let producer = ProducerIdAndEpoch {
+        id: transaction.producer_id.0,
+        epoch: transaction.producer_epoch,
+    };
+    if transaction.verify_only {
+        let verified = part
+            .transactions
+            .verify_partitions(id, producer, &partitions);
+        return Answer::Ready(verified.unwrap_or_else(|error| vec![Err(error); count]));
+    }
+    let version = if is_from_client {
+        0
+    } else {
+        EPOCH_PER_TRANSACTION
+    };
+    let added = part
+        .transactions
+        .add_partitions(id, producer, &partitions, version);
+    added.map(move |added| vec![added; count])
+}
+
+/// Every answer is under way already, so they can be awaited in turn.
+fn all(answers: Vec<Answer<Results>>) -> Answer<Vec<Results>> {
+    let mut results = Vec::with_capacity(answers.len());
+    let mut answers = answers.into_iter();
+    loop {
+        match answers.next() {
+            None => return Answer::Ready(results),
+            Some(Answer::Ready(ready)) => results.push(ready),
+            Some(Answer::Parked(later)) => {
+                return Answer::Parked(Box::pin(async move {
+                    results.push(later.await);
+                    for answer in answers {
+                        results.push(answer.wait().await);
+                    }
+                    results
+                }));
+            }
+        }
+    }
+}
+
+fn topic_results(
+    ctx: &RequestContext,
+    topics: Vec<AddPartitionsToTxnTopic>,
+    results: Results,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let mut results = results.into_iter();
+    let topics = topics.into_iter().map(|topic| {
+        let partitions = topic
+            .partitions
+            .iter()
+            .zip(&mut results)
+            .map(|(index, result)| {
+                AddPartitionsToTxnPartitionResult::default()
+                    .with_partition_index(*index)
+                    .with_partition_error_code(producer_code(ctx, result.err(), PRODUCER_FENCED))
+            });
+        AddPartitionsToTxnTopicResult::default()
+            .with_name(topic.name)
+            .with_results_by_partition(partitions.collect())
+    });
+    topics.collect()
+}

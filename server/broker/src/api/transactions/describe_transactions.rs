@@ -1,0 +1,48 @@
+//! DescribeTransactions (key 65): the producer and the latest transaction of transactional ids.
+
+use highwater_network::RequestContext;
+use highwater_transactions::TransactionMetadata;
+use highwater_wire::Reply;
+use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
+use kafka_protocol::messages::{
+    DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, TopicName,
+};
+use kafka_protocol::protocol::StrBytes;
+
+use crate::api::coordinator_answer::{code, text};
+use crate::node::TransactionsPart;
+
+pub(super) fn handle(
+    part: &TransactionsPart,
+    ctx: &RequestContext,
+    request: DescribeTransactionsRequest,
+) -> Reply {
+    let states = request.transactional_ids.into_iter().map(|id| {
+        let state = match part.transactions.describe(&id) {
+            Ok(metadata) => described(&metadata),
+            Err(error) => TransactionState::default().with_error_code(code(ctx, Some(error))),
+        };
+        state.with_transactional_id(id)
+    });
+    let response =
+        DescribeTransactionsResponse::default().with_transaction_states(states.collect());
+    ctx.encode(&response).into()
+}
+
+fn described(metadata: &TransactionMetadata) -> TransactionState {
+    let partitions = Vec::from_iter(&metadata.partitions);
+    let topics = partitions
+        .chunk_by(|a, b| a.topic == b.topic)
+        .map(|of_topic| {
+            TopicData::default()
+                .with_topic(TopicName(text(&of_topic[0].topic)))
+                .with_partitions(of_topic.iter().map(|each| each.partition).collect())
+        });
+    TransactionState::default()
+        .with_transaction_state(StrBytes::from_static_str(metadata.state.as_str()))
+        .with_transaction_timeout_ms(metadata.timeout_ms)
+        .with_transaction_start_time_ms(metadata.start_ms)
+        .with_producer_id(ProducerId(metadata.producer.id))
+        .with_producer_epoch(metadata.producer.epoch)
+        .with_topics(topics.collect())
+}

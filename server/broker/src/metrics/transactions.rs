@@ -1,0 +1,107 @@
+//! Transactions: at the coordinator, on their way between brokers, and in the partitions.
+
+use std::fmt;
+use std::time::Duration;
+
+use highwater_replication::runtime::partition::RoleView;
+
+use super::families::{Families, number};
+use crate::node::Broker;
+
+/// Time beyond `transaction.max.timeout.ms` after which an open transaction counts as late (KIP-664).
+const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
+
+pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    coordinator(families, broker)?;
+    verification(families, broker)?;
+    partitions(families, broker)
+}
+
+fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    let (metrics, markers) = (broker.transactions.metrics(), broker.markers.metrics());
+    families.gauges(
+        "highwater_transactional_ids",
+        "Transactional ids that this broker coordinates, by state.",
+        metrics
+            .ids_by_state
+            .iter()
+            .map(|(state, count)| ([("state", *state)], number(*count))),
+    )?;
+    for (name, time) in [
+        ("max", metrics.load_time_max),
+        ("avg", metrics.load_time_avg),
+    ] {
+        families.real_gauge(
+            &format!("kafka_server_transaction_coordinator_metrics_partition_load_time_{name}"),
+            "Milliseconds for loading a partition of __transaction_state.",
+            millis(time),
+        )?;
+    }
+    let prefix = "kafka_coordinator_transaction_transactionmarkerchannelmanager";
+    families.gauge(
+        &format!("{prefix}_unknowndestinationqueuesize"),
+        "Markers for partitions without a leader.",
+        number(markers.without_leader),
+    )?;
+    families.gauge(
+        &format!("{prefix}_logappendretryqueuesize"),
+        "Transactions whose completion could not be written yet.",
+        number(metrics.append_retries),
+    )?;
+    families.gauge(
+        "highwater_transaction_markers_pending",
+        "Markers that no leader has acknowledged yet.",
+        number(markers.unfinished),
+    )?;
+    families.counter(
+        "highwater_transaction_marker_retries",
+        "Markers that were sent again.",
+        markers.retries,
+    )
+}
+
+fn verification(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    let metrics = broker.verifier.metrics();
+    let prefix = "kafka_server_addpartitionstotxnmanager";
+    families.counter(
+        &format!("{prefix}_verificationfailurerate"),
+        "Partitions that a coordinator did not confirm as part of a transaction.",
+        metrics.failures,
+    )?;
+    families.real_counter(
+        &format!("{prefix}_verificationtimems"),
+        "Milliseconds that writes waited for a coordinator.",
+        millis(metrics.total_time),
+    )?;
+    families.counter(
+        "highwater_transaction_verifications",
+        "Times that a write asked a coordinator.",
+        metrics.count,
+    )
+}
+
+fn partitions(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    let max_age_ms = i64::from(broker.config.current().transaction_max_timeout_ms) + LATE_AFTER_MS;
+    let now_ms = broker.now_ms();
+    let (mut producers, mut late) = (0, 0);
+    for partition in broker.replicas.partitions() {
+        let log = partition.log();
+        producers += log.producer_count();
+        let is_led = matches!(partition.view().role, RoleView::Leader { .. });
+        late += usize::from(is_led && log.has_late_transaction(now_ms, max_age_ms));
+    }
+    families.gauge(
+        "kafka_server_replicamanager_produceridcount",
+        "Producer ids, summed over the partitions of this broker.",
+        number(producers),
+    )?;
+    families.gauge(
+        "kafka_server_replicamanager_partitionswithlatetransactionscount",
+        "Led partitions with a transaction that should have timed out five minutes ago.",
+        number(late),
+    )
+}
+
+fn millis(time: Duration) -> f64 {
+    time.as_secs_f64() * 1000.0
+}

@@ -1,0 +1,109 @@
+//! The producers of a partition, and aborting a transaction there (KIP-664).
+
+use std::fmt;
+
+use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
+use kafka_protocol::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic,
+};
+use kafka_protocol::messages::{DescribeProducersRequest, ProducerId, WriteTxnMarkersRequest};
+
+use super::cluster::Cluster;
+use super::error::KafkaError;
+use super::metadata::topic_name;
+use super::topic_partition::{Results, TopicPartition, by_topic};
+
+/// An open transaction in one partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AbortSpec {
+    /// Where it is open.
+    pub partition: TopicPartition,
+    /// Its producer.
+    pub producer_id: i64,
+    /// That producer's epoch.
+    pub producer_epoch: i16,
+    /// At least the epoch in the producer's last marker.
+    pub coordinator_epoch: i32,
+}
+
+impl fmt::Display for AbortSpec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "AbortTransactionSpec(topicPartition={}, producerId={}, producerEpoch={}, coordinatorEpoch={})",
+            self.partition, self.producer_id, self.producer_epoch, self.coordinator_epoch
+        )
+    }
+}
+
+impl Cluster {
+    /// The producers of these partitions on `broker`, or else on their leaders. Retried.
+    ///
+    /// # Errors
+    /// When nobody answers; what fails for one partition is its result.
+    pub async fn describe_producers(
+        &self,
+        partitions: &[TopicPartition],
+        broker: Option<i32>,
+    ) -> Result<Results<Vec<ProducerState>>, KafkaError> {
+        const CALL: &str = "describeProducers";
+        let ask = async |node: i32, partitions: &[TopicPartition]| {
+            let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
+                TopicRequest::default()
+                    .with_name(topic_name(topic))
+                    .with_partition_indexes(indexes)
+            });
+            let request = DescribeProducersRequest::default().with_topics(topics.collect());
+            let mut results = Results::new();
+            for topic in self.try_node(node, &request).await?.topics {
+                for found in topic.partitions {
+                    let checked =
+                        KafkaError::check(found.error_code, found.error_message.as_deref());
+                    let partition = TopicPartition::new(topic.name.as_str(), found.partition_index);
+                    results.insert(partition, checked.map(|()| found.active_producers));
+                }
+            }
+            Ok::<_, KafkaError>(results)
+        };
+        match broker {
+            Some(broker) => {
+                self.retry(CALL, async || ask(broker, partitions).await)
+                    .await
+            }
+            None => {
+                self.ask_leaders(CALL, partitions.iter().cloned(), ask)
+                    .await
+            }
+        }
+    }
+
+    /// Has the partition's leader write an abort marker, without the coordinator. Retried.
+    ///
+    /// # Errors
+    /// When the leader refuses or does not answer.
+    pub async fn abort_transaction(&self, spec: &AbortSpec) -> Result<(), KafkaError> {
+        let topic = WritableTxnMarkerTopic::default()
+            .with_name(topic_name(&spec.partition.topic))
+            .with_partition_indexes(vec![spec.partition.partition]);
+        let marker = WritableTxnMarker::default()
+            .with_producer_id(ProducerId(spec.producer_id))
+            .with_producer_epoch(spec.producer_epoch)
+            .with_coordinator_epoch(spec.coordinator_epoch)
+            .with_transaction_result(false)
+            .with_topics(vec![topic]);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+        let results = self.ask_leaders(
+            "abortTransaction",
+            [spec.partition.clone()],
+            async |leader, _| {
+                let response = self.try_node(leader, &request).await?;
+                let topics = response.markers.iter().flat_map(|marker| &marker.topics);
+                let answer = topics.flat_map(|topic| &topic.partitions).next();
+                let result = KafkaError::check(answer.map_or(-1, |answer| answer.error_code), None);
+                Ok(Results::from([(spec.partition.clone(), result)]))
+            },
+        );
+        results.await?.into_values().collect()
+    }
+}

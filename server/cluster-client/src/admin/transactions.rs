@@ -1,0 +1,141 @@
+//! Requests to transaction coordinators.
+
+use std::ops::RangeInclusive;
+
+use kafka_protocol::messages::{
+    DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, ProducerId,
+    TransactionalId, describe_transactions_response, list_transactions_response,
+};
+use kafka_protocol::protocol::{Request, StrBytes};
+
+use super::cluster::Cluster;
+use super::error::KafkaError;
+use super::topic_partition::TopicPartition;
+
+/// FindCoordinator's type of key for a transactional id.
+const TRANSACTION_KEY: i8 = 1;
+
+/// A transactional id as its coordinator describes it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct TransactionDescription {
+    /// The broker that answered.
+    pub coordinator: i32,
+    /// Its answer.
+    pub state: describe_transactions_response::TransactionState,
+}
+
+impl TransactionDescription {
+    /// The partitions that will still get a marker.
+    pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        self.state.topics.iter().flat_map(|topic| {
+            let indexes = topic.partitions.iter();
+            indexes.map(|index| TopicPartition::new(topic.topic.as_str(), *index))
+        })
+    }
+}
+
+pub(crate) fn transactional_id(id: &str) -> TransactionalId {
+    TransactionalId(StrBytes::from_string(id.to_owned()))
+}
+
+impl Cluster {
+    /// The transactional ids that pass the request's filters, each with its coordinator. Retried.
+    ///
+    /// # Errors
+    /// When a broker refuses or does not answer.
+    pub async fn list_transactions(
+        &self,
+        request: &ListTransactionsRequest,
+    ) -> Result<Vec<(i32, list_transactions_response::TransactionState)>, KafkaError> {
+        let mut listed = Vec::new();
+        for node in self.nodes().await? {
+            let states = self.retry("listTransactions", async || {
+                let response = self.try_node(node.id, request).await?;
+                KafkaError::check(response.error_code, None)?;
+                Ok(response.transaction_states)
+            });
+            listed.extend(states.await?.into_iter().map(|state| (node.id, state)));
+        }
+        Ok(listed)
+    }
+
+    /// Describes a transactional id; `None` when the coordinator does not know it. Retried.
+    ///
+    /// # Errors
+    /// When the coordinator refuses or does not answer.
+    pub async fn describe_transaction(
+        &self,
+        id: &str,
+    ) -> Result<Option<TransactionDescription>, KafkaError> {
+        /// TRANSACTIONAL_ID_NOT_FOUND
+        const NOT_FOUND: i16 = 105;
+        let request = DescribeTransactionsRequest::default()
+            .with_transactional_ids(vec![transactional_id(id)]);
+        self.retry("describeTransactions", async || {
+            let coordinator = self.find_coordinator(TRANSACTION_KEY, id).await?;
+            let mut response = self.try_node(coordinator, &request).await?;
+            match response.transaction_states.pop() {
+                Some(state) if state.error_code != NOT_FOUND => {
+                    KafkaError::check(state.error_code, None)?;
+                    Ok(Some(TransactionDescription { coordinator, state }))
+                }
+                _ => Ok(None),
+            }
+        })
+        .await
+    }
+
+    /// Fences the producer of a transactional id and aborts its transaction. Returns the next producer id and epoch.
+    ///
+    /// # Errors
+    /// When the coordinator refuses or does not answer.
+    pub async fn init_transactions(
+        &self,
+        id: &str,
+        timeout_ms: i32,
+    ) -> Result<(i64, i16), KafkaError> {
+        let request = InitProducerIdRequest::default()
+            .with_transactional_id(Some(transactional_id(id)))
+            .with_transaction_timeout_ms(timeout_ms)
+            .with_producer_id(ProducerId(-1))
+            .with_producer_epoch(-1);
+        let response = self
+            .call_transaction_coordinator(
+                "initProducerId",
+                id,
+                &mut None,
+                0..=5,
+                &request,
+                |response| response.error_code,
+            )
+            .await?;
+        Ok((response.producer_id.0, response.producer_epoch))
+    }
+
+    /// Sends a request to the coordinator of `id` until it succeeds or fails for good. `known` keeps the coordinator
+    /// from call to call.
+    pub(crate) async fn call_transaction_coordinator<R: Request + Clone>(
+        &self,
+        call: &str,
+        id: &str,
+        known: &mut Option<i32>,
+        versions: RangeInclusive<i16>,
+        request: &R,
+        error_code: fn(&R::Response) -> i16,
+    ) -> Result<R::Response, KafkaError> {
+        self.retry(call, async || {
+            let coordinator = match known.take() {
+                Some(coordinator) => coordinator,
+                None => self.find_coordinator(TRANSACTION_KEY, id).await?,
+            };
+            let client = self.client(coordinator).await?;
+            let (_, response) = client
+                .call_within(versions.clone(), |_| request.clone())
+                .await?;
+            KafkaError::check(error_code(&response), None)?;
+            *known = Some(coordinator);
+            Ok(response)
+        })
+        .await
+    }
+}

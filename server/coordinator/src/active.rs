@@ -1,0 +1,170 @@
+//! A loaded state with its parked requests and its appends in flight.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use kafka_protocol::ResponseError;
+use tokio::sync::oneshot;
+
+use crate::answer::Waiting;
+use crate::log::{Commit, CoordinatorLog};
+use crate::state_machine::{Effects, Now, ReplyToken, StateMachine};
+
+/// The state may differ from the log.
+pub(crate) struct Diverged;
+
+pub(crate) struct Active<S: StateMachine> {
+    pub(crate) state: S,
+    partition: i32,
+    leader_epoch: i32,
+    log: Arc<dyn CoordinatorLog<S>>,
+    waiting: HashMap<ReplyToken, oneshot::Sender<S::Reply>>,
+    next_token: ReplyToken,
+    /// In the order of the log.
+    uncommitted: VecDeque<(Option<Commit>, AfterCommit<S>)>,
+}
+
+enum AfterCommit<S: StateMachine> {
+    Report { append: S::Append, base_offset: i64 },
+    Reply(Vec<(ReplyToken, S::Reply)>),
+}
+
+impl<S: StateMachine> Active<S> {
+    /// `loaded` is the commit of the records that `state` was made of.
+    pub(crate) fn new(
+        state: S,
+        partition: i32,
+        leader_epoch: i32,
+        log: Arc<dyn CoordinatorLog<S>>,
+        loaded: Option<Commit>,
+    ) -> Self {
+        Active {
+            state,
+            partition,
+            leader_epoch,
+            log,
+            waiting: HashMap::new(),
+            next_token: 0,
+            uncommitted: VecDeque::from([(loaded, AfterCommit::Reply(Vec::new()))]),
+        }
+    }
+
+    pub(crate) fn park(&mut self) -> (ReplyToken, Waiting<S::Reply>) {
+        let token = self.next_token;
+        self.next_token += 1;
+        let (sender, receiver) = oneshot::channel();
+        self.waiting.insert(token, sender);
+        (token, Waiting(receiver))
+    }
+
+    pub(crate) fn waiting_requests(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// Carries out `effects`, and those of every batch that is committed by now.
+    ///
+    /// The oldest commit is polled here with the waker of the shard's task, so that task runs when the high watermark
+    /// has moved, and not once more for each append.
+    pub(crate) fn advance(
+        &mut self,
+        effects: Effects<S>,
+        now: Now,
+        task: &Waker,
+        actions: &mut Vec<S::Action>,
+    ) -> Result<(), Diverged> {
+        self.carry_out(effects, now, actions)?;
+        while let Some(then) = self.pop_committed(task)? {
+            match then {
+                AfterCommit::Report {
+                    append,
+                    base_offset,
+                } => {
+                    let effects = self.state.on_appended(append, Ok(base_offset), now);
+                    self.carry_out(effects, now, actions)?;
+                }
+                AfterCommit::Reply(replies) => send(&mut self.waiting, replies),
+            }
+        }
+        Ok(())
+    }
+
+    fn pop_committed(&mut self, task: &Waker) -> Result<Option<AfterCommit<S>>, Diverged> {
+        if let Some((Some(commit), _)) = self.uncommitted.front_mut() {
+            match commit.as_mut().poll(&mut Context::from_waker(task)) {
+                Poll::Pending => return Ok(None),
+                Poll::Ready(Ok(())) => {}
+                Poll::Ready(Err(error)) => {
+                    let (topic, partition) = (S::TOPIC, self.partition);
+                    tracing::debug!(topic, partition, %error, "a coordinator's append may be lost");
+                    return Err(Diverged);
+                }
+            }
+        }
+        Ok(self.uncommitted.pop_front().map(|(_, then)| then))
+    }
+
+    fn carry_out(
+        &mut self,
+        effects: Effects<S>,
+        now: Now,
+        actions: &mut Vec<S::Action>,
+    ) -> Result<(), Diverged> {
+        send(&mut self.waiting, effects.replies);
+        if effects.reload {
+            return Err(Diverged);
+        }
+        for append in effects.appends {
+            let (topic, partition) = (S::TOPIC, self.partition);
+            match self
+                .log
+                .append(partition, self.leader_epoch, &append, now.wall_ms)
+            {
+                Ok(appended) => {
+                    let base_offset = appended.base_offset;
+                    let then = AfterCommit::Report {
+                        append,
+                        base_offset,
+                    };
+                    self.uncommitted.push_back((appended.commit, then));
+                }
+                Err(error) => {
+                    log_refusal(topic, partition, error);
+                    let effects = self.state.on_appended(append, Err(error), now);
+                    self.carry_out(effects, now, actions)?;
+                }
+            }
+        }
+        if !effects.replies_after_commit.is_empty() {
+            let then = AfterCommit::Reply(effects.replies_after_commit);
+            self.uncommitted.push_back((None, then));
+        }
+        actions.extend(effects.actions);
+        Ok(())
+    }
+
+    /// Ends every parked request.
+    pub(crate) fn unload(mut self) {
+        send(&mut self.waiting, self.state.unload());
+    }
+}
+
+fn log_refusal(topic: &str, partition: i32, error: ResponseError) {
+    match error {
+        ResponseError::InvalidProducerEpoch
+        | ResponseError::InvalidTxnState
+        | ResponseError::TransactionCoordinatorFenced => {
+            tracing::debug!(topic, partition, %error, "a transaction's append was fenced");
+        }
+        _ => tracing::warn!(topic, partition, %error, "a coordinator's append was refused"),
+    }
+}
+
+fn send<R>(waiting: &mut HashMap<ReplyToken, oneshot::Sender<R>>, replies: Vec<(ReplyToken, R)>) {
+    for (token, reply) in replies {
+        if let Some(sender) = waiting.remove(&token) {
+            // A client that is gone does not matter to the state.
+            let _ = sender.send(reply);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Answers that are ready or parked.
+
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, FutureExt};
+use highwater_host::clock;
+use tokio::sync::oneshot;
+
+/// The answer to a request that may have to wait.
+pub enum Answer<T> {
+    /// It is here.
+    Ready(T),
+    /// It comes later.
+    Parked(BoxFuture<'static, T>),
+}
+
+impl<T: Send + 'static> Answer<T> {
+    /// Turns the answer into something else.
+    pub fn map<U>(self, into: impl FnOnce(T) -> U + Send + 'static) -> Answer<U> {
+        match self {
+            Answer::Ready(answer) => Answer::Ready(into(answer)),
+            Answer::Parked(later) => Answer::Parked(later.map(into).boxed()),
+        }
+    }
+
+    /// Gives `timed_out` if the answer takes longer than `limit`. What the request began goes on.
+    pub fn timeout(self, limit: Duration, timed_out: T) -> Self {
+        let Answer::Parked(later) = self else {
+            return self;
+        };
+        let deadline = clock::now() + limit;
+        Answer::Parked(Box::pin(async move {
+            let answer = tokio::time::timeout_at(deadline, later).await;
+            answer.unwrap_or(timed_out)
+        }))
+    }
+
+    /// Waits for the answer.
+    pub async fn wait(self) -> T {
+        match self {
+            Answer::Ready(answer) => answer,
+            Answer::Parked(later) => later.await,
+        }
+    }
+}
+
+/// The reply to one token, which may be there already.
+pub struct Waiting<R>(pub(crate) oneshot::Receiver<R>);
+
+impl<R: Send + 'static> Waiting<R> {
+    /// `finish` gets the reply, or `None` if the shard is unloaded first.
+    pub fn answer<T>(mut self, finish: impl FnOnce(Option<R>) -> T + Send + 'static) -> Answer<T> {
+        match self.0.try_recv() {
+            Ok(reply) => Answer::Ready(finish(Some(reply))),
+            Err(oneshot::error::TryRecvError::Closed) => Answer::Ready(finish(None)),
+            Err(oneshot::error::TryRecvError::Empty) => {
+                Answer::Parked(async move { finish(self.0.await.ok()) }.boxed())
+            }
+        }
+    }
+}

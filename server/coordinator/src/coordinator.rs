@@ -1,0 +1,344 @@
+//! [`Coordinator`]: a shard for each partition of the topic that this broker leads.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::time::Duration;
+
+use highwater_host::{clock, task};
+use highwater_replication::cluster::{ClusterDelta, ClusterImage};
+use highwater_storage::BrokerId;
+use highwater_wire::java::java_hash;
+use kafka_protocol::ResponseError;
+use parking_lot::{Mutex, RwLock};
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+
+use crate::log::CoordinatorLog;
+use crate::shard::{Shard, Shared};
+use crate::state_machine::StateMachine;
+use crate::time::{Clock, LoadTimes};
+
+/// The pause before a partition is loaded again in the same epoch; it doubles while loading fails.
+const FIRST_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+
+/// The partition that a group or a transactional id belongs to: Java's `String.hashCode` without its sign, modulo the
+/// number of partitions, so that a data directory of Apache Kafka keeps them.
+pub fn partition_for(key: &str, partitions: i32) -> i32 {
+    // The one value without a positive counterpart counts as 0, as in Kafka.
+    java_hash(key).checked_abs().unwrap_or(0) % partitions.max(1)
+}
+
+/// Serves the partitions of [`StateMachine::TOPIC`] that this broker leads.
+pub struct Coordinator<S: StateMachine> {
+    shared: Arc<Shared<S>>,
+    tasks: Handle,
+    partitions: AtomicI32,
+    has_seen_topic: AtomicBool,
+    /// `None` after the shutdown.
+    shards: RwLock<Option<BTreeMap<i32, Arc<Shard<S>>>>>,
+    /// One partition is read at a time, which bounds threads and buffers.
+    reading: Semaphore,
+    load_times: Mutex<LoadTimes>,
+}
+
+impl<S: StateMachine> Coordinator<S> {
+    /// A coordinator that leads no partition yet. Must be called within a tokio runtime.
+    ///
+    /// The topic has or will be made with `partitions`. `new_state` makes the empty state of a partition in a leader
+    /// epoch. `perform` starts an action without blocking; no lock is held, so it may run operations on the shard.
+    pub fn new(
+        log: Arc<dyn CoordinatorLog<S>>,
+        partitions: i32,
+        new_state: impl Fn(i32, i32) -> S + Send + Sync + 'static,
+        perform: impl Fn(&Arc<Shard<S>>, S::Action) + Send + Sync + 'static,
+    ) -> Arc<Self> {
+        Arc::new(Coordinator {
+            shared: Arc::new(Shared {
+                log,
+                new_state: Box::new(new_state),
+                perform: Box::new(perform),
+                clock: Clock {
+                    start: clock::now(),
+                },
+            }),
+            tasks: Handle::current(),
+            partitions: AtomicI32::new(partitions),
+            has_seen_topic: AtomicBool::new(false),
+            shards: RwLock::new(Some(BTreeMap::new())),
+            reading: Semaphore::new(1),
+            load_times: Mutex::default(),
+        })
+    }
+
+    /// How long partitions with records took to load.
+    pub fn load_times(&self) -> LoadTimes {
+        *self.load_times.lock()
+    }
+
+    /// Takes note of the number of partitions that the topic has.
+    pub fn set_partitions(&self, partitions: i32) {
+        self.partitions.store(partitions, Ordering::Relaxed);
+    }
+
+    /// The partition that a key belongs to.
+    pub fn partition_for(&self, key: &str) -> i32 {
+        partition_for(key, self.partitions.load(Ordering::Relaxed))
+    }
+
+    /// The shard of a key.
+    pub fn shard_for(&self, key: &str) -> Result<Arc<Shard<S>>, ResponseError> {
+        self.shard(self.partition_for(key))
+    }
+
+    /// The shard of a partition: NOT_COORDINATOR if it is led elsewhere, COORDINATOR_NOT_AVAILABLE after the shutdown.
+    pub fn shard(&self, partition: i32) -> Result<Arc<Shard<S>>, ResponseError> {
+        let shards = self.shards.read();
+        let shards = shards
+            .as_ref()
+            .ok_or(ResponseError::CoordinatorNotAvailable)?;
+        shards
+            .get(&partition)
+            .cloned()
+            .ok_or(ResponseError::NotCoordinator)
+    }
+
+    /// All shards, loaded or not.
+    pub fn shards(&self) -> Vec<Arc<Shard<S>>> {
+        self.shards
+            .read()
+            .iter()
+            .flat_map(BTreeMap::values)
+            .cloned()
+            .collect()
+    }
+
+    /// Looks at the state of every shard. Fails while one is being loaded, and after the shutdown.
+    pub fn read_all(&self, mut look: impl FnMut(&S)) -> Result<(), ResponseError> {
+        for shard in self.shards() {
+            match shard.read(&mut look) {
+                Ok(()) | Err(ResponseError::NotCoordinator) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if self.shards.read().is_none() {
+            return Err(ResponseError::CoordinatorNotAvailable);
+        }
+        Ok(())
+    }
+
+    /// Takes up the partitions that `local_broker` leads when the broker starts.
+    pub fn on_start(self: &Arc<Self>, image: &ClusterImage, local_broker: BrokerId) {
+        let partitions = image
+            .topic(S::TOPIC)
+            .map_or(0, |topic| topic.partitions.len());
+        for partition in 0..partitions {
+            self.follow(image, local_broker, partition as i32);
+        }
+    }
+
+    /// Follows a change of the metadata, after the replica manager has.
+    pub fn on_metadata(
+        self: &Arc<Self>,
+        image: &ClusterImage,
+        delta: &ClusterDelta,
+        local_broker: BrokerId,
+    ) {
+        if delta
+            .deleted_topics
+            .iter()
+            .any(|topic| &*topic.name == S::TOPIC)
+        {
+            self.has_seen_topic.store(false, Ordering::Relaxed);
+            for shard in self.shards() {
+                self.on_resigned(shard.partition());
+            }
+        }
+        let topic = image.topic(S::TOPIC);
+        let changed = topic.and_then(|topic| delta.changed_partitions.get(&topic.id));
+        for partition in changed.into_iter().flatten() {
+            self.follow(image, local_broker, *partition);
+        }
+    }
+
+    fn follow(self: &Arc<Self>, image: &ClusterImage, local_broker: BrokerId, partition: i32) {
+        let Some(topic) = image.topic(S::TOPIC) else {
+            return;
+        };
+        let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        if !(self.has_seen_topic.swap(true, Ordering::Relaxed) && S::HAS_FIXED_PARTITIONS) {
+            self.set_partitions(partitions);
+        }
+        let led = topic
+            .partition(partition)
+            .filter(|state| state.leader == Some(local_broker));
+        let Some(leader_epoch) = led.map(|state| state.leader_epoch.0) else {
+            self.on_resigned(partition);
+            return;
+        };
+        let before = self.partitions.load(Ordering::Relaxed);
+        if partitions == before {
+            self.on_elected(partition, leader_epoch);
+        } else if !self
+            .shard(partition)
+            .is_ok_and(|shard| shard.leader_epoch() == leader_epoch)
+        {
+            tracing::error!(
+                topic = S::TOPIC,
+                partition,
+                "not loading a coordinator's partition: the topic had {before} partitions and now has {partitions}"
+            );
+            self.on_resigned(partition);
+        }
+    }
+
+    /// This broker has become leader of a partition: it is loaded, in the background unless it is empty.
+    pub fn on_elected(self: &Arc<Self>, partition: i32, leader_epoch: i32) {
+        let is_newer =
+            |old: Option<&Arc<Shard<S>>>| old.is_none_or(|old| old.leader_epoch() < leader_epoch);
+        let Some(shard) = self.replace_shard(partition, leader_epoch, is_newer) else {
+            return;
+        };
+        let is_empty = self.shared.log.is_empty(partition);
+        if is_empty {
+            shard.activate(shard.new_state(), None);
+        }
+        // The caller may be a thread outside the runtime.
+        self.tasks.spawn(self.clone().serve(shard, is_empty));
+    }
+
+    /// This broker no longer leads a partition: whoever waits is sent to the next leader.
+    pub fn on_resigned(&self, partition: i32) {
+        let shard = self
+            .shards
+            .write()
+            .as_mut()
+            .and_then(|shards| shards.remove(&partition));
+        if let Some(shard) = shard {
+            shard.unload();
+        }
+    }
+
+    /// Answers all that is parked; nothing is served from now on.
+    pub fn shutdown(&self) {
+        let shards = self.shards.write().take();
+        for shard in shards.unwrap_or_default().into_values() {
+            shard.unload();
+        }
+    }
+
+    fn replace_shard(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        may_replace: impl FnOnce(Option<&Arc<Shard<S>>>) -> bool,
+    ) -> Option<Arc<Shard<S>>> {
+        let mut guard = self.shards.write();
+        let shards = guard
+            .as_mut()
+            .filter(|shards| may_replace(shards.get(&partition)))?;
+        let shard = Shard::new(partition, leader_epoch, self.shared.clone());
+        let old = shards.insert(partition, shard.clone());
+        drop(guard);
+        if let Some(old) = old {
+            old.unload();
+        }
+        Some(shard)
+    }
+
+    /// The task of a partition, for one leader epoch.
+    async fn serve(mut self: Arc<Self>, mut shard: Arc<Shard<S>>, mut is_loaded: bool) {
+        let (partition, leader_epoch) = (shard.partition(), shard.leader_epoch());
+        let mut backoff = FIRST_BACKOFF;
+        loop {
+            if is_loaded || self.load(&shard).await {
+                backoff = FIRST_BACKOFF;
+                shard.drive().await;
+            }
+            // The pause must not keep the logs of a stopped broker open.
+            let (coordinator, ended) = (Arc::downgrade(&self), Arc::downgrade(&shard));
+            drop((self, shard));
+            tokio::time::sleep(backoff).await;
+            backoff = MAX_BACKOFF.min(backoff * 2);
+            let Some(coordinator) = coordinator.upgrade() else {
+                return;
+            };
+            let is_same =
+                |old: Option<&Arc<Shard<S>>>| old.map(Arc::as_ptr) == Some(ended.as_ptr());
+            let Some(next) = coordinator.replace_shard(partition, leader_epoch, is_same) else {
+                return;
+            };
+            (self, shard, is_loaded) = (coordinator, next, false);
+        }
+    }
+
+    /// A partition that cannot be read to its end is not served.
+    async fn load(&self, shard: &Arc<Shard<S>>) -> bool {
+        let (topic, partition) = (S::TOPIC, shard.partition());
+        let loaded = self.try_load(shard).await;
+        match loaded {
+            Ok(()) => tracing::debug!(topic, partition, "loaded a coordinator's partition"),
+            Err(
+                ResponseError::NotCoordinator
+                | ResponseError::NotLeaderOrFollower
+                | ResponseError::FencedLeaderEpoch,
+            ) => {
+                tracing::debug!(topic, partition, "leadership ended while loading");
+            }
+            Err(error) => {
+                tracing::error!(topic, partition, %error, "a coordinator's partition cannot be loaded");
+            }
+        }
+        loaded.inspect_err(|_| shard.unload()).is_ok()
+    }
+
+    async fn try_load(&self, shard: &Arc<Shard<S>>) -> Result<(), ResponseError> {
+        let started = clock::now();
+        // Before reading: only the log of a leader stands still.
+        let mut commit = self
+            .shared
+            .log
+            .commit_of_end(shard.partition(), shard.leader_epoch())?;
+        let state = {
+            let _turn = self.reading.acquire().await;
+            let shard = shard.clone();
+            let replayed = task::spawn_blocking(move || shard.replay()).await;
+            replayed.unwrap_or(Err(ResponseError::UnknownServerError))?
+        };
+        // And after it: what was read is that log only if the leadership lasted.
+        self.shared
+            .log
+            .commit_of_end(shard.partition(), shard.leader_epoch())?;
+        if let Some(commit) = commit.take_if(|_| S::LOADS_UNTIL_COMMITTED) {
+            tokio::select! {
+                biased;
+                () = shard.unloaded() => return Err(ResponseError::NotCoordinator),
+                committed = commit => committed?,
+            }
+        }
+        self.load_times.lock().record(started.elapsed());
+        shard.activate(state, commit);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partition_is_that_of_java() {
+        // "g1".hashCode() == 3242, "polygenelubricants".hashCode() == Integer.MIN_VALUE, as Java computes them.
+        assert_eq!(partition_for("g1", 50), 3242 % 50);
+        assert_eq!(partition_for("", 50), 0);
+        // A negative one: "movers".hashCode() == -1068262958; Kafka 4.4.0 keeps that group in partition 8 of 50.
+        assert_eq!(partition_for("movers", 50), 8);
+        assert_eq!(partition_for("polygenelubricants", 50), 0);
+        // Two UTF-16 units: 0xD83D * 31 + 0xDE00.
+        assert_eq!(
+            partition_for("\u{1F600}", 1_000_000),
+            (0xD83D * 31 + 0xDE00) % 1_000_000
+        );
+    }
+}

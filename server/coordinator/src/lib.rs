@@ -1,0 +1,29 @@
+//! What the group and the transaction coordinator share: state that lives in a partition of an internal topic and is
+//! served by that partition's leader.
+//!
+//! - [`StateMachine`]: the state of one partition, without I/O, clock and randomness;
+//! - [`Shard`]: its lock, parked requests, timers, and appends that wait to be committed;
+//! - [`Coordinator`]: loads and unloads shards as leadership moves;
+//! - [`CoordinatorLog`]: the seam to the log, with [`ReplicatedLog`] behind it.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod active;
+mod answer;
+mod coordinator;
+mod log;
+mod replicated_log;
+mod shard;
+mod state_machine;
+mod time;
+
+#[cfg(test)]
+mod tests;
+
+pub use answer::{Answer, Waiting};
+pub use coordinator::{Coordinator, partition_for};
+pub use log::{Appended, Commit, CoordinatorLog, LoadedChunk, coordinator_error};
+pub use replicated_log::ReplicatedLog;
+pub use shard::Shard;
+pub use state_machine::{Effects, Now, ReplyToken, StateMachine};
+pub use time::LoadTimes;

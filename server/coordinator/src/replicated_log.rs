@@ -1,0 +1,164 @@
+//! A coordinator's topic on the partitions that this broker hosts.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::FutureExt;
+use highwater_replication::runtime::commit_wait::CommitWait;
+use highwater_replication::runtime::error::PartitionError;
+use highwater_replication::runtime::partition::{Partition, RoleView};
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_replication::state::commit::Acks;
+use highwater_storage::record_batch::{
+    BatchHeader, Batches, DecompressLimits, Record, decode_records,
+};
+use highwater_storage::{AppendOrigin, LeaderEpoch, TxnCheck};
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+
+use crate::log::{Appended, Commit, LoadedChunk};
+
+/// The methods of [`CoordinatorLog`](crate::CoordinatorLog) on bytes; a coordinator adds the encoding of its records.
+pub struct ReplicatedLog {
+    replicas: Arc<ReplicaManager>,
+    topic: &'static str,
+    load_buffer_bytes: usize,
+}
+
+impl ReplicatedLog {
+    /// Over the hosted partitions of `topic`, which are read `load_buffer_bytes` at a time.
+    pub fn new(
+        replicas: Arc<ReplicaManager>,
+        topic: &'static str,
+        load_buffer_bytes: usize,
+    ) -> Self {
+        ReplicatedLog {
+            replicas,
+            topic,
+            load_buffer_bytes,
+        }
+    }
+
+    fn partition(&self, partition: i32) -> Result<Arc<Partition>, ResponseError> {
+        let hosted = self.replicas.partition(self.topic, partition);
+        hosted.map_err(|error| error.error_code())
+    }
+
+    /// Appends one record batch.
+    pub fn append(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        batch: &Bytes,
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        self.append_checked(partition, leader_epoch, batch, TxnCheck::None, now_ms)
+    }
+
+    /// Appends one record batch of a transaction, if it passes `check`.
+    pub fn append_checked(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        batch: &Bytes,
+        check: TxnCheck,
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let partition = self.partition(partition)?;
+        let end_offset = partition.log().log_end_offset();
+        let (epoch, origin) = (Some(LeaderEpoch(leader_epoch)), AppendOrigin::Coordinator);
+        let appended =
+            partition.append_transactional(epoch, batch, Acks::All, origin, check, now_ms);
+        match appended.map_err(|error| error.error_code()) {
+            Ok(appended) => Ok(Appended {
+                base_offset: appended.info.base_offset,
+                commit: appended.commit.map(commit),
+            }),
+            // After a failed flush the batch is in the log, so this is no refusal.
+            Err(error) if partition.log().log_end_offset() != end_offset => Ok(Appended {
+                base_offset: end_offset,
+                commit: Some(std::future::ready(Err(error)).boxed()),
+            }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Reads records through `decode`, which passes over one with `None` and ends the loading with an error.
+    pub fn read<R>(
+        &self,
+        partition: i32,
+        from_offset: i64,
+        mut decode: impl FnMut(&BatchHeader, Record) -> Result<Option<R>, ResponseError>,
+    ) -> Result<LoadedChunk<R>, ResponseError> {
+        let partition = self.partition(partition)?;
+        let log = partition.log();
+        let from_offset = from_offset.max(log.log_start_offset());
+        let log_end_offset = log.log_end_offset();
+        let mut chunk = LoadedChunk::default();
+        if from_offset >= log_end_offset {
+            return Ok(chunk);
+        }
+        let read = log
+            .read_copy(from_offset, self.load_buffer_bytes, log_end_offset)
+            .map_err(|error| error.error_code())?;
+        let mut next_offset = from_offset;
+        for batch in Batches::new(&read.records) {
+            let corrupt = |error| {
+                let partition = partition.topic_partition();
+                tracing::error!(%partition, offset = next_offset, %error, "a coordinator's batch cannot be read");
+                ResponseError::CorruptMessage
+            };
+            let (header, bytes) = batch.map_err(corrupt)?;
+            let bytes = read.records.slice_ref(bytes);
+            for record in decode_records(&bytes, DecompressLimits::default()).map_err(corrupt)? {
+                let record = record.map_err(corrupt)?;
+                let offset = record.offset;
+                if offset >= from_offset
+                    && let Some(decoded) = decode(&header, record)?
+                {
+                    chunk.records.push((offset, decoded));
+                }
+            }
+            next_offset = header.next_offset();
+        }
+        // Without progress there is nothing more to read.
+        chunk.next_offset =
+            Some(next_offset).filter(|offset| (from_offset + 1..log_end_offset).contains(offset));
+        Ok(chunk)
+    }
+
+    /// Whether there is nothing to read.
+    pub fn is_empty(&self, partition: i32) -> bool {
+        self.partition(partition).is_ok_and(|partition| {
+            partition.log().log_start_offset() >= partition.log().log_end_offset()
+        })
+    }
+
+    /// The commit of all that is in the log now; `None` if it is committed.
+    pub fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        let partition = self.partition(partition)?;
+        let view = partition.view();
+        match view.role {
+            RoleView::Leader { led_since, .. } if view.leader_epoch.0 == leader_epoch => {
+                let end_offset = partition.log().log_end_offset();
+                let is_behind = partition.log().high_watermark() < end_offset;
+                Ok(is_behind.then(|| commit(CommitWait::new(partition, led_since, end_offset))))
+            }
+            _ => Err(ResponseError::NotLeaderOrFollower),
+        }
+    }
+}
+
+fn commit(wait: CommitWait) -> Commit {
+    Box::pin(async move {
+        match wait.committed().await {
+            // The high watermark stands still while replicas are too few, so these left after it passed the batch.
+            Ok(()) | Err(PartitionError::NotEnoughReplicasAfterAppend) => Ok(()),
+            Err(error) => Err(error.error_code()),
+        }
+    })
+}

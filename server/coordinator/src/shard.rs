@@ -1,0 +1,277 @@
+//! One partition of a coordinator's topic, from its loading to its end.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use kafka_protocol::ResponseError;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::watch;
+
+use crate::active::Active;
+use crate::answer::Waiting;
+use crate::log::{Commit, CoordinatorLog};
+use crate::state_machine::{Effects, Now, ReplyToken, StateMachine};
+use crate::time::Clock;
+
+type Perform<S> = dyn Fn(&Arc<Shard<S>>, <S as StateMachine>::Action) + Send + Sync;
+
+/// What all shards of a coordinator have in common.
+pub(crate) struct Shared<S: StateMachine> {
+    pub(crate) log: Arc<dyn CoordinatorLog<S>>,
+    pub(crate) new_state: Box<dyn Fn(i32, i32) -> S + Send + Sync>,
+    pub(crate) perform: Box<Perform<S>>,
+    pub(crate) clock: Clock,
+}
+
+/// A partition that this broker leads. Each loading makes a new shard, so a late result never reaches a later state.
+///
+/// Operations run in the caller's task. They fail with COORDINATOR_LOAD_IN_PROGRESS before the shard is loaded and with
+/// NOT_COORDINATOR after it is unloaded.
+pub struct Shard<S: StateMachine> {
+    partition: i32,
+    leader_epoch: i32,
+    shared: Arc<Shared<S>>,
+    inner: Mutex<Inner<S>>,
+}
+
+struct Inner<S: StateMachine> {
+    phase: Phase<S>,
+    /// Wakes the shard's task: for a commit, an earlier deadline, or the end.
+    task: Waker,
+    /// The deadline that the task sleeps for.
+    armed_ms: Option<i64>,
+    is_unloaded: watch::Sender<bool>,
+}
+
+enum Phase<S: StateMachine> {
+    Loading,
+    Active(Box<Active<S>>),
+    Unloaded,
+}
+
+impl<S: StateMachine> Shard<S> {
+    pub(crate) fn new(partition: i32, leader_epoch: i32, shared: Arc<Shared<S>>) -> Arc<Self> {
+        Arc::new(Shard {
+            partition,
+            leader_epoch,
+            shared,
+            inner: Mutex::new(Inner {
+                phase: Phase::Loading,
+                task: Waker::noop().clone(),
+                armed_ms: None,
+                is_unloaded: watch::Sender::new(false),
+            }),
+        })
+    }
+
+    /// The partition's index.
+    pub fn partition(&self) -> i32 {
+        self.partition
+    }
+
+    /// The leader epoch of the partition: the coordinator epoch.
+    pub fn leader_epoch(&self) -> i32 {
+        self.leader_epoch
+    }
+
+    /// Whether the shard has ended.
+    pub fn is_unloaded(&self) -> bool {
+        matches!(self.inner.lock().phase, Phase::Unloaded)
+    }
+
+    /// Completes when the shard has ended.
+    pub async fn unloaded(&self) {
+        let mut is_unloaded = self.inner.lock().is_unloaded.subscribe();
+        // Fails only without a sender, and `self` has it.
+        let _ = is_unloaded.wait_for(|is_unloaded| *is_unloaded).await;
+    }
+
+    /// How many tokens are not answered yet.
+    pub fn waiting_requests(&self) -> usize {
+        let mut inner = self.inner.lock();
+        inner
+            .phase
+            .active()
+            .map_or(0, |active| active.waiting_requests())
+    }
+
+    /// Looks at the state.
+    pub fn read<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, ResponseError> {
+        Ok(look(&self.inner.lock().phase.active()?.state))
+    }
+
+    /// Runs an operation and carries out its effects.
+    pub fn run<R, E: Into<Effects<S>>>(
+        self: &Arc<Self>,
+        operation: impl FnOnce(&mut S, Now) -> (R, E),
+    ) -> Result<R, ResponseError> {
+        let mut inner = self.inner.lock();
+        let now = self.shared.clock.now();
+        let (result, effects) = operation(&mut inner.phase.active()?.state, now);
+        self.finish(inner, effects.into(), now);
+        Ok(result)
+    }
+
+    /// Runs an operation that answers its token, now or later.
+    pub fn run_with_token<R, E: Into<Effects<S>>>(
+        self: &Arc<Self>,
+        operation: impl FnOnce(&mut S, ReplyToken, Now) -> (R, E),
+    ) -> Result<(R, Waiting<S::Reply>), ResponseError> {
+        let mut inner = self.inner.lock();
+        let active = inner.phase.active()?;
+        let now = self.shared.clock.now();
+        let (token, waiting) = active.park();
+        let (result, effects) = operation(&mut active.state, token, now);
+        self.finish(inner, effects.into(), now);
+        Ok((result, waiting))
+    }
+
+    fn finish(
+        self: &Arc<Self>,
+        mut inner: MutexGuard<'_, Inner<S>>,
+        effects: Effects<S>,
+        now: Now,
+    ) {
+        let actions = inner.advance(effects, now);
+        if inner.arm() {
+            inner.task.wake_by_ref();
+        }
+        drop(inner);
+        self.perform(actions);
+    }
+
+    fn perform(self: &Arc<Self>, actions: Vec<S::Action>) {
+        for action in actions {
+            (self.shared.perform)(self, action);
+        }
+    }
+
+    pub(crate) fn new_state(&self) -> S {
+        (self.shared.new_state)(self.partition, self.leader_epoch)
+    }
+
+    /// Replays the log to its end. Waits for the disk.
+    pub(crate) fn replay(&self) -> Result<S, ResponseError> {
+        let mut state = self.new_state();
+        let mut next_offset = Some(0);
+        while let Some(offset) = next_offset {
+            if self.is_unloaded() {
+                return Err(ResponseError::NotCoordinator);
+            }
+            let chunk = self.shared.log.read(self.partition, offset)?;
+            let now = self.shared.clock.now();
+            for (offset, record) in chunk.records {
+                state.replay(offset, record, now);
+            }
+            next_offset = chunk.next_offset;
+        }
+        Ok(state)
+    }
+
+    /// Opens the shard for requests, unless it was unloaded meanwhile.
+    pub(crate) fn activate(self: &Arc<Self>, mut state: S, loaded: Option<Commit>) {
+        let mut inner = self.inner.lock();
+        if !matches!(inner.phase, Phase::Loading) {
+            return;
+        }
+        let now = self.shared.clock.now();
+        let effects = state.on_loaded(now);
+        let log = self.shared.log.clone();
+        let active = Active::new(state, self.partition, self.leader_epoch, log, loaded);
+        inner.phase = Phase::Active(Box::new(active));
+        self.finish(inner, effects, now);
+    }
+
+    /// Answers whoever waits and refuses whoever comes.
+    pub(crate) fn unload(&self) {
+        self.inner.lock().unload();
+    }
+
+    /// Reports commits and runs timers until the shard is unloaded.
+    pub(crate) async fn drive(self: &Arc<Self>) {
+        let clock = self.shared.clock;
+        let mut sleep = pin!(tokio::time::sleep_until(clock.start));
+        poll_fn(|context| {
+            let Ok(armed_ms) = self.on_wake(context) else {
+                return Poll::Ready(());
+            };
+            if let Some(deadline) = armed_ms.map(|armed_ms| clock.instant(armed_ms)) {
+                if sleep.deadline() != deadline {
+                    sleep.as_mut().reset(deadline);
+                }
+                if sleep.as_mut().poll(context).is_ready() {
+                    context.waker().wake_by_ref();
+                }
+            }
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// Gives the deadline to sleep for.
+    fn on_wake(self: &Arc<Self>, context: &Context<'_>) -> Result<Option<i64>, ResponseError> {
+        let mut inner = self.inner.lock();
+        inner.task.clone_from(context.waker());
+        let now = self.shared.clock.now();
+        let due = inner
+            .armed_ms
+            .take_if(|armed_ms| *armed_ms <= now.monotonic_ms);
+        let state = &mut inner.phase.active()?.state;
+        let effects = due.map(|_| state.on_time(now)).unwrap_or_default();
+        let actions = inner.advance(effects, now);
+        inner.arm();
+        let armed_ms = inner.armed_ms;
+        drop(inner);
+        self.perform(actions);
+        Ok(armed_ms)
+    }
+}
+
+impl<S: StateMachine> Inner<S> {
+    fn advance(&mut self, effects: Effects<S>, now: Now) -> Vec<S::Action> {
+        let mut actions = Vec::new();
+        if let Phase::Active(active) = &mut self.phase
+            && active
+                .advance(effects, now, &self.task, &mut actions)
+                .is_err()
+        {
+            self.unload();
+            actions.clear();
+        }
+        actions
+    }
+
+    /// Whether the task has to sleep for an earlier deadline. A later one is left for when it wakes: timeouts that are
+    /// set and cancelled all the time cost nothing then.
+    fn arm(&mut self) -> bool {
+        let Phase::Active(active) = &self.phase else {
+            return false;
+        };
+        let next_ms = active.state.next_deadline_ms();
+        let is_earlier = next_ms.unwrap_or(i64::MAX) < self.armed_ms.unwrap_or(i64::MAX);
+        if is_earlier {
+            self.armed_ms = next_ms;
+        }
+        is_earlier
+    }
+
+    fn unload(&mut self) {
+        if let Phase::Active(active) = std::mem::replace(&mut self.phase, Phase::Unloaded) {
+            active.unload();
+        }
+        self.is_unloaded.send_replace(true);
+        self.task.wake_by_ref();
+    }
+}
+
+impl<S: StateMachine> Phase<S> {
+    fn active(&mut self) -> Result<&mut Active<S>, ResponseError> {
+        match self {
+            Phase::Active(active) => Ok(active),
+            Phase::Loading => Err(ResponseError::CoordinatorLoadInProgress),
+            Phase::Unloaded => Err(ResponseError::NotCoordinator),
+        }
+    }
+}

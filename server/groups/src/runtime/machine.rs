@@ -1,0 +1,104 @@
+//! Fits the groups and their log to the shared coordinator runtime.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use highwater_coordinator::{
+    Appended, Commit, CoordinatorLog, Effects, Now, ReplyToken, StateMachine,
+};
+use kafka_protocol::ResponseError;
+
+use crate::ids::OFFSETS_TOPIC;
+use crate::offsets_log::{LoadedChunk, OffsetsLog, coordinator_error, transactional_error};
+use crate::state::{self, AfterAppend, Append, GroupReply, GroupShard, ReplayedRecord};
+
+impl StateMachine for GroupShard {
+    type Record = ReplayedRecord;
+    type Append = Append;
+    type Reply = GroupReply;
+    type Action = Infallible;
+
+    const TOPIC: &'static str = OFFSETS_TOPIC;
+    // Members go on consuming while the topic has too few replicas.
+    const LOADS_UNTIL_COMMITTED: bool = false;
+    const HAS_FIXED_PARTITIONS: bool = false;
+
+    fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
+        GroupShard::replay(self, offset, record, now);
+    }
+
+    fn on_loaded(&mut self, now: Now) -> Effects<Self> {
+        GroupShard::on_loaded(self, now).into()
+    }
+
+    fn next_deadline_ms(&self) -> Option<i64> {
+        GroupShard::next_deadline_ms(self)
+    }
+
+    fn on_time(&mut self, now: Now) -> Effects<Self> {
+        GroupShard::on_time(self, now).into()
+    }
+
+    fn on_appended(
+        &mut self,
+        append: Append,
+        result: Result<i64, ResponseError>,
+        now: Now,
+    ) -> Effects<Self> {
+        let result = result.map_err(match append.then {
+            AfterAppend::Transactional { .. } => transactional_error,
+            _ => coordinator_error,
+        });
+        GroupShard::on_appended(self, append.then, result, now).into()
+    }
+
+    fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
+        GroupShard::unload(self).replies
+    }
+}
+
+impl From<state::Effects> for Effects<GroupShard> {
+    fn from(effects: state::Effects) -> Self {
+        Effects {
+            replies: effects.replies,
+            appends: effects.appends,
+            ..Effects::default()
+        }
+    }
+}
+
+pub(super) struct GroupLog(pub(super) Arc<dyn OffsetsLog>);
+
+impl CoordinatorLog<GroupShard> for GroupLog {
+    fn append(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        append: &Append,
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let (log, records) = (&self.0, &append.records);
+        match append.then {
+            AfterAppend::Transactional { batch, .. } => {
+                log.append_transactional(partition, leader_epoch, batch, records, now_ms)
+            }
+            _ => log.append(partition, leader_epoch, records, now_ms),
+        }
+    }
+
+    fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
+        self.0.read(partition, from_offset)
+    }
+
+    fn is_empty(&self, partition: i32) -> bool {
+        self.0.is_empty(partition)
+    }
+
+    fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        self.0.commit_of_end(partition, leader_epoch)
+    }
+}

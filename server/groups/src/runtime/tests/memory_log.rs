@@ -1,0 +1,107 @@
+//! The offsets log of the tests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use kafka_protocol::ResponseError;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
+use crate::records::GroupRecord;
+use crate::state::{ReplayedRecord, TransactionalBatch};
+
+/// A log in memory. Batches are committed at once, or when the high watermark is moved.
+pub(super) struct MemoryLog {
+    pub(super) partitions: Mutex<BTreeMap<i32, Vec<ReplayedRecord>>>,
+    high_watermark: Option<watch::Sender<i64>>,
+    pub(super) error: Mutex<Option<ResponseError>>,
+}
+
+impl MemoryLog {
+    pub(super) fn new(high_watermark: Option<watch::Sender<i64>>) -> Arc<Self> {
+        Arc::new(MemoryLog {
+            partitions: Mutex::default(),
+            high_watermark,
+            error: Mutex::default(),
+        })
+    }
+
+    fn push(
+        &self,
+        partition: i32,
+        records: Vec<ReplayedRecord>,
+    ) -> Result<Appended, ResponseError> {
+        if let Some(error) = self.error.lock().take() {
+            return Err(error);
+        }
+        let mut partitions = self.partitions.lock();
+        let log = partitions.entry(partition).or_default();
+        let base_offset = log.len() as i64;
+        log.extend(records);
+        let end_offset = log.len() as i64;
+        let commit = self.high_watermark.as_ref().map(|high_watermark| {
+            let mut high_watermark = high_watermark.subscribe();
+            async move {
+                let reached = high_watermark
+                    .wait_for(|reached| *reached >= end_offset)
+                    .await;
+                reached
+                    .map(drop)
+                    .map_err(|_| ResponseError::NotLeaderOrFollower)
+            }
+            .boxed()
+        });
+        Ok(Appended {
+            base_offset,
+            commit,
+        })
+    }
+}
+
+impl OffsetsLog for MemoryLog {
+    fn append(
+        &self,
+        partition: i32,
+        _: i32,
+        records: &[GroupRecord],
+        _: i64,
+    ) -> Result<Appended, ResponseError> {
+        let records = records.iter().cloned().map(ReplayedRecord::Plain);
+        self.push(partition, records.collect())
+    }
+
+    fn append_transactional(
+        &self,
+        partition: i32,
+        _: i32,
+        batch: TransactionalBatch,
+        records: &[GroupRecord],
+        _: i64,
+    ) -> Result<Appended, ResponseError> {
+        self.push(partition, batch.replayed(records.to_vec()))
+    }
+
+    fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
+        // One record at a time, so that loading takes several reads.
+        let partitions = self.partitions.lock();
+        let log = partitions
+            .get(&partition)
+            .map(Vec::as_slice)
+            .unwrap_or_default();
+        let mut chunk = LoadedChunk::default();
+        if let Some(record) = log.get(from_offset as usize) {
+            chunk.records.push((from_offset, record.clone()));
+            chunk.next_offset = Some(from_offset + 1);
+        }
+        Ok(chunk)
+    }
+
+    fn is_empty(&self, partition: i32) -> bool {
+        self.partitions
+            .lock()
+            .get(&partition)
+            .is_none_or(Vec::is_empty)
+    }
+}

@@ -1,0 +1,38 @@
+//! What a transaction writes to `__consumer_offsets` besides the records.
+
+use highwater_storage::TxnCheck;
+
+/// The producer of a TxnOffsetCommit.
+#[derive(Clone, Copy, Debug)]
+pub struct TransactionalProducer {
+    /// The producer's id.
+    pub producer_id: i64,
+    /// The producer's epoch.
+    pub producer_epoch: i16,
+    /// From the verification; with it the log refuses the offsets if the transaction has ended since.
+    pub check: TxnCheck,
+}
+
+/// The end of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TransactionMarker {
+    /// The producer's id.
+    pub producer_id: i64,
+    /// The producer's epoch.
+    pub producer_epoch: i16,
+    /// Commit, or else abort.
+    pub is_commit: bool,
+    /// The epoch of the transaction coordinator.
+    pub coordinator_epoch: i32,
+    /// The transaction's version, which decides how the producer's epoch is checked.
+    pub transaction_version: i16,
+}
+
+/// A batch that belongs to a transaction.
+#[derive(Clone, Copy, Debug)]
+pub enum TransactionalBatch {
+    /// Offsets, which are pending until the marker.
+    Offsets(TransactionalProducer),
+    /// The marker; the batch has no other records.
+    Marker(TransactionMarker),
+}

@@ -1,0 +1,186 @@
+//! Many small calls to other brokers, sent in batches.
+//!
+//! One request is in flight to a broker, and the calls made meanwhile form the next. A connection answers in order, so
+//! when a request takes long, the next one leaves on another connection.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use highwater_client::{Client, ClientConfig};
+use highwater_config::BrokerConfig;
+use highwater_host::{clock, task};
+use highwater_replication::cluster::BrokerRegistration;
+use highwater_storage::BrokerId;
+use kafka_protocol::protocol::{Request, StrBytes};
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
+
+/// Calls in one request. As many again are queued; further callers wait.
+const MAX_CALLS: usize = 2048;
+/// Connections to one broker. Stuck requests time out before they have taken all.
+const MAX_CONNECTIONS: usize = 48;
+
+/// How long a request holds back the next: 10 ms, doubled for each that is overdue, up to 640 ms.
+fn patience(overdue_requests: usize) -> Duration {
+    Duration::from_millis(10 << overdue_requests.min(6))
+}
+
+/// One entry of a batched request.
+pub(super) trait Call: Sized + Send + Sync + 'static {
+    type Request: Request<Response: Send> + Send + Sync;
+    /// What the response identifies a call by. A request has each key once.
+    type Key: Ord;
+    type Outcome: Send;
+
+    const VERSIONS: RangeInclusive<i16>;
+
+    fn key(&self) -> Self::Key;
+    fn request(calls: &[Self]) -> Self::Request;
+    /// One outcome for each call.
+    fn outcomes(
+        calls: &[Self],
+        response: &<Self::Request as Request>::Response,
+    ) -> Vec<Self::Outcome>;
+}
+
+type Queued<C> = (C, oneshot::Sender<<C as Call>::Outcome>);
+
+/// The queue for one address. Its task ends when this is dropped and all calls are over.
+struct Link<C: Call> {
+    host: String,
+    port: u16,
+    queue: mpsc::Sender<Queued<C>>,
+}
+
+/// The links to all brokers that were called so far.
+pub(super) struct Links<C: Call> {
+    listener_name: String,
+    client: Arc<ClientConfig>,
+    by_broker: Mutex<BTreeMap<BrokerId, Link<C>>>,
+}
+
+impl<C: Call> Links<C> {
+    /// `purpose` ends the client id.
+    pub(super) fn new(config: &BrokerConfig, purpose: &str) -> Self {
+        let client_id = StrBytes::from_string(format!("broker-{}-{purpose}", config.node_id));
+        Self {
+            listener_name: config.inter_broker_listener_name.clone(),
+            client: Arc::new(ClientConfig {
+                client_id,
+                ..config.replica_client()
+            }),
+            by_broker: Mutex::default(),
+        }
+    }
+
+    /// `None` when no response came. Dropping the future withdraws a call that was not sent yet.
+    pub(super) async fn call(&self, broker: &BrokerRegistration, call: C) -> Option<C::Outcome> {
+        let (reply, outcome) = oneshot::channel();
+        self.queue(broker)?.send((call, reply)).await.ok()?;
+        outcome.await.ok()
+    }
+
+    fn queue(&self, broker: &BrokerRegistration) -> Option<mpsc::Sender<Queued<C>>> {
+        let address = broker.end_point(&self.listener_name)?;
+        let mut links = self.by_broker.lock();
+        if let Some(link) = links.get(&broker.id)
+            && (&link.host, link.port) == (&address.host, address.port)
+        {
+            return Some(link.queue.clone());
+        }
+        let link = Link::start(address.host.clone(), address.port, Arc::clone(&self.client));
+        let queue = link.queue.clone();
+        links.insert(broker.id, link);
+        Some(queue)
+    }
+}
+
+impl<C: Call> Link<C> {
+    fn start(host: String, port: u16, config: Arc<ClientConfig>) -> Self {
+        let (queue, queued) = mpsc::channel(MAX_CALLS);
+        let clients = (0..MAX_CONNECTIONS).map(|_| Client::new(&*host, port, Arc::clone(&config)));
+        task::spawn(run::<C>(queued, clients.collect()));
+        Self { host, port, queue }
+    }
+}
+
+async fn run<C: Call>(mut queued: mpsc::Receiver<Queued<C>>, mut idle: Vec<Client>) {
+    let mut backlog = VecDeque::new();
+    let mut in_flight = FuturesUnordered::new();
+    // Set while the latest request is in flight and not overdue.
+    let mut hold_until: Option<Instant> = None;
+    loop {
+        while backlog.len() < MAX_CALLS
+            && let Ok(call) = queued.try_recv()
+        {
+            backlog.push_back(call);
+        }
+        backlog.retain(|(_, reply): &Queued<C>| !reply.is_closed());
+        if hold_until.is_none()
+            && !backlog.is_empty()
+            && let Some(client) = idle.pop()
+        {
+            let batch = take_batch(&mut backlog, |(call, _)| call.key());
+            let overdue_at = clock::now() + patience(in_flight.len());
+            hold_until = Some(overdue_at);
+            in_flight.push(async move {
+                exchange::<C>(&client, batch).await;
+                (client, overdue_at)
+            });
+        }
+        let overdue = async move {
+            sleep_until(hold_until?).await;
+            Some(())
+        };
+        tokio::select! {
+            biased;
+            Some((client, overdue_at)) = in_flight.next() => {
+                idle.push(client);
+                hold_until.take_if(|until| *until == overdue_at);
+            }
+            Some(call) = queued.recv(), if backlog.is_empty() => backlog.push_back(call),
+            Some(()) = overdue, if !backlog.is_empty() => hold_until = None,
+            else => return,
+        }
+    }
+}
+
+/// Takes the first entry of each key. Both parts keep their order.
+fn take_batch<T, K: Ord>(backlog: &mut VecDeque<T>, key: impl Fn(&T) -> K) -> VecDeque<T> {
+    let mut keys = BTreeSet::new();
+    let (batch, rest) = backlog.drain(..).partition(|entry| keys.insert(key(entry)));
+    *backlog = rest;
+    batch
+}
+
+async fn exchange<C: Call>(client: &Client, batch: VecDeque<Queued<C>>) {
+    let (calls, mut replies): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+    let abandoned = async {
+        for reply in &mut replies {
+            reply.closed().await;
+        }
+    };
+    let answered = tokio::select! {
+        biased;
+        () = abandoned => return client.disconnect("nobody waits for the response"),
+        answered = client.call_within(C::VERSIONS, |_| C::request(&calls)) => answered,
+    };
+    match answered {
+        Ok((_, response)) => {
+            for (reply, outcome) in replies.into_iter().zip(C::outcomes(&calls, &response)) {
+                // The caller may have given up.
+                let _ = reply.send(outcome);
+            }
+        }
+        Err(error) if error.is_retriable() => tracing::debug!(%error, "no response from a broker"),
+        Err(error) => tracing::warn!(%error, "a broker cannot take part in transactions"),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,133 @@
+//! One marker for one partition, as part of a WriteTxnMarkers request.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use highwater_storage::TopicPartition;
+use highwater_transactions::TxnMarker;
+use highwater_wire::write_txn_markers::{WriteTxnMarkers, WriteTxnMarkersAnswer};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic,
+};
+use kafka_protocol::protocol::StrBytes;
+
+use super::links::Call;
+
+#[derive(Clone, Debug)]
+pub(super) struct MarkerCall {
+    pub(super) marker: TxnMarker,
+    pub(super) partition: TopicPartition,
+}
+
+impl Call for MarkerCall {
+    type Request = WriteTxnMarkers;
+    type Key = (i64, TopicPartition);
+    type Outcome = Result<(), ResponseError>;
+
+    const VERSIONS: RangeInclusive<i16> = 1..=2;
+
+    fn key(&self) -> Self::Key {
+        (self.marker.producer.id, self.partition.clone())
+    }
+
+    fn request(calls: &[Self]) -> WriteTxnMarkers {
+        let mut grouped: BTreeMap<TxnMarker, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+        for Self { marker, partition } in calls {
+            let topic = grouped.entry(*marker).or_default().entry(&partition.topic);
+            topic.or_default().push(partition.partition);
+        }
+        let markers = grouped.into_iter().map(|(marker, topics)| {
+            let topics = topics.into_iter().map(|(name, indexes)| {
+                WritableTxnMarkerTopic::default()
+                    .with_name(StrBytes::from_string(name.to_owned()).into())
+                    .with_partition_indexes(indexes)
+            });
+            let writable = WritableTxnMarker::default()
+                .with_producer_id(marker.producer.id.into())
+                .with_producer_epoch(marker.producer.epoch)
+                .with_transaction_result(marker.is_commit)
+                .with_coordinator_epoch(marker.coordinator_epoch)
+                .with_topics(topics.collect());
+            (writable, marker.transaction_version as i8)
+        });
+        WriteTxnMarkers {
+            markers: markers.collect(),
+        }
+    }
+
+    fn outcomes(calls: &[Self], response: &WriteTxnMarkersAnswer) -> Vec<Self::Outcome> {
+        let mut codes = BTreeMap::new();
+        for marker in &response.0.markers {
+            for topic in &marker.topics {
+                for entry in &topic.partitions {
+                    let key = (
+                        marker.producer_id.0,
+                        topic.name.as_str(),
+                        entry.partition_index,
+                    );
+                    codes.insert(key, entry.error_code);
+                }
+            }
+        }
+        let outcomes = calls.iter().map(|Self { marker, partition }| {
+            let code = codes.get(&(marker.producer.id, &*partition.topic, partition.partition));
+            let code = code.ok_or(ResponseError::UnknownServerError)?;
+            ResponseError::try_from_code(*code).map_or(Ok(()), Err)
+        });
+        outcomes.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_transactions::ProducerIdAndEpoch;
+    use kafka_protocol::messages::WriteTxnMarkersResponse;
+    use kafka_protocol::messages::write_txn_markers_response::*;
+
+    use super::*;
+
+    fn calls() -> [MarkerCall; 3] {
+        [(1, 0), (2, 0), (1, 1)].map(|(id, index)| MarkerCall {
+            marker: TxnMarker {
+                producer: ProducerIdAndEpoch { id, epoch: 0 },
+                is_commit: true,
+                coordinator_epoch: 0,
+                transaction_version: id as i16,
+            },
+            partition: TopicPartition::new("t", index),
+        })
+    }
+
+    #[test]
+    fn the_partitions_of_a_transaction_share_one_entry() {
+        let entries: Vec<_> = (MarkerCall::request(&calls()).markers.iter())
+            .map(|(marker, version)| (*version, marker.topics[0].partition_indexes.clone()))
+            .collect();
+        assert_eq!(entries, [(1, vec![0, 1]), (2, vec![0])]);
+    }
+
+    #[test]
+    fn a_marker_that_the_response_leaves_out_is_not_written() {
+        let partitions = [(1, 6), (0, 0)].map(|(index, code)| {
+            WritableTxnMarkerPartitionResult::default()
+                .with_partition_index(index)
+                .with_error_code(code)
+        });
+        let topic = WritableTxnMarkerTopicResult::default()
+            .with_name(StrBytes::from_static_str("t").into())
+            .with_partitions(partitions.into());
+        let marker = WritableTxnMarkerResult::default()
+            .with_producer_id(1.into())
+            .with_topics(vec![topic]);
+        let response = WriteTxnMarkersResponse::default().with_markers(vec![marker]);
+        assert_eq!(
+            MarkerCall::outcomes(&calls(), &WriteTxnMarkersAnswer(response)),
+            [
+                Ok(()),
+                Err(ResponseError::UnknownServerError),
+                Err(ResponseError::NotLeaderOrFollower)
+            ]
+        );
+    }
+}

@@ -1,0 +1,273 @@
+//! Gets each marker to the leader of its partition, however long that takes.
+
+use std::future::ready;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use highwater_client::Backoff;
+use highwater_config::BrokerConfig;
+use highwater_host::random;
+use highwater_metadata::MetadataPublisher;
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::{BrokerId, TopicPartition};
+use highwater_transactions::{Answer, MarkerSender, TxnMarker};
+use kafka_protocol::ResponseError;
+
+use super::links::Links;
+use super::marker_call::MarkerCall;
+use super::marker_writer::MarkerWriter;
+
+/// Between two attempts, unless the metadata changes.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500));
+
+type Written = Result<(), ResponseError>;
+
+/// The markers that this broker's coordinator is sending, counted by partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MarkerMetrics {
+    /// Not committed yet.
+    pub unfinished: usize,
+    /// Of these, waiting for their partition to get a leader.
+    pub without_leader: usize,
+    /// Attempts that have failed since the start.
+    pub retries: u64,
+}
+
+/// The [`MarkerSender`] of a broker.
+pub struct MarkerChannel(Arc<Shared>);
+
+struct Shared {
+    own_id: BrokerId,
+    writer: MarkerWriter,
+    metadata: Arc<MetadataPublisher>,
+    links: Links<MarkerCall>,
+    unfinished: AtomicUsize,
+    without_leader: AtomicUsize,
+    retries: AtomicU64,
+}
+
+impl MarkerChannel {
+    /// A channel that gives the markers for this broker to `writer`.
+    pub fn new(
+        config: &BrokerConfig,
+        metadata: Arc<MetadataPublisher>,
+        writer: MarkerWriter,
+    ) -> Self {
+        Self(Arc::new(Shared {
+            own_id: BrokerId(config.node_id),
+            writer,
+            metadata,
+            links: Links::new(config, "txn-marker-sender"),
+            unfinished: AtomicUsize::new(0),
+            without_leader: AtomicUsize::new(0),
+            retries: AtomicU64::new(0),
+        }))
+    }
+
+    /// The figures as of now.
+    pub fn metrics(&self) -> MarkerMetrics {
+        MarkerMetrics {
+            unfinished: self.0.unfinished.load(Relaxed),
+            without_leader: self.0.without_leader.load(Relaxed),
+            retries: self.0.retries.load(Relaxed),
+        }
+    }
+}
+
+impl MarkerSender for MarkerChannel {
+    fn send(
+        &self,
+        marker: TxnMarker,
+        partitions: &[TopicPartition],
+    ) -> Vec<BoxFuture<'static, Written>> {
+        let shared = &self.0;
+        let deliveries = partitions.iter().cloned().map(|partition| {
+            let is_local = shared.destination(&partition) == Destination::Leader(shared.own_id);
+            let call = MarkerCall { marker, partition };
+            match is_local.then(|| shared.write_here(&call)) {
+                Some(Answer::Ready(Ok(()))) => ready(Ok(())).boxed(),
+                begun => Arc::clone(shared).deliver(call, begun).boxed(),
+            }
+        });
+        deliveries.collect()
+    }
+}
+
+impl Shared {
+    /// `begun` is the first attempt, if that was made already.
+    async fn deliver(
+        self: Arc<Self>,
+        call: MarkerCall,
+        mut begun: Option<Answer<Written>>,
+    ) -> Written {
+        let _unfinished = Counted::new(&self.unfinished);
+        let mut failures = 0_u32;
+        loop {
+            let mut changes = self.metadata.published_offset();
+            let written = match begun.take() {
+                Some(begun) => begun.wait().await,
+                None => self.attempt(&call).await,
+            };
+            let Err(error) = written else { return Ok(()) };
+            failures = failures.saturating_add(1);
+            match reaction(error) {
+                Reaction::Skip => return Ok(()),
+                Reaction::GiveUp => return Err(error),
+                Reaction::WarnAndRetry if failures.is_power_of_two() => {
+                    tracing::warn!(?call, %error, failures, "a marker is refused; trying again");
+                }
+                Reaction::WarnAndRetry | Reaction::Retry => {
+                    tracing::debug!(?call, %error, failures, "sending a marker again");
+                }
+            }
+            self.retries.fetch_add(1, Relaxed);
+            let backoff = BACKOFF.after(failures, random::u32());
+            let _ = tokio::time::timeout(backoff, changes.changed()).await;
+        }
+    }
+
+    async fn attempt(&self, call: &MarkerCall) -> Written {
+        loop {
+            let destination = self.destination(&call.partition);
+            let moved =
+                (self.metadata).wait_for(|_| self.destination(&call.partition) != destination);
+            match destination {
+                Destination::Deleted => return Ok(()),
+                Destination::NoLeader => {
+                    let _without_leader = Counted::new(&self.without_leader);
+                    moved.await;
+                }
+                Destination::Leader(leader) if leader == self.own_id => {
+                    return self.write_here(call).wait().await;
+                }
+                Destination::Leader(leader) => tokio::select! {
+                    biased;
+                    written = self.write_at(leader, call) => {
+                        return written.unwrap_or(Err(ResponseError::NetworkException));
+                    }
+                    _ = moved => {}
+                },
+            }
+        }
+    }
+
+    fn write_here(&self, MarkerCall { marker, partition }: &MarkerCall) -> Answer<Written> {
+        self.writer
+            .write(*marker, &partition.topic, partition.partition)
+    }
+
+    async fn write_at(&self, leader: BrokerId, call: &MarkerCall) -> Option<Written> {
+        let broker = Arc::clone(self.writer.replicas.image().broker(leader)?);
+        self.links.call(&broker, call.clone()).await
+    }
+
+    /// Not by the published image: that may be older than the coordinator's election, and so lack a topic that exists.
+    fn destination(&self, partition: &TopicPartition) -> Destination {
+        Destination::of(&self.writer.replicas.image(), partition)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Destination {
+    Leader(BrokerId),
+    NoLeader,
+    Deleted,
+}
+
+impl Destination {
+    /// By name: the transaction may also have written to a topic that was created again.
+    fn of(image: &ClusterImage, partition: &TopicPartition) -> Self {
+        match image.partition(&partition.topic, partition.partition) {
+            Some(partition) => partition.leader.map_or(Self::NoLeader, Self::Leader),
+            None => Self::Deleted,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reaction {
+    /// The partition cannot hold transactional records.
+    Skip,
+    /// A newer producer or coordinator is in charge.
+    GiveUp,
+    Retry,
+    /// Unexpected, but giving up would leave the transaction open.
+    WarnAndRetry,
+}
+
+fn reaction(error: ResponseError) -> Reaction {
+    use ResponseError::*;
+    match error {
+        UnsupportedVersion | UnsupportedForMessageFormat => Reaction::Skip,
+        InvalidProducerEpoch | TransactionCoordinatorFenced => Reaction::GiveUp,
+        UnknownTopicOrPartition
+        | NotLeaderOrFollower
+        | RequestTimedOut
+        | NetworkException
+        | NotEnoughReplicas
+        | NotEnoughReplicasAfterAppend
+        | KafkaStorageError => Reaction::Retry,
+        _ => Reaction::WarnAndRetry,
+    }
+}
+
+/// Counts in a gauge until it is dropped, also with a cancelled future.
+struct Counted<'a>(&'a AtomicUsize);
+
+impl<'a> Counted<'a> {
+    fn new(gauge: &'a AtomicUsize) -> Self {
+        gauge.fetch_add(1, Relaxed);
+        Self(gauge)
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_replication::cluster::MetadataRecord;
+    use highwater_replication::cluster::records::{PartitionRecord, TopicRecord};
+
+    use super::*;
+
+    #[test]
+    fn only_four_errors_end_the_retries() {
+        let codes = |wanted| {
+            let has =
+                |code: &i16| ResponseError::try_from_code(*code).map(reaction) == Some(wanted);
+            (-1..200).filter(has).collect::<Vec<_>>()
+        };
+        assert_eq!(codes(Reaction::Skip), [35, 43]);
+        assert_eq!(codes(Reaction::GiveUp), [47, 52]);
+    }
+
+    #[test]
+    fn a_partition_without_a_leader_is_not_taken_for_deleted() {
+        let (name, topic_id) = ("t".to_owned(), uuid::Uuid::from_u128(7));
+        let mut records: Vec<MetadataRecord> = vec![TopicRecord { name, topic_id }.into()];
+        for (partition_id, leader) in [(0, 1), (1, -1)] {
+            let partition = PartitionRecord {
+                partition_id,
+                topic_id,
+                replicas: vec![1],
+                isr: vec![1],
+                leader,
+                ..PartitionRecord::default()
+            };
+            records.push(partition.into());
+        }
+        let (image, _) = ClusterImage::empty("c").apply(&records, 2, 1).unwrap();
+        let of = |topic: &str, index| Destination::of(&image, &TopicPartition::new(topic, index));
+        assert_eq!(of("t", 0), Destination::Leader(BrokerId(1)));
+        assert_eq!(of("t", 1), Destination::NoLeader);
+        assert_eq!([of("t", 2), of("u", 0)], [Destination::Deleted; 2]);
+    }
+}

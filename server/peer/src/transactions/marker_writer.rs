@@ -1,0 +1,95 @@
+//! Appending markers to the partitions that this broker leads.
+
+use std::sync::Arc;
+
+use highwater_groups::GroupCoordinator;
+use highwater_groups::state::TransactionMarker;
+use highwater_host::clock;
+use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_replication::runtime::commit_wait::CommitWait;
+use highwater_replication::runtime::error::PartitionError;
+use highwater_replication::runtime::partition::Partition;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_replication::state::commit::Acks;
+use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
+use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
+use highwater_transactions::{Answer, TxnMarker};
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+
+/// Writes the markers of this broker's coordinator, of other brokers and of administrators.
+#[derive(Clone)]
+pub struct MarkerWriter {
+    pub(super) replicas: Arc<ReplicaManager>,
+    groups: Arc<GroupCoordinator>,
+}
+
+impl MarkerWriter {
+    /// A writer for these partitions. Markers for `__consumer_offsets` go through `groups`.
+    pub fn new(replicas: Arc<ReplicaManager>, groups: Arc<GroupCoordinator>) -> Self {
+        Self { replicas, groups }
+    }
+
+    /// Appends a marker now, and answers when it is committed.
+    pub fn write(
+        &self,
+        marker: TxnMarker,
+        topic: &str,
+        index: i32,
+    ) -> Answer<Result<(), ResponseError>> {
+        // As in Kafka, also for a partition that is offline or on another broker.
+        let Ok(partition) = self.replicas.partition(topic, index) else {
+            return Answer::Ready(Err(ResponseError::UnknownTopicOrPartition));
+        };
+        if topic == GROUP_METADATA_TOPIC {
+            return self.write_for_groups(marker, index);
+        }
+        match append(&partition, marker) {
+            Ok(None) => Answer::Ready(Ok(())),
+            Ok(Some(commit)) => Answer::Parked(Box::pin(async move {
+                commit.committed().await.map_err(|error| error.error_code())
+            })),
+            Err(error) => {
+                tracing::debug!(topic, index, ?marker, %error, "refused a marker");
+                Answer::Ready(Err(error.error_code()))
+            }
+        }
+    }
+
+    fn write_for_groups(&self, marker: TxnMarker, index: i32) -> Answer<Result<(), ResponseError>> {
+        use ResponseError::*;
+        let marker = TransactionMarker {
+            producer_id: marker.producer.id,
+            producer_epoch: marker.producer.epoch,
+            is_commit: marker.is_commit,
+            coordinator_epoch: marker.coordinator_epoch,
+            transaction_version: marker.transaction_version,
+        };
+        let written = self.groups.write_marker(index, marker);
+        written.map(|written| match written {
+            Err(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator) => {
+                Err(NotLeaderOrFollower)
+            }
+            other => other,
+        })
+    }
+}
+
+fn append(
+    partition: &Arc<Partition>,
+    marker: TxnMarker,
+) -> Result<Option<CommitWait>, PartitionError> {
+    let (producer, now_ms) = (marker.producer, clock::now_ms());
+    let record = EndTransactionMarker {
+        is_commit: marker.is_commit,
+        coordinator_epoch: marker.coordinator_epoch,
+    };
+    let batch = RecordBatchBuilder::end_transaction(record, producer.id, producer.epoch, now_ms)
+        .build()
+        .map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
+    let check = TxnCheck::for_marker(marker.transaction_version);
+    let origin = AppendOrigin::Coordinator;
+    let appended =
+        partition.append_transactional(None, &batch, Acks::All, origin, check, now_ms)?;
+    Ok(appended.commit)
+}

@@ -1,0 +1,48 @@
+//! The checks of a request's entry that need no look at the log.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use highwater_network::RequestContext;
+use highwater_replication::cluster::topic_name;
+use highwater_replication::runtime::partition::Partition;
+use highwater_storage::record_batch::{BatchHeader, Compression};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+
+use crate::api::partitions;
+use crate::part::RecordsPart;
+
+/// The first version that accepts zstd (KIP-110).
+const ZSTD_FROM: i16 = 7;
+/// The first version that names topics by id.
+const TOPIC_IDS_FROM: i16 = 13;
+/// The client id with which Kafka's own tools may write to internal topics.
+const ADMIN_CLIENT_ID: &str = "__admin_client";
+
+/// The entry's partition and records, if this client may write them there.
+pub(super) fn admit<'a>(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    topic: &TopicProduceData,
+    data: &'a PartitionProduceData,
+) -> Result<(Arc<Partition>, &'a Bytes), ResponseError> {
+    let partition = if ctx.api_version >= TOPIC_IDS_FROM {
+        partitions::by_id(part, topic.topic_id, data.index)?
+    } else {
+        partitions::by_name(part, &topic.name, data.index)?
+    };
+    let internal = topic_name::is_internal(&partition.topic_partition().topic);
+    if internal && ctx.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
+        return Err(ResponseError::InvalidTopicException);
+    }
+    let records = data.records.as_ref().filter(|records| !records.is_empty());
+    let records = records.ok_or(ResponseError::InvalidRecord)?;
+    if ctx.api_version < ZSTD_FROM
+        && let Ok(header) = BatchHeader::parse(records)
+        && header.compression().ok() == Some(Compression::Zstd)
+    {
+        return Err(ResponseError::UnsupportedCompressionType);
+    }
+    Ok((partition, records))
+}

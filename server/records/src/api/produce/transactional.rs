@@ -1,0 +1,148 @@
+//! What precedes the appends of a request with transactional batches.
+
+use std::collections::BTreeMap;
+
+use highwater_network::RequestContext;
+use highwater_peer::transactions::TxnWrite;
+use highwater_storage::TxnCheck;
+use highwater_storage::record_batch::BatchHeader;
+use highwater_transactions::ProducerIdAndEpoch;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ProduceRequest;
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+
+use super::admission::admit;
+use super::refusal::Refusal;
+use crate::api::pending::EntryIndex;
+use crate::part::RecordsPart;
+
+/// The first version whose clients know TRANSACTION_ABORTABLE.
+const TRANSACTION_ABORTABLE_FROM: i16 = 11;
+/// The first version that adds its partitions to the transaction (KIP-890).
+const ADDS_PARTITIONS_FROM: i16 = 12;
+
+/// What to append an entry of a request with, or why not to. Entries that are left out need no check.
+pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
+
+pub(super) fn is_transactional(request: &ProduceRequest) -> bool {
+    entries(request).any(|(_, _, data)| transactional_header(data).is_some())
+}
+
+/// Verifies all transactional batches of a request with at most one question to their coordinator.
+pub(super) async fn verify(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    request: &ProduceRequest,
+) -> Checks {
+    let refuse_all = |error: ResponseError| -> Checks {
+        entries(request)
+            .map(|(index, ..)| (index, Err(error.into())))
+            .collect()
+    };
+    let Some(transactional_id) = &request.transactional_id else {
+        return refuse_all(ResponseError::TransactionalIdAuthorizationFailed);
+    };
+    let (mut checks, mut only_producer) = (Checks::new(), None);
+    let (mut indexes, mut batches) = (Vec::new(), Vec::new());
+    for (index, topic, data) in entries(request) {
+        let Some(header) = transactional_header(data).filter(BatchHeader::has_producer_id) else {
+            continue;
+        };
+        let producer = ProducerIdAndEpoch {
+            id: header.producer_id,
+            epoch: header.producer_epoch,
+        };
+        if *only_producer.get_or_insert(producer) != producer {
+            return refuse_all(ResponseError::InvalidProducerIdMapping);
+        }
+        match admit(part, ctx, topic, data) {
+            Ok((partition, _)) => {
+                indexes.push(index);
+                batches.push((partition, header.base_sequence));
+            }
+            Err(error) => _ = checks.insert(index, Err(error.into())),
+        }
+    }
+    let Some(producer) = only_producer else {
+        return checks;
+    };
+    let write = TxnWrite {
+        transactional_id,
+        producer,
+        adds_partitions: ctx.api_version >= ADDS_PARTITIONS_FROM,
+    };
+    let verifying = part.verifier.verify(write, &batches);
+    let Some(verified) = part.stop.until_set(verifying).await else {
+        return refuse_all(ResponseError::NotLeaderOrFollower);
+    };
+    for (index, check) in indexes.into_iter().zip(verified) {
+        checks.insert(
+            index,
+            check.map_err(|error| refusal(error, ctx.api_version)),
+        );
+    }
+    checks
+}
+
+fn entries(
+    request: &ProduceRequest,
+) -> impl Iterator<Item = (EntryIndex, &TopicProduceData, &PartitionProduceData)> {
+    let topics = request.topic_data.iter().enumerate();
+    topics.flat_map(|(topic, topic_data)| {
+        let partitions = topic_data.partition_data.iter().enumerate();
+        partitions.map(move |(partition, data)| (EntryIndex { topic, partition }, topic_data, data))
+    })
+}
+
+fn transactional_header(data: &PartitionProduceData) -> Option<BatchHeader> {
+    let header = BatchHeader::parse(data.records.as_ref()?).ok();
+    header.filter(BatchHeader::is_transactional)
+}
+
+/// A failed verification in the terms of this version's clients.
+fn refusal(error: ResponseError, version: i16) -> Refusal {
+    use ResponseError::*;
+    let (error, message) = match error {
+        TransactionAbortable if version >= TRANSACTION_ABORTABLE_FROM => return error.into(),
+        ConcurrentTransactions if version >= ADDS_PARTITIONS_FROM => return error.into(),
+        TransactionAbortable | InvalidTxnState => (
+            InvalidTxnState,
+            "the partition is not part of the transaction".to_owned(),
+        ),
+        // Every client retries this one, and without asking for metadata.
+        ConcurrentTransactions
+        | NetworkException
+        | CoordinatorLoadInProgress
+        | CoordinatorNotAvailable
+        | NotCoordinator => (
+            NotEnoughReplicas,
+            format!("the transaction cannot be verified now: {error}"),
+        ),
+        other => return other.into(),
+    };
+    Refusal {
+        message: Some(message),
+        ..error.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_version_gets_errors_that_its_clients_know() {
+        for (codes, expected) in [
+            (&[13, 14, 15, 16][..], [19, 19, 19]),
+            (&[51], [19, 19, 51]),
+            (&[120], [48, 120, 120]),
+            (&[47], [47, 47, 47]),
+        ] {
+            for code in codes {
+                let error = ResponseError::try_from_code(*code).unwrap();
+                let sent = [10, 11, 12].map(|version| refusal(error, version).error.code());
+                assert_eq!(sent, expected, "{error}");
+            }
+        }
+    }
+}

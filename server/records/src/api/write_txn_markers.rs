@@ -1,0 +1,143 @@
+//! WriteTxnMarkers: a coordinator or an administrator ends transactions in partitions that this broker leads.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use highwater_host::clock;
+use highwater_network::RequestContext;
+use highwater_transactions::{Answer, ProducerIdAndEpoch, TxnMarker};
+use highwater_wire::write_txn_markers::{WriteTxnMarkers, WriteTxnMarkersAnswer};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::write_txn_markers_response::{
+    WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
+};
+use kafka_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersResponse};
+use tokio::time::{Instant, timeout_at};
+
+use crate::part::RecordsPart;
+
+/// How long markers may take to be committed: a little less than senders wait by default.
+const TIMEOUT: Duration = Duration::from_secs(25);
+/// How long the news of a committed marker waits for the others of its request. These are then sent again, so a partition
+/// that is stuck does not hold up other transactions.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+type Written = Result<(), ResponseError>;
+type Target = (ProducerId, TopicName, i32);
+
+/// Handles a WriteTxnMarkers request.
+pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: WriteTxnMarkers) -> Reply {
+    let (mut targets, mut results) = (Vec::new(), Vec::new());
+    let commits = FuturesUnordered::new();
+    for (entry, transaction_version) in request.markers {
+        let marker = TxnMarker {
+            producer: ProducerIdAndEpoch {
+                id: entry.producer_id.0,
+                epoch: entry.producer_epoch,
+            },
+            is_commit: entry.transaction_result,
+            coordinator_epoch: entry.coordinator_epoch,
+            transaction_version: transaction_version.into(),
+        };
+        for topic in entry.topics {
+            for index in topic.partition_indexes {
+                let place = targets.len();
+                targets.push((entry.producer_id, topic.name.clone(), index));
+                results.push(match write(part, marker, &topic.name, index) {
+                    Answer::Ready(written) => written,
+                    Answer::Parked(commit) => {
+                        commits.push(commit.map(move |written| (place, written)));
+                        Err(ResponseError::RequestTimedOut)
+                    }
+                });
+            }
+        }
+    }
+    if commits.is_empty() {
+        return Reply::Ready(encode(ctx, targets, results));
+    }
+    let (part, ctx, deadline) = (Arc::clone(part), ctx.clone(), clock::now() + TIMEOUT);
+    Reply::Parked(Box::pin(async move {
+        part.stop
+            .until_set(settle(commits, &mut results, deadline))
+            .await;
+        encode(&ctx, targets, results)
+    }))
+}
+
+fn write(part: &RecordsPart, marker: TxnMarker, topic: &str, index: i32) -> Answer<Written> {
+    if marker.producer.id < 0 || marker.producer.epoch < 0 {
+        return Answer::Ready(Err(ResponseError::InvalidRequest));
+    }
+    part.marker_writer.write(marker, topic, index)
+}
+
+/// Overwrites the result of each commit that ends in time.
+async fn settle(
+    mut commits: FuturesUnordered<impl Future<Output = (usize, Written)>>,
+    results: &mut [Written],
+    mut deadline: Instant,
+) {
+    let mut has_news = results.iter().any(Result::is_ok);
+    loop {
+        if has_news {
+            deadline = deadline.min(clock::now() + PATIENCE);
+        }
+        let Ok(Some((place, written))) = timeout_at(deadline, commits.next()).await else {
+            return;
+        };
+        results[place] = written;
+        has_news = true;
+    }
+}
+
+/// One entry for each producer id, as Kafka's clients expect.
+fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> ResponseBody {
+    let mut grouped: BTreeMap<ProducerId, BTreeMap<TopicName, Vec<_>>> = BTreeMap::new();
+    for ((producer_id, topic, index), written) in targets.into_iter().zip(results) {
+        let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(index);
+        if let Err(error) = written {
+            ctx.count_error(error);
+            result.error_code = error.code();
+        }
+        let topics = grouped.entry(producer_id).or_default();
+        topics.entry(topic).or_default().push(result);
+    }
+    let markers = grouped.into_iter().map(|(producer_id, topics)| {
+        let topics = topics.into_iter().map(|(name, partitions)| {
+            WritableTxnMarkerTopicResult::default()
+                .with_name(name)
+                .with_partitions(partitions)
+        });
+        WritableTxnMarkerResult::default()
+            .with_producer_id(producer_id)
+            .with_topics(topics.collect())
+    });
+    let response = WriteTxnMarkersResponse::default().with_markers(markers.collect());
+    ctx.encode(&WriteTxnMarkersAnswer(response))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_marker_is_given_up_only_for_the_sake_of_others() {
+        let (late, slow) = (Err(ResponseError::RequestTimedOut), 5 * PATIENCE);
+        for (delays, expected) in [
+            ([Duration::ZERO, slow], [Ok(()), late]),
+            ([slow, slow + PATIENCE / 2], [Ok(()), Ok(())]),
+            ([2 * TIMEOUT; 2], [late, late]),
+        ] {
+            let commits = (delays.into_iter().enumerate())
+                .map(|(place, delay)| tokio::time::sleep(delay).map(move |()| (place, Ok(()))));
+            let mut results = [late; 2];
+            settle(commits.collect(), &mut results, Instant::now() + TIMEOUT).await;
+            assert_eq!(results, expected);
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! `find-hanging`: transactions that are open in a partition to which their coordinator will send no marker.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+
+use clap::Args;
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+use highwater_host::clock::now_ms;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
+use kafka_protocol::messages::{ListTransactionsRequest, ProducerId};
+
+use super::failure::failed_to;
+use crate::error::ToolError;
+use crate::table;
+
+const PARTITIONS_PER_REQUEST: usize = 500;
+const MINUTE_MS: i64 = 60_000;
+const HEADERS: [&str; 8] = [
+    "Topic",
+    "Partition",
+    "ProducerId",
+    "ProducerEpoch",
+    "CoordinatorEpoch",
+    "StartOffset",
+    "LastTimestamp",
+    "Duration(min)",
+];
+
+type OpenTransactions = BTreeMap<(ProducerId, TopicPartition), ProducerState>;
+
+#[derive(Debug, Args)]
+pub(super) struct FindHanging {
+    /// Search the replicas on this broker
+    #[arg(long, value_name = "ID")]
+    broker_id: Option<i32>,
+
+    /// Search this topic
+    #[arg(long)]
+    topic: Option<String>,
+
+    /// Search this partition of --topic
+    #[arg(long, value_name = "INDEX")]
+    partition: Option<i32>,
+
+    /// Skip transactions whose last record is younger than this
+    #[arg(long, value_name = "MINUTES", default_value_t = 15)]
+    max_transaction_timeout: i32,
+}
+
+impl FindHanging {
+    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
+        let partitions = match (&self.topic, self.partition) {
+            (None, _) if self.broker_id.is_none() => {
+                return ToolError::refuse(
+                    "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search",
+                );
+            }
+            (None, Some(_)) => {
+                return ToolError::refuse(
+                    "The --partition argument requires --topic to be provided",
+                );
+            }
+            (Some(topic), Some(index)) => vec![TopicPartition::new(topic, index)],
+            (_, None) => self
+                .partitions(cluster)
+                .await
+                .map_err(failed_to("describe topics"))?,
+        };
+        let mut open = self
+            .idle_transactions(cluster, &partitions)
+            .await
+            .map_err(failed_to("describe producers"))?;
+        remove_coordinated(cluster, &mut open)
+            .await
+            .map_err(failed_to("describe transactions"))?;
+        let rows = open.iter().map(|((id, partition), producer)| {
+            vec![
+                partition.topic.clone(),
+                partition.partition.to_string(),
+                id.to_string(),
+                producer.producer_epoch.to_string(),
+                producer.coordinator_epoch.to_string(),
+                producer.current_txn_start_offset.to_string(),
+                producer.last_timestamp.to_string(),
+                (now_ms().saturating_sub(producer.last_timestamp) / MINUTE_MS).to_string(),
+            ]
+        });
+        Ok(table::print(&HEADERS, &Vec::from_iter(rows), out)?)
+    }
+
+    async fn partitions(&self, cluster: &Cluster) -> Result<Vec<TopicPartition>, KafkaError> {
+        let only = self.topic.as_deref();
+        let metadata = cluster
+            .metadata(only.as_ref().map(std::slice::from_ref))
+            .await?;
+        let mut partitions = Vec::new();
+        for topic in &metadata.topics {
+            KafkaError::check(topic.error_code, None)?;
+            let name = topic.name.as_ref().map_or("", |name| name.as_str());
+            for partition in &topic.partitions {
+                if self
+                    .broker_id
+                    .is_none_or(|id| partition.replica_nodes.contains(&id.into()))
+                {
+                    partitions.push(TopicPartition::new(name, partition.partition_index));
+                }
+            }
+        }
+        Ok(partitions)
+    }
+
+    async fn idle_transactions(
+        &self,
+        cluster: &Cluster,
+        partitions: &[TopicPartition],
+    ) -> Result<OpenTransactions, KafkaError> {
+        let idle_before = now_ms() - i64::from(self.max_transaction_timeout) * MINUTE_MS;
+        let mut open = OpenTransactions::new();
+        for some in partitions.chunks(PARTITIONS_PER_REQUEST) {
+            for (partition, producers) in cluster.describe_producers(some, self.broker_id).await? {
+                for producer in producers? {
+                    if producer.current_txn_start_offset >= 0
+                        && producer.last_timestamp < idle_before
+                    {
+                        open.insert((producer.producer_id, partition.clone()), producer);
+                    }
+                }
+            }
+        }
+        Ok(open)
+    }
+}
+
+/// Removes the transactions that a coordinator is going to end.
+async fn remove_coordinated(
+    cluster: &Cluster,
+    open: &mut OpenTransactions,
+) -> Result<(), KafkaError> {
+    // An empty filter would list every transactional id.
+    if open.is_empty() {
+        return Ok(());
+    }
+    let producers = BTreeSet::from_iter(open.keys().map(|(id, _)| *id));
+    let request =
+        ListTransactionsRequest::default().with_producer_id_filters(Vec::from_iter(producers));
+    for (_, listed) in cluster.list_transactions(&request).await? {
+        if let Some(description) = cluster
+            .describe_transaction(&listed.transactional_id)
+            .await?
+        {
+            for partition in description.partitions() {
+                open.remove(&(listed.producer_id, partition));
+            }
+        }
+    }
+    Ok(())
+}

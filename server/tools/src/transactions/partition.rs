@@ -1,0 +1,168 @@
+//! The commands on one partition: `describe-producers` and `abort`.
+
+use std::io::Write;
+
+use clap::Args;
+use highwater_cluster_client::admin::{AbortSpec, Cluster, KafkaError, TopicPartition};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
+
+use super::failure::failed_to;
+use crate::error::ToolError;
+use crate::table;
+
+#[derive(Debug, Args)]
+struct Target {
+    /// The topic
+    #[arg(long)]
+    topic: String,
+
+    /// The partition
+    #[arg(long, value_name = "INDEX")]
+    partition: i32,
+}
+
+impl Target {
+    fn partition(&self) -> TopicPartition {
+        TopicPartition::new(&self.topic, self.partition)
+    }
+
+    async fn producers(
+        &self,
+        cluster: &Cluster,
+        broker: Option<i32>,
+    ) -> Result<Vec<ProducerState>, KafkaError> {
+        let results = cluster
+            .describe_producers(&[self.partition()], broker)
+            .await?;
+        let missing = || KafkaError::new(ResponseError::UnknownTopicOrPartition.code(), None);
+        results.into_values().next().ok_or_else(missing)?
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DescribeProducers {
+    #[command(flatten)]
+    target: Target,
+
+    /// The replica to ask [default: the leader]
+    #[arg(long, value_name = "ID")]
+    broker_id: Option<i32>,
+}
+
+impl DescribeProducers {
+    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
+        let replica = self
+            .broker_id
+            .map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
+        let partition = self.target.partition();
+        let action = format!("describe producers for partition {partition} on {replica}");
+        let producers = self
+            .target
+            .producers(cluster, self.broker_id)
+            .await
+            .map_err(failed_to(&action))?;
+        let rows = producers.iter().map(|producer| {
+            vec![
+                producer.producer_id.to_string(),
+                producer.producer_epoch.to_string(),
+                producer.coordinator_epoch.to_string(),
+                producer.last_sequence.to_string(),
+                producer.last_timestamp.to_string(),
+                match producer.current_txn_start_offset {
+                    ..0 => "None".to_owned(),
+                    offset => offset.to_string(),
+                },
+            ]
+        });
+        let headers = [
+            "ProducerId",
+            "ProducerEpoch",
+            "LatestCoordinatorEpoch",
+            "LastSequence",
+            "LastTimestamp",
+            "CurrentTransactionStartOffset",
+        ];
+        Ok(table::print(&headers, &Vec::from_iter(rows), out)?)
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Abort {
+    #[command(flatten)]
+    target: Target,
+
+    /// First offset of the transaction
+    #[arg(long, value_name = "OFFSET")]
+    start_offset: Option<i64>,
+
+    /// The transaction's producer, in place of --start-offset
+    #[arg(long, value_name = "ID")]
+    producer_id: Option<i64>,
+
+    /// With --producer-id: its epoch
+    #[arg(long, value_name = "EPOCH")]
+    producer_epoch: Option<i16>,
+
+    /// With --producer-id: its latest coordinator epoch
+    #[arg(long, value_name = "EPOCH")]
+    coordinator_epoch: Option<i32>,
+}
+
+impl Abort {
+    pub(super) async fn run(self, cluster: &Cluster) -> Result<(), ToolError> {
+        let mut spec = match self.start_offset {
+            Some(offset) => self.starting_at(cluster, offset).await?,
+            None => self.as_given()?,
+        };
+        // A producer that never had a marker shows -1; 0 fences no coordinator.
+        spec.coordinator_epoch = spec.coordinator_epoch.max(0);
+        let aborted = cluster.abort_transaction(&spec).await;
+        aborted.map_err(failed_to(&format!("abort transaction {spec}")))
+    }
+
+    async fn starting_at(&self, cluster: &Cluster, offset: i64) -> Result<AbortSpec, ToolError> {
+        let partition = self.target.partition();
+        let action = format!("validate producer state for partition {partition}");
+        let producers = self
+            .target
+            .producers(cluster, None)
+            .await
+            .map_err(failed_to(&action))?;
+        let found = producers
+            .iter()
+            .find(|producer| offset >= 0 && producer.current_txn_start_offset == offset);
+        let Some(producer) = found else {
+            return ToolError::refuse(format!(
+                "Could not find any open transactions starting at offset {offset} on partition {partition}"
+            ));
+        };
+        Ok(AbortSpec {
+            partition,
+            producer_id: producer.producer_id.0,
+            producer_epoch: producer.producer_epoch as i16,
+            coordinator_epoch: producer.coordinator_epoch,
+        })
+    }
+
+    fn as_given(&self) -> Result<AbortSpec, ToolError> {
+        match (
+            self.producer_id,
+            self.producer_epoch,
+            self.coordinator_epoch,
+        ) {
+            (None, ..) => ToolError::refuse(
+                "The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) \
+                 or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)",
+            ),
+            (_, None, _) => ToolError::refuse("Missing required argument --producer-epoch"),
+            (.., None) => ToolError::refuse("Missing required argument --coordinator-epoch"),
+            (Some(producer_id), Some(producer_epoch), Some(coordinator_epoch)) => Ok(AbortSpec {
+                partition: self.target.partition(),
+                producer_id,
+                producer_epoch,
+                coordinator_epoch,
+            }),
+        }
+    }
+}

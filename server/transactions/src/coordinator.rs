@@ -1,0 +1,223 @@
+//! [`TransactionCoordinator`]: the ids of the `__transaction_state` partitions that this broker leads.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI16, Ordering};
+use std::time::Duration;
+
+use highwater_config::BrokerConfig;
+use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, Shard, partition_for};
+use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
+use highwater_replication::cluster::{ClusterDelta, ClusterImage};
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::{BrokerId, TopicPartition};
+use kafka_protocol::ResponseError;
+
+use crate::actions::{Actions, ProducerIdSource};
+use crate::log::TransactionLog;
+use crate::markers::MarkerSender;
+use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState};
+use crate::records::MAX_ID_BYTES;
+use crate::state::{Outcome, Request, TransactionShard};
+
+/// After so long a client is told to ask again. Its id stays pending until the fate of the record is known.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The broker that coordinates a transactional id, if there is one.
+pub fn coordinator_of(image: &ClusterImage, transactional_id: &str) -> Option<BrokerId> {
+    let topic = image.topic(TRANSACTION_STATE_TOPIC)?;
+    let partitions = i32::try_from(topic.partitions.len()).ok()?;
+    topic
+        .partition(partition_for(transactional_id, partitions))?
+        .leader
+}
+
+/// What the coordinator reports of itself.
+#[derive(Clone, Debug)]
+pub struct TransactionMetrics {
+    /// The number of transactional ids, by the name of their state.
+    pub ids_by_state: Vec<(&'static str, usize)>,
+    /// Complete transactions whose record was refused and waits for another try.
+    pub append_retries: usize,
+    /// The longest loading of a partition.
+    pub load_time_max: Duration,
+    /// The average loading of a partition.
+    pub load_time_avg: Duration,
+}
+
+/// Serves transactional ids. Without `__transaction_state` it has no task and no timer.
+///
+/// A request that meets another transition of its id waits briefly for it, before it gets CONCURRENT_TRANSACTIONS.
+pub struct TransactionCoordinator {
+    shards: Arc<Coordinator<TransactionShard>>,
+    feature_level: Arc<AtomicI16>,
+    max_timeout_ms: i32,
+}
+
+impl TransactionCoordinator {
+    /// A coordinator that leads no partition yet. Must be called within a tokio runtime.
+    pub fn new(
+        config: &BrokerConfig,
+        replicas: Arc<ReplicaManager>,
+        markers: Arc<dyn MarkerSender>,
+        producer_ids: Box<dyn ProducerIdSource>,
+    ) -> Arc<Self> {
+        let buffer_bytes = config.transaction_state_log_load_buffer_size.unsigned_abs() as usize;
+        let log = ReplicatedLog::new(replicas, TRANSACTION_STATE_TOPIC, buffer_bytes);
+        let feature_level = Arc::new(AtomicI16::new(0));
+        let (settings, level) = (config.transactions(), feature_level.clone());
+        let actions = Actions {
+            markers,
+            producer_ids,
+        };
+        let shards = Coordinator::new(
+            Arc::new(TransactionLog(log)),
+            config.transaction_state_log_num_partitions,
+            move |_, epoch| TransactionShard::new(settings, epoch, level.clone()),
+            move |shard, action| actions.perform(shard, action),
+        );
+        Arc::new(TransactionCoordinator {
+            shards,
+            feature_level,
+            max_timeout_ms: settings.max_timeout_ms,
+        })
+    }
+
+    /// Takes up the partitions that `local_broker` leads when the broker starts.
+    pub fn on_start(&self, image: &ClusterImage, local_broker: BrokerId) {
+        self.feature_level
+            .store(image.transaction_version(), Ordering::Relaxed);
+        self.shards.on_start(image, local_broker);
+    }
+
+    /// Follows a change of the metadata, after the replica manager has.
+    pub fn on_metadata(&self, image: &ClusterImage, delta: &ClusterDelta, local_broker: BrokerId) {
+        self.feature_level
+            .store(image.transaction_version(), Ordering::Relaxed);
+        self.shards.on_metadata(image, delta, local_broker);
+    }
+
+    /// Answers all that is parked; nothing is served from now on.
+    pub fn shutdown(&self) {
+        self.shards.shutdown();
+    }
+
+    /// InitProducerId: fences the id's earlier producer. `known` is what a producer had that recovers from an error.
+    pub fn init_producer_id(
+        &self,
+        transactional_id: &str,
+        timeout_ms: i32,
+        known: Option<ProducerIdAndEpoch>,
+    ) -> Answer<Result<ProducerIdAndEpoch, ResponseError>> {
+        if !transactional_id.is_empty() && !(1..=self.max_timeout_ms).contains(&timeout_ms) {
+            return Answer::Ready(Err(ResponseError::InvalidTransactionTimeout));
+        }
+        self.request(
+            transactional_id,
+            Request::InitProducerId { timeout_ms, known },
+        )
+    }
+
+    /// Adds partitions that exist to the producer's transaction; the first ones begin it.
+    pub fn add_partitions(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdAndEpoch,
+        partitions: &[TopicPartition],
+        transaction_version: i16,
+    ) -> Answer<Result<(), ResponseError>> {
+        let request = Request::AddPartitions {
+            producer,
+            partitions: partitions.to_vec(),
+            transaction_version,
+        };
+        self.request(transactional_id, request)
+            .map(|outcome| outcome.map(|_| ()))
+    }
+
+    /// For each partition, whether it is in the producer's ongoing transaction.
+    pub fn verify_partitions(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdAndEpoch,
+        partitions: &[TopicPartition],
+    ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
+        self.shard(transactional_id)?
+            .read(|state| state.verify(transactional_id, producer, partitions))?
+    }
+
+    /// EndTxn: answers when the decision is committed, with the id and epoch for the next transaction.
+    pub fn end_transaction(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdAndEpoch,
+        is_commit: bool,
+        transaction_version: i16,
+    ) -> Answer<Result<ProducerIdAndEpoch, ResponseError>> {
+        self.request(
+            transactional_id,
+            Request::EndTxn {
+                producer,
+                is_commit,
+                transaction_version,
+            },
+        )
+    }
+
+    /// DescribeTransactions, for one id.
+    pub fn describe(&self, transactional_id: &str) -> Result<TransactionMetadata, ResponseError> {
+        self.shard(transactional_id)?
+            .read(|state| state.metadata(transactional_id).cloned())?
+            .ok_or(ResponseError::TransactionalIdNotFound)
+    }
+
+    /// Looks at every id, under the lock of its partition. Fails while one is being loaded.
+    pub fn for_each(
+        &self,
+        look: &mut dyn FnMut(&str, &TransactionMetadata),
+    ) -> Result<(), ResponseError> {
+        self.shards
+            .read_all(|state| state.all().for_each(|(id, metadata)| look(id, metadata)))
+    }
+
+    /// Counts over the partitions that are loaded.
+    pub fn metrics(&self) -> TransactionMetrics {
+        let load_times = self.shards.load_times();
+        let mut metrics = TransactionMetrics {
+            ids_by_state: TransactionState::ALL
+                .map(|state| (state.as_str(), 0))
+                .into(),
+            append_retries: 0,
+            load_time_max: load_times.max,
+            load_time_avg: load_times.average,
+        };
+        for shard in self.shards.shards() {
+            let retries = shard.read(|state| {
+                for (_, metadata) in state.all() {
+                    metrics.ids_by_state[metadata.state as usize].1 += 1;
+                }
+                state.unwritten_completions()
+            });
+            metrics.append_retries += retries.unwrap_or(0);
+        }
+        metrics
+    }
+
+    fn shard(&self, id: &str) -> Result<Arc<Shard<TransactionShard>>, ResponseError> {
+        if id.is_empty() || id.len() > MAX_ID_BYTES {
+            return Err(ResponseError::InvalidRequest);
+        }
+        self.shards.shard_for(id)
+    }
+
+    fn request(&self, id: &str, request: Request) -> Answer<Outcome> {
+        let started = self.shard(id).and_then(|shard| {
+            shard.run_with_token(|state, token, now| ((), state.request(id, request, token, now)))
+        });
+        match started {
+            Ok(((), waiting)) => waiting
+                .answer(|reply| reply.unwrap_or(Err(ResponseError::NotCoordinator)))
+                .timeout(REQUEST_TIMEOUT, Err(ResponseError::CoordinatorNotAvailable)),
+            Err(error) => Answer::Ready(Err(error)),
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! `__transaction_state` on the partitions that this broker hosts.
+
+use highwater_coordinator::{Appended, Commit, CoordinatorLog, LoadedChunk, ReplicatedLog};
+use highwater_storage::record_batch::RecordBatchBuilder;
+use kafka_protocol::ResponseError;
+
+use crate::records::{RecordError, TransactionRecord};
+use crate::state::{Append, TransactionShard};
+
+pub(crate) struct TransactionLog(pub(crate) ReplicatedLog);
+
+impl CoordinatorLog<TransactionShard> for TransactionLog {
+    fn append(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        append: &Append,
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let mut batch = RecordBatchBuilder::new();
+        for record in append.records() {
+            batch.append(now_ms, Some(&record.key()), record.value().as_deref());
+        }
+        let batch = batch.build().map_err(|error| {
+            tracing::error!(%error, "a batch of transaction records cannot be built");
+            ResponseError::UnknownServerError
+        })?;
+        self.0.append(partition, leader_epoch, &batch, now_ms)
+    }
+
+    fn read(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<LoadedChunk<TransactionRecord>, ResponseError> {
+        self.0.read(partition, from_offset, |header, record| {
+            if header.is_control() {
+                return Ok(None);
+            }
+            let (offset, key) = (record.offset, record.key.as_deref().unwrap_or_default());
+            match TransactionRecord::decode(key, record.value.as_deref()) {
+                Ok(record) => Ok(Some(record)),
+                Err(error @ RecordError::Version(_)) => {
+                    tracing::warn!(partition, offset, %error, "passing over a transaction record");
+                    Ok(None)
+                }
+                // Going on from an older record could abort what was committed.
+                Err(error) => {
+                    tracing::error!(partition, offset, %error, "a transaction record cannot be read");
+                    Err(ResponseError::CorruptMessage)
+                }
+            }
+        })
+    }
+
+    fn is_empty(&self, partition: i32) -> bool {
+        self.0.is_empty(partition)
+    }
+
+    fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        self.0.commit_of_end(partition, leader_epoch)
+    }
+}

@@ -1,0 +1,279 @@
+//! The keys and values of `__transaction_state` in Kafka's own encoding.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use highwater_replication::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
+use highwater_storage::TopicPartition;
+
+use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionalId};
+
+/// The longest transactional id that a key can hold.
+pub(crate) const MAX_ID_BYTES: usize = i16::MAX as usize;
+
+const KEY_VERSION: i16 = 0;
+const PREVIOUS_PRODUCER_ID: u32 = 0;
+const NEXT_PRODUCER_ID: u32 = 1;
+const CLIENT_TRANSACTION_VERSION: u32 = 2;
+
+/// Why a record cannot be read.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RecordError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("a name is null or not UTF-8")]
+    Name,
+    #[error("unknown transaction state {0}")]
+    State(u8),
+    /// Written by a later release.
+    #[error("unknown version {0}")]
+    Version(i16),
+}
+
+/// The whole state of one transactional id; the last record of an id wins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TransactionRecord {
+    pub(crate) id: TransactionalId,
+    /// `None` forgets the id.
+    pub(crate) metadata: Option<TransactionMetadata>,
+    /// Whether the value has version 1 even if it needs no tagged field.
+    pub(crate) is_flexible: bool,
+}
+
+impl TransactionRecord {
+    pub(crate) fn key(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(4 + self.id.len());
+        out.extend(KEY_VERSION.to_be_bytes());
+        write_name(&self.id, Prefix::Int16, &mut out);
+        out
+    }
+
+    pub(crate) fn value(&self) -> Option<Vec<u8>> {
+        let metadata = self.metadata.as_ref()?;
+        let previous = metadata.previous_producer_id.map(i64::to_be_bytes);
+        let next = metadata.next_producer_id.map(i64::to_be_bytes);
+        let version = metadata.transaction_version.to_be_bytes();
+        let tags = [
+            previous.as_ref().map(|id| (PREVIOUS_PRODUCER_ID, &id[..])),
+            next.as_ref().map(|id| (NEXT_PRODUCER_ID, &id[..])),
+            (metadata.transaction_version != 0)
+                .then_some((CLIENT_TRANSACTION_VERSION, &version[..])),
+        ];
+        let tag_count = tags.iter().flatten().count();
+        // Without its tags a change of the producer id would not survive a failover.
+        let is_flexible = self.is_flexible || tag_count > 0;
+
+        let mut out = Vec::with_capacity(128);
+        out.extend(i16::from(is_flexible).to_be_bytes());
+        out.extend(metadata.producer.id.to_be_bytes());
+        out.extend(metadata.producer.epoch.to_be_bytes());
+        out.extend(metadata.timeout_ms.to_be_bytes());
+        out.push(metadata.state as u8);
+        match metadata.state {
+            TransactionState::Empty => write_length(-1, Prefix::of_array(is_flexible), &mut out),
+            _ => write_partitions(&metadata.partitions, is_flexible, &mut out),
+        }
+        out.extend(metadata.last_update_ms.to_be_bytes());
+        out.extend(metadata.start_ms.to_be_bytes());
+        if is_flexible {
+            write_unsigned_varint(tag_count as u32, &mut out);
+            for (tag, bytes) in tags.into_iter().flatten() {
+                write_unsigned_varint(tag, &mut out);
+                write_unsigned_varint(bytes.len() as u32, &mut out);
+                out.extend_from_slice(bytes);
+            }
+        }
+        Some(out)
+    }
+
+    pub(crate) fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Self, RecordError> {
+        let mut key = Reader::new(key);
+        let id = match key.int16()? {
+            KEY_VERSION => read_name(&mut key, Prefix::Int16)?,
+            version => return Err(RecordError::Version(version)),
+        };
+        let mut record = Self {
+            id,
+            metadata: None,
+            is_flexible: false,
+        };
+        if let Some(mut value) = value.map(Reader::new) {
+            record.is_flexible = match value.int16()? {
+                0 => false,
+                1 => true,
+                version => return Err(RecordError::Version(version)),
+            };
+            record.metadata = Some(read_metadata(&mut value, record.is_flexible)?);
+        }
+        Ok(record)
+    }
+}
+
+fn write_length(length: i32, prefix: Prefix, out: &mut Vec<u8>) {
+    match prefix {
+        Prefix::Int16 => out.extend((length as i16).to_be_bytes()),
+        Prefix::Int32 => out.extend(length.to_be_bytes()),
+        Prefix::Compact => write_unsigned_varint((length + 1) as u32, out),
+    }
+}
+
+fn write_name(name: &str, prefix: Prefix, out: &mut Vec<u8>) {
+    write_length(name.len() as i32, prefix, out);
+    out.extend_from_slice(name.as_bytes());
+}
+
+fn write_partitions(partitions: &BTreeSet<TopicPartition>, is_flexible: bool, out: &mut Vec<u8>) {
+    let array = Prefix::of_array(is_flexible);
+    let partitions = Vec::from_iter(partitions);
+    let topics = || partitions.chunk_by(|a, b| a.topic == b.topic);
+    write_length(topics().count() as i32, array, out);
+    for of_topic in topics() {
+        write_name(&of_topic[0].topic, Prefix::of_string(is_flexible), out);
+        write_length(of_topic.len() as i32, array, out);
+        for partition in of_topic {
+            out.extend(partition.partition.to_be_bytes());
+        }
+        if is_flexible {
+            write_unsigned_varint(0, out);
+        }
+    }
+}
+
+fn read_name(reader: &mut Reader<'_>, prefix: Prefix) -> Result<Arc<str>, RecordError> {
+    let bytes = reader.nullable_bytes(prefix)?;
+    let name = bytes.and_then(|bytes| str::from_utf8(bytes).ok());
+    name.map(Arc::from).ok_or(RecordError::Name)
+}
+
+fn read_partitions(
+    reader: &mut Reader<'_>,
+    is_flexible: bool,
+) -> Result<BTreeSet<TopicPartition>, RecordError> {
+    let array = Prefix::of_array(is_flexible);
+    let mut partitions = BTreeSet::new();
+    for _ in 0..reader.length(array)?.unwrap_or(0) {
+        let topic = read_name(reader, Prefix::of_string(is_flexible))?;
+        for _ in 0..reader.length(array)?.unwrap_or(0) {
+            partitions.insert(TopicPartition::new(topic.clone(), reader.int32()?));
+        }
+        if is_flexible {
+            reader.skip_tagged_fields()?;
+        }
+    }
+    Ok(partitions)
+}
+
+fn read_metadata(
+    reader: &mut Reader<'_>,
+    is_flexible: bool,
+) -> Result<TransactionMetadata, RecordError> {
+    let (id, epoch, timeout_ms) = (reader.int64()?, reader.int16()?, reader.int32()?);
+    let [state] = reader.array()?;
+    let known = TransactionState::ALL.get(usize::from(state));
+    let mut metadata = TransactionMetadata {
+        producer: ProducerIdAndEpoch { id, epoch },
+        previous_producer_id: None,
+        next_producer_id: None,
+        last_epoch: None,
+        timeout_ms,
+        state: *known.ok_or(RecordError::State(state))?,
+        partitions: read_partitions(reader, is_flexible)?,
+        last_update_ms: reader.int64()?,
+        start_ms: reader.int64()?,
+        transaction_version: 0,
+    };
+    if is_flexible {
+        // Apache Kafka also writes a previous id that is the present one.
+        let other = |other: i64| (other >= 0 && other != id).then_some(other);
+        reader.tagged_fields(|tag, mut field| {
+            match tag {
+                PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = other(field.int64()?),
+                NEXT_PRODUCER_ID => metadata.next_producer_id = other(field.int64()?),
+                CLIENT_TRANSACTION_VERSION => metadata.transaction_version = field.int16()?,
+                _ => {}
+            }
+            Ok::<_, ReadError>(())
+        })?;
+    }
+    Ok(metadata)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: &[u8] = b"\0\0\0\x02tx";
+    /// Producer 7, epoch 3, a time-out of 60 s.
+    const PRODUCER: &str = "0000000000000007 0003 0000ea60";
+    const TIMES: &str = "0000000000000009 0000000000000008";
+
+    fn bytes(hex: &str) -> Vec<u8> {
+        let hex = hex.replace(' ', "");
+        let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+        (0..hex.len()).step_by(2).map(byte).collect()
+    }
+
+    fn decode(hex: &str) -> Result<TransactionRecord, RecordError> {
+        TransactionRecord::decode(KEY, Some(&bytes(hex)))
+    }
+
+    fn round_trip(hex: &str) -> TransactionMetadata {
+        let (record, value) = (decode(hex).unwrap(), bytes(hex));
+        for end in 0..value.len() {
+            assert!(TransactionRecord::decode(KEY, Some(&value[..end])).is_err());
+        }
+        assert_eq!((&record.key()[..], record.value()), (KEY, Some(value)));
+        record.metadata.unwrap()
+    }
+
+    #[test]
+    fn both_versions_have_kafkas_layout() {
+        let topics = "00000002 000161 00000002 00000000 00000005 000162 00000001 00000001";
+        let old = round_trip(&format!("0000 {PRODUCER} 02 {topics} {TIMES}"));
+        assert_eq!(old.producer, ProducerIdAndEpoch { id: 7, epoch: 3 });
+        assert_eq!(old.state, TransactionState::PrepareCommit);
+        assert_eq!(
+            (old.timeout_ms, old.last_update_ms, old.start_ms),
+            (60_000, 9, 8)
+        );
+        let partitions = Vec::from_iter(old.partitions.iter().map(ToString::to_string));
+        assert_eq!(partitions, ["a-0", "a-5", "b-1"]);
+
+        let topics = "03 0261 03 00000000 00000005 00 0262 02 00000001 00";
+        let tags = "03 0008 0000000000000006 0108 000000000000000a 0202 0002";
+        let new = round_trip(&format!("0001 {PRODUCER} 02 {topics} {TIMES} {tags}"));
+        let expected = TransactionMetadata {
+            previous_producer_id: Some(6),
+            next_producer_id: Some(10),
+            transaction_version: 2,
+            ..old
+        };
+        assert_eq!(new, expected);
+    }
+
+    #[test]
+    fn partitions_are_null_only_in_the_empty_state() {
+        round_trip(&format!("0000 {PRODUCER} 00 ffffffff {TIMES}"));
+        round_trip(&format!("0001 {PRODUCER} 00 00 {TIMES} 00"));
+        round_trip(&format!("0001 {PRODUCER} 04 01 {TIMES} 00"));
+    }
+
+    #[test]
+    fn unknown_tags_and_an_unchanged_previous_id_mean_nothing() {
+        let with = |tags| decode(&format!("0001 {PRODUCER} 00 00 {TIMES} {tags}")).unwrap();
+        assert_eq!(with("02 0008 0000000000000007 0901 ff"), with("00"));
+    }
+
+    #[test]
+    fn later_versions_are_told_from_damage() {
+        assert_eq!(decode("0002"), Err(RecordError::Version(2)));
+        assert_eq!(
+            TransactionRecord::decode(&[0, 1], None),
+            Err(RecordError::Version(1))
+        );
+        assert_eq!(
+            decode(&format!("0000 {PRODUCER} 09")),
+            Err(RecordError::State(9))
+        );
+    }
+}

@@ -1,0 +1,63 @@
+//! What an operation asks its caller to do.
+
+use highwater_config::settings::TransactionConfig;
+use highwater_coordinator::{Now, ReplyToken};
+use highwater_storage::TopicPartition;
+
+use super::transitions::Outcome;
+use crate::markers::TxnMarker;
+use crate::metadata::{TransactionMetadata, TransactionalId};
+use crate::records::TransactionRecord;
+
+/// One batch for the log.
+pub(crate) struct Append {
+    /// The record of a completion, which has taken effect already.
+    pub(super) completion: Option<TransactionRecord>,
+    /// Records that take effect when they are committed. Their ids are pending until then.
+    pub(super) transitions: Vec<TransactionRecord>,
+    /// The answers that are due then.
+    pub(super) replies: Vec<(ReplyToken, Outcome)>,
+}
+
+impl Append {
+    pub(crate) fn records(&self) -> impl Iterator<Item = &TransactionRecord> {
+        self.completion.iter().chain(&self.transitions)
+    }
+}
+
+/// Work whose result is reported to the shard.
+pub(crate) enum Action {
+    SendMarkers {
+        id: TransactionalId,
+        marker: TxnMarker,
+        partitions: Vec<TopicPartition>,
+    },
+    AllocateProducerId {
+        id: TransactionalId,
+    },
+}
+
+/// The circumstances of one operation, and its effects so far.
+pub(super) struct Step {
+    pub(super) config: TransactionConfig,
+    pub(super) coordinator_epoch: i32,
+    pub(super) feature_level: i16,
+    pub(super) now: Now,
+    pub(super) replies: Vec<(ReplyToken, Outcome)>,
+    pub(super) appends: Vec<Append>,
+    pub(super) actions: Vec<Action>,
+}
+
+impl Step {
+    pub(super) fn record(
+        &self,
+        id: &TransactionalId,
+        metadata: Option<TransactionMetadata>,
+    ) -> TransactionRecord {
+        TransactionRecord {
+            id: id.clone(),
+            metadata,
+            is_flexible: self.feature_level > 0,
+        }
+    }
+}

@@ -1,0 +1,286 @@
+//! One transactional id: its transitions run one at a time, and requests wait for their turn.
+//!
+//! A transition takes effect when its record is committed, except for the completion. That only says that all markers
+//! are in: a successor who lacks it sends them again, and the next transaction begins behind it in the same log. So
+//! nobody waits for it, which saves a round of replication in every transaction.
+
+use std::collections::VecDeque;
+
+use highwater_coordinator::ReplyToken;
+use highwater_storage::TopicPartition;
+use kafka_protocol::ResponseError;
+
+use super::effects::{Action, Append, Step};
+use super::transitions::{Context, Decision, Outcome, Request, complete, decide, fence};
+use crate::markers::TxnMarker;
+use crate::metadata::{TransactionMetadata, TransactionState, TransactionalId};
+use crate::records::TransactionRecord;
+
+/// How long requests wait for a transition, where Apache Kafka has the client back off. It counts from the transition's
+/// start, so that one that is stuck does not hold up a connection again and again.
+pub(super) const MAX_WAIT_MS: i64 = 500;
+/// How many requests may wait for one id.
+pub(super) const MAX_WAITING: usize = 64;
+/// The pause after a failure of what the coordinator does by itself.
+pub(super) const RETRY_MS: i64 = 1000;
+/// The time-out of a two-phase commit (KIP-939), which somebody else decides.
+const NO_TIMEOUT: i32 = i32::MAX;
+
+enum Pending {
+    /// For an append or for markers.
+    Transition {
+        wait_until_ms: i64,
+    },
+    ProducerId,
+}
+
+pub(super) struct Entry {
+    pub(super) id: TransactionalId,
+    /// `None` until the first record is committed.
+    pub(super) metadata: Option<TransactionMetadata>,
+    /// Where the entry is in the shard's timers.
+    pub(super) timer_ms: Option<i64>,
+    pub(super) is_completion_unwritten: bool,
+    pending: Option<Pending>,
+    waiting: VecDeque<(ReplyToken, Request)>,
+    unused_producer_id: Option<i64>,
+    /// When the ongoing transaction times out. All times here are monotonic.
+    abort_at_ms: Option<i64>,
+    retry_at_ms: i64,
+}
+
+impl Entry {
+    pub(super) fn new(id: TransactionalId, metadata: Option<TransactionMetadata>) -> Self {
+        Entry {
+            id,
+            metadata,
+            timer_ms: None,
+            is_completion_unwritten: false,
+            pending: None,
+            waiting: VecDeque::new(),
+            unused_producer_id: None,
+            abort_at_ms: None,
+            retry_at_ms: i64::MIN,
+        }
+    }
+
+    pub(super) fn is_vacant(&self) -> bool {
+        self.metadata.is_none() && self.pending.is_none()
+    }
+
+    pub(super) fn enqueue(&mut self, token: ReplyToken, request: Request, step: &mut Step) {
+        if self.waiting.len() < MAX_WAITING {
+            self.waiting.push_back((token, request));
+        } else {
+            step.replies
+                .push((token, Err(ResponseError::ConcurrentTransactions)));
+        }
+    }
+
+    /// Acts on `metadata`, which was just committed or loaded.
+    pub(super) fn on_committed(&mut self, step: &mut Step) {
+        self.pending = None;
+        self.retry_at_ms = i64::MIN;
+        let abort_at_ms = self.abort_at_ms.take();
+        let Some(metadata) = &self.metadata else {
+            return;
+        };
+        if metadata.state == TransactionState::Ongoing && metadata.timeout_ms != NO_TIMEOUT {
+            // The start may come from the clock of another broker, and lie in the future.
+            let elapsed_ms = step.now.wall_ms.saturating_sub(metadata.start_ms).max(0);
+            let left_ms = i64::from(metadata.timeout_ms).saturating_sub(elapsed_ms);
+            self.abort_at_ms = abort_at_ms.or(Some(step.now.monotonic_ms + left_ms + 1));
+        } else if metadata.state.is_prepared() {
+            if !metadata.partitions.is_empty() {
+                step.actions.push(Action::SendMarkers {
+                    id: self.id.clone(),
+                    marker: TxnMarker {
+                        producer: metadata.producer,
+                        is_commit: metadata.state == TransactionState::PrepareCommit,
+                        coordinator_epoch: step.coordinator_epoch,
+                        transaction_version: metadata.transaction_version,
+                    },
+                    partitions: metadata.partitions.iter().cloned().collect(),
+                });
+            }
+            self.begin_transition(step);
+            self.on_markers_written(&[], step);
+        }
+    }
+
+    pub(super) fn on_markers_written(&mut self, partitions: &[TopicPartition], step: &Step) {
+        let Some(metadata) = self
+            .metadata
+            .as_mut()
+            .filter(|metadata| metadata.state.is_prepared())
+        else {
+            return;
+        };
+        for partition in partitions {
+            metadata.partitions.remove(partition);
+        }
+        if metadata.partitions.is_empty() {
+            complete(metadata, step.now.wall_ms);
+            self.is_completion_unwritten = true;
+            self.pending = None;
+        }
+    }
+
+    /// What was pending came to nothing.
+    pub(super) fn on_failed(&mut self, step: &Step) {
+        self.pending = None;
+        self.retry_at_ms = step.now.monotonic_ms + RETRY_MS.min(step.config.abort_interval_ms);
+    }
+
+    pub(super) fn on_completion_refused(&mut self, step: &Step) {
+        self.is_completion_unwritten = true;
+        self.retry_at_ms = step.now.monotonic_ms + RETRY_MS;
+    }
+
+    pub(super) fn on_producer_id(&mut self, producer_id: Option<i64>, step: &mut Step) {
+        self.pending = None;
+        self.unused_producer_id = producer_id;
+        if producer_id.is_none() {
+            self.on_failed(step);
+            self.refuse_waiting(ResponseError::CoordinatorLoadInProgress, step);
+        }
+    }
+
+    /// The tombstone, if the id has been unused for long enough. It is pending then.
+    pub(super) fn expire(&mut self, step: &Step) -> Option<TransactionRecord> {
+        let metadata = self.metadata.as_ref()?;
+        let is_idle = self.pending.is_none()
+            && !self.is_completion_unwritten
+            && metadata.state != TransactionState::Ongoing;
+        if !is_idle || metadata.last_update_ms > step.now.wall_ms - step.config.id_expiration_ms {
+            return None;
+        }
+        self.begin_transition(step);
+        Some(step.record(&self.id, None))
+    }
+
+    /// When [`advance`](Self::advance) has something to do without an event.
+    pub(super) fn deadline_ms(&self) -> Option<i64> {
+        match self.pending {
+            Some(Pending::Transition { wait_until_ms }) if !self.waiting.is_empty() => {
+                Some(wait_until_ms)
+            }
+            Some(_) => None,
+            None if self.is_completion_unwritten => Some(self.retry_at_ms),
+            None => self.abort_at_ms.map(|at_ms| at_ms.max(self.retry_at_ms)),
+        }
+    }
+
+    fn is_due(&self, step: &Step) -> bool {
+        self.deadline_ms()
+            .is_some_and(|deadline_ms| deadline_ms <= step.now.monotonic_ms)
+    }
+
+    /// Does all that can be done now. Runs after every event.
+    pub(super) fn advance(&mut self, step: &mut Step) {
+        if self.pending.is_none() && self.abort_at_ms.is_some() && self.is_due(step) {
+            self.abort_by_timeout(step);
+        }
+        while self.pending.is_none()
+            && let Some((token, request)) = self.waiting.pop_front()
+        {
+            match decide(self.metadata.as_ref(), &request, self.context(step)) {
+                Decision::Answer(outcome) => step.replies.push((token, outcome)),
+                Decision::Write(next, outcome) => self.write(next, vec![(token, outcome)], step),
+                Decision::NeedsProducerId => {
+                    self.waiting.push_front((token, request));
+                    self.allocate_producer_id(step);
+                }
+            }
+        }
+        if !self.is_due(step) {
+            return;
+        }
+        if self.pending.is_some() {
+            self.refuse_waiting(ResponseError::ConcurrentTransactions, step);
+        } else {
+            self.append(Vec::new(), Vec::new(), step);
+        }
+    }
+
+    fn context(&self, step: &Step) -> Context {
+        Context {
+            now_ms: step.now.wall_ms,
+            feature_level: step.feature_level,
+            unused_producer_id: self.unused_producer_id,
+        }
+    }
+
+    fn abort_by_timeout(&mut self, step: &mut Step) {
+        let context = self.context(step);
+        match self
+            .metadata
+            .as_ref()
+            .map(|metadata| fence(metadata, context))
+        {
+            Some(Decision::Write(next, _)) => {
+                tracing::info!(
+                    transactional_id = &*self.id,
+                    timeout_ms = next.timeout_ms,
+                    "aborting a transaction that has timed out"
+                );
+                self.write(next, Vec::new(), step);
+            }
+            _ => self.allocate_producer_id(step),
+        }
+    }
+
+    fn allocate_producer_id(&mut self, step: &mut Step) {
+        self.pending = Some(Pending::ProducerId);
+        step.actions.push(Action::AllocateProducerId {
+            id: self.id.clone(),
+        });
+    }
+
+    fn write(
+        &mut self,
+        mut next: TransactionMetadata,
+        mut replies: Vec<(ReplyToken, Outcome)>,
+        step: &mut Step,
+    ) {
+        self.unused_producer_id = None;
+        // The leaders of a transaction's partitions ask at about the same time; one record serves them all.
+        while next.state == TransactionState::Ongoing
+            && let Some((token, request @ Request::AddPartitions { .. })) = self.waiting.front()
+            && let Decision::Write(merged, outcome) =
+                decide(Some(&next), request, self.context(step))
+        {
+            next = merged;
+            replies.push((*token, outcome));
+            self.waiting.pop_front();
+        }
+        self.begin_transition(step);
+        let record = step.record(&self.id, Some(next));
+        self.append(vec![record], replies, step);
+    }
+
+    fn append(
+        &mut self,
+        transitions: Vec<TransactionRecord>,
+        replies: Vec<(ReplyToken, Outcome)>,
+        step: &mut Step,
+    ) {
+        let completion = std::mem::take(&mut self.is_completion_unwritten)
+            .then(|| step.record(&self.id, self.metadata.clone()));
+        step.appends.push(Append {
+            completion,
+            transitions,
+            replies,
+        });
+    }
+
+    fn begin_transition(&mut self, step: &Step) {
+        let wait_until_ms = step.now.monotonic_ms + MAX_WAIT_MS;
+        self.pending = Some(Pending::Transition { wait_until_ms });
+    }
+
+    fn refuse_waiting(&mut self, error: ResponseError, step: &mut Step) {
+        let refused = self.waiting.drain(..).map(|(token, _)| (token, Err(error)));
+        step.replies.extend(refused);
+    }
+}

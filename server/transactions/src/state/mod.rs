@@ -1,0 +1,13 @@
+//! The state of one partition of `__transaction_state`. Time is an argument; answers, records and markers are results.
+
+mod effects;
+mod entry;
+mod shard;
+mod transitions;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use effects::{Action, Append};
+pub(crate) use shard::TransactionShard;
+pub(crate) use transitions::{Outcome, Request};

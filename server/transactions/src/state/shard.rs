@@ -1,0 +1,272 @@
+//! [`TransactionShard`]: the transactional ids of one partition, with their timers and their expiry.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI16, Ordering};
+
+use highwater_config::settings::TransactionConfig;
+use highwater_coordinator::{Effects, Now, ReplyToken, StateMachine, coordinator_error};
+use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
+use highwater_storage::TopicPartition;
+use kafka_protocol::ResponseError;
+
+use super::effects::{Action, Append, Step};
+use super::entry::Entry;
+use super::transitions::{Outcome, Request, check_producer};
+use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
+use crate::records::TransactionRecord;
+
+/// So many tombstones fit into a batch of the default maximum size, however long their ids are.
+const TOMBSTONES_PER_BATCH: usize = 30;
+
+pub(crate) struct TransactionShard {
+    config: TransactionConfig,
+    coordinator_epoch: i32,
+    /// The finalized `transaction.version`; only read here.
+    feature_level: Arc<AtomicI16>,
+    entries: BTreeMap<TransactionalId, Entry>,
+    /// At most one for an entry, and never later than its deadline. One that is too early stays, so that a producer's
+    /// next transaction need not touch it.
+    timers: BTreeSet<(i64, TransactionalId)>,
+    expire_at_ms: i64,
+}
+
+impl TransactionShard {
+    pub(crate) fn new(
+        config: TransactionConfig,
+        coordinator_epoch: i32,
+        feature_level: Arc<AtomicI16>,
+    ) -> Self {
+        TransactionShard {
+            config,
+            coordinator_epoch,
+            feature_level,
+            entries: BTreeMap::new(),
+            timers: BTreeSet::new(),
+            expire_at_ms: 0,
+        }
+    }
+
+    pub(crate) fn metadata(&self, id: &str) -> Option<&TransactionMetadata> {
+        self.entries.get(id)?.metadata.as_ref()
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&TransactionalId, &TransactionMetadata)> {
+        self.entries
+            .iter()
+            .filter_map(|(id, entry)| Some((id, entry.metadata.as_ref()?)))
+    }
+
+    pub(crate) fn unwritten_completions(&self) -> usize {
+        self.entries
+            .values()
+            .filter(|entry| entry.is_completion_unwritten)
+            .count()
+    }
+
+    /// Whether each partition is in the ongoing transaction. What is pending does not count: it may add another one.
+    pub(crate) fn verify(
+        &self,
+        id: &str,
+        producer: ProducerIdAndEpoch,
+        partitions: &[TopicPartition],
+    ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
+        let metadata = self
+            .metadata(id)
+            .ok_or(ResponseError::InvalidProducerIdMapping)?;
+        check_producer(metadata, producer)?;
+        if metadata.state.is_prepared() {
+            return Err(ResponseError::ConcurrentTransactions);
+        }
+        let verify = |partition| match metadata.partitions.contains(partition) {
+            true => Ok(()),
+            false => Err(ResponseError::TransactionAbortable),
+        };
+        Ok(partitions.iter().map(verify).collect())
+    }
+
+    pub(crate) fn request(
+        &mut self,
+        id: &str,
+        request: Request,
+        token: ReplyToken,
+        now: Now,
+    ) -> Effects<Self> {
+        if !self.entries.contains_key(id) {
+            let id = TransactionalId::from(id);
+            self.entries.insert(id.clone(), Entry::new(id, None));
+        }
+        let mut step = self.step(now);
+        self.update(id, &mut step, |entry, step| {
+            entry.enqueue(token, request, step)
+        });
+        effects(step)
+    }
+
+    /// Results of [`Action::SendMarkers`]; each partition is reported once.
+    pub(crate) fn on_markers_written(
+        &mut self,
+        id: &str,
+        partitions: &[TopicPartition],
+        now: Now,
+    ) -> Effects<Self> {
+        let mut step = self.step(now);
+        self.update(id, &mut step, |entry, step| {
+            entry.on_markers_written(partitions, step)
+        });
+        effects(step)
+    }
+
+    /// The result of [`Action::AllocateProducerId`].
+    pub(crate) fn on_producer_id(
+        &mut self,
+        id: &str,
+        producer_id: Option<i64>,
+        now: Now,
+    ) -> Effects<Self> {
+        let mut step = self.step(now);
+        self.update(id, &mut step, |entry, step| {
+            entry.on_producer_id(producer_id, step)
+        });
+        effects(step)
+    }
+
+    fn step(&self, now: Now) -> Step {
+        Step {
+            config: self.config,
+            coordinator_epoch: self.coordinator_epoch,
+            feature_level: self.feature_level.load(Ordering::Relaxed),
+            now,
+            replies: Vec::new(),
+            appends: Vec::new(),
+            actions: Vec::new(),
+        }
+    }
+
+    /// Passes an event to an entry, lets it go on, and keeps its timer.
+    fn update(&mut self, id: &str, step: &mut Step, event: impl FnOnce(&mut Entry, &mut Step)) {
+        let Some(entry) = self.entries.get_mut(id) else {
+            return;
+        };
+        event(entry, step);
+        entry.advance(step);
+        let deadline_ms = entry.deadline_ms();
+        if entry.is_vacant() || deadline_ms.unwrap_or(i64::MAX) < entry.timer_ms.unwrap_or(i64::MAX)
+        {
+            if let Some(old_ms) = std::mem::replace(&mut entry.timer_ms, deadline_ms) {
+                self.timers.remove(&(old_ms, entry.id.clone()));
+            }
+            self.timers
+                .extend(deadline_ms.map(|at_ms| (at_ms, entry.id.clone())));
+        }
+        if entry.is_vacant() {
+            self.entries.remove(id);
+        }
+    }
+
+    fn expire_ids(&mut self, step: &mut Step) {
+        self.expire_at_ms = step.now.monotonic_ms + self.config.expiration_interval_ms;
+        let tombstones: Vec<_> = self
+            .entries
+            .values_mut()
+            .filter_map(|entry| entry.expire(step))
+            .collect();
+        for batch in tombstones.chunks(TOMBSTONES_PER_BATCH) {
+            step.appends.push(Append {
+                completion: None,
+                transitions: batch.to_vec(),
+                replies: Vec::new(),
+            });
+        }
+    }
+}
+
+fn effects(step: Step) -> Effects<TransactionShard> {
+    Effects {
+        replies: step.replies,
+        appends: step.appends,
+        actions: step.actions,
+        ..Effects::default()
+    }
+}
+
+impl StateMachine for TransactionShard {
+    type Record = TransactionRecord;
+    type Append = Append;
+    type Reply = Outcome;
+    type Action = Action;
+
+    const TOPIC: &'static str = TRANSACTION_STATE_TOPIC;
+    const LOADS_UNTIL_COMMITTED: bool = true;
+    const HAS_FIXED_PARTITIONS: bool = true;
+
+    fn replay(&mut self, _offset: i64, record: TransactionRecord, _now: Now) {
+        match record.metadata {
+            None => self.entries.remove(&record.id),
+            metadata => self
+                .entries
+                .insert(record.id.clone(), Entry::new(record.id, metadata)),
+        };
+    }
+
+    fn on_loaded(&mut self, now: Now) -> Effects<Self> {
+        self.expire_at_ms = now.monotonic_ms + self.config.expiration_interval_ms;
+        let mut step = self.step(now);
+        for id in Vec::from_iter(self.entries.keys().cloned()) {
+            self.update(&id, &mut step, Entry::on_committed);
+        }
+        effects(step)
+    }
+
+    fn next_deadline_ms(&self) -> Option<i64> {
+        let timer_ms = self.timers.first().map_or(i64::MAX, |(at_ms, _)| *at_ms);
+        (!self.entries.is_empty()).then_some(timer_ms.min(self.expire_at_ms))
+    }
+
+    fn on_time(&mut self, now: Now) -> Effects<Self> {
+        let mut step = self.step(now);
+        // First, so that no id has two appends in one step: the refusal of one would be taken for the other's.
+        if self.expire_at_ms <= now.monotonic_ms {
+            self.expire_ids(&mut step);
+        }
+        while self
+            .timers
+            .first()
+            .is_some_and(|(at_ms, _)| *at_ms <= now.monotonic_ms)
+            && let Some((_, id)) = self.timers.pop_first()
+        {
+            self.update(&id, &mut step, |entry, _| entry.timer_ms = None);
+        }
+        effects(step)
+    }
+
+    fn on_appended(
+        &mut self,
+        append: Append,
+        result: Result<i64, ResponseError>,
+        now: Now,
+    ) -> Effects<Self> {
+        let mut step = self.step(now);
+        step.replies = append.replies;
+        if let Err(error) = result {
+            for (_, outcome) in &mut step.replies {
+                *outcome = Err(coordinator_error(error));
+            }
+            if let Some(record) = append.completion {
+                self.update(&record.id, &mut step, |entry, step| {
+                    entry.on_completion_refused(step)
+                });
+            }
+        }
+        for record in append.transitions {
+            self.update(&record.id, &mut step, |entry, step| match result {
+                Ok(_) => {
+                    entry.metadata = record.metadata;
+                    entry.on_committed(step);
+                }
+                Err(_) => entry.on_failed(step),
+            });
+        }
+        effects(step)
+    }
+}

@@ -1,0 +1,4 @@
+mod harness;
+mod model;
+mod rules;
+mod waiting;

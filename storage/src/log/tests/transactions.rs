@@ -1,0 +1,59 @@
+//! Transactions in a log: what a leader refuses, and what a `read_committed` consumer gets.
+
+mod reading;
+mod verifying;
+
+use super::*;
+use crate::TxnCheck;
+use crate::record_batch::EndTransactionMarker;
+
+/// A producer's id and epoch.
+type Producer = (i64, i16);
+
+const COMMIT: bool = true;
+const ABORT: bool = false;
+
+/// Appends one transactional record, and gives its offset. The high watermark stays.
+fn write(
+    log: &Log,
+    (id, epoch): Producer,
+    sequence: i32,
+    key: u8,
+    check: TxnCheck,
+) -> Result<i64, AppendError> {
+    let mut builder = RecordBatchBuilder::new()
+        .producer(id, epoch, sequence)
+        .transactional();
+    builder.append(NOW_MS, Some(&[key]), Some(b"value"));
+    let batch = builder.build().expect("a batch");
+    log.append_transactional(&batch, LeaderEpoch(0), AppendOrigin::Client, check, NOW_MS)
+        .map(|info| info.base_offset)
+}
+
+fn marker((id, epoch): Producer, is_commit: bool) -> Bytes {
+    let marker = EndTransactionMarker {
+        is_commit,
+        coordinator_epoch: 0,
+    };
+    let builder = RecordBatchBuilder::end_transaction(marker, id, epoch, NOW_MS);
+    builder.build().expect("a marker")
+}
+
+/// Appends a marker of a transaction version. The high watermark stays.
+fn end(log: &Log, producer: Producer, is_commit: bool, version: i16) -> Result<(), AppendError> {
+    let (batch, check) = (marker(producer, is_commit), TxnCheck::for_marker(version));
+    log.append_transactional(
+        &batch,
+        LeaderEpoch(0),
+        AppendOrigin::Coordinator,
+        check,
+        NOW_MS,
+    )
+    .map(drop)
+}
+
+/// Moves the high watermark to the end, and gives the last stable offset.
+fn replicate(log: &Log) -> i64 {
+    log.set_high_watermark(log.log_end_offset());
+    log.last_stable_offset()
+}

@@ -1,0 +1,199 @@
+//! A leader's defence against records and markers that arrive after their transaction has ended (KIP-890).
+//!
+//! Before the first batch of a transaction, the leader takes a guard and then asks the coordinator. A marker that is
+//! appended meanwhile invalidates the guard, so an outdated answer cannot open a transaction that nobody would end.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::entry::ProducerStateEntry;
+use crate::errors::AppendError;
+use crate::record_batch::BatchHeader;
+
+/// The first `transaction.version` that raises the producer epoch with each marker.
+const EPOCH_BUMP_FROM: i16 = 2;
+
+/// Identifies one verification. Unique among all logs, so it is of no use in a topic that was created again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct VerificationGuard(u64);
+
+impl VerificationGuard {
+    fn unique() -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Self(NEXT.fetch_add(1, Ordering::Relaxed))
+    }
+}
+
+/// What a leader's append requires of the batch's transaction, beyond epochs and sequences.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum TxnCheck {
+    /// Nothing.
+    #[default]
+    None,
+    /// The transaction is open in this partition.
+    Open,
+    /// The transaction is open, or no marker was appended since the guard was taken.
+    Verified {
+        /// Taken before the coordinator was asked.
+        guard: VerificationGuard,
+        /// Each transaction of the producer has its own epoch, and so begins with sequence 0.
+        bumps_epoch: bool,
+    },
+    /// The batch is a marker whose epoch is above that of the transaction which it ends.
+    BumpedMarker,
+}
+
+impl TxnCheck {
+    /// The check of a marker of this transaction version.
+    pub fn for_marker(transaction_version: i16) -> Self {
+        match transaction_version >= EPOCH_BUMP_FROM {
+            true => Self::BumpedMarker,
+            false => Self::None,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Verification {
+    guard: VerificationGuard,
+    /// The newest epoch that asked.
+    epoch: i16,
+    /// The lowest sequence that asked in this epoch.
+    lowest_sequence: i32,
+    last_asked_ms: i64,
+}
+
+/// The verifications of a partition that have not led to an append yet, by producer id.
+#[derive(Debug, Default)]
+pub(crate) struct Verifications(HashMap<i64, Verification>);
+
+impl Verifications {
+    /// The guard for a batch of the producer whose state is `entry`; `None` if its transaction is open.
+    pub(super) fn begin(
+        &mut self,
+        entry: Option<&ProducerStateEntry>,
+        producer_id: i64,
+        epoch: i16,
+        sequence: i32,
+        now_ms: i64,
+    ) -> Result<Option<VerificationGuard>, AppendError> {
+        check_not_fenced(entry, producer_id, epoch)?;
+        if open_epoch(entry) == Some(epoch) {
+            return Ok(None);
+        }
+        let verification = self.0.entry(producer_id).or_insert_with(|| Verification {
+            guard: VerificationGuard::unique(),
+            epoch,
+            lowest_sequence: sequence,
+            last_asked_ms: now_ms,
+        });
+        if epoch > verification.epoch
+            || (epoch == verification.epoch && sequence < verification.lowest_sequence)
+        {
+            (verification.epoch, verification.lowest_sequence) = (epoch, sequence);
+        }
+        verification.last_asked_ms = now_ms;
+        Ok(Some(verification.guard))
+    }
+
+    /// Judges a batch that is no duplicate.
+    pub(super) fn check(
+        &self,
+        entry: Option<&ProducerStateEntry>,
+        header: &BatchHeader,
+        check: TxnCheck,
+    ) -> Result<(), AppendError> {
+        let (guard, bumps_epoch) = match check {
+            TxnCheck::None => return Ok(()),
+            TxnCheck::BumpedMarker => return check_bumped_marker(entry, header),
+            TxnCheck::Open => (None, false),
+            TxnCheck::Verified { guard, bumps_epoch } => (Some(guard), bumps_epoch),
+        };
+        let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
+        check_not_fenced(entry, producer_id, epoch)?;
+        match open_epoch(entry) {
+            Some(open) if open == epoch => return Ok(()),
+            // Readers know producer ids only, and would take both for one transaction. The producer's abort ends it.
+            Some(open) => {
+                return Err(AppendError::InvalidTxnState(format!(
+                    "producer {producer_id} still has an open transaction of epoch {open}"
+                )));
+            }
+            None => {}
+        }
+        let verification = self.0.get(&producer_id);
+        let Some(verification) = verification.filter(|current| Some(current.guard) == guard) else {
+            return Err(AppendError::InvalidTxnState(format!(
+                "the transaction of producer {producer_id} has ended since it was verified"
+            )));
+        };
+        // An unknown producer may start anywhere, but not past a batch that it is going to retry.
+        let first_sequence = match bumps_epoch {
+            true => 0,
+            false => verification.lowest_sequence,
+        };
+        if entry.is_none() && header.base_sequence > first_sequence {
+            return Err(AppendError::OutOfOrderSequence(format!(
+                "producer {producer_id} begins with sequence {}, not {first_sequence}",
+                header.base_sequence
+            )));
+        }
+        Ok(())
+    }
+
+    /// Takes note of a transactional batch or a marker that the leader has appended.
+    pub(crate) fn on_append(&mut self, header: &BatchHeader, check: TxnCheck) {
+        // The next transaction often asks before this marker is in. The ended one is fenced by the marker's epoch.
+        let is_of_next_transaction = check == TxnCheck::BumpedMarker
+            && (self.0.get(&header.producer_id))
+                .is_some_and(|verification| verification.epoch >= header.producer_epoch);
+        if !is_of_next_transaction {
+            self.0.remove(&header.producer_id);
+        }
+    }
+
+    pub(super) fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) {
+        self.0
+            .retain(|_, pending| now_ms.saturating_sub(pending.last_asked_ms) < expiration_ms);
+        self.0.shrink_to_fit();
+    }
+
+    /// Invalidates all guards.
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+/// The epoch of the producer's open transaction.
+fn open_epoch(entry: Option<&ProducerStateEntry>) -> Option<i16> {
+    let open = entry.filter(|entry| entry.current_txn_first_offset.is_some());
+    open.map(|entry| entry.producer_epoch)
+}
+
+fn check_not_fenced(
+    entry: Option<&ProducerStateEntry>,
+    producer_id: i64,
+    epoch: i16,
+) -> Result<(), AppendError> {
+    match entry.map(|entry| entry.producer_epoch) {
+        Some(last) if epoch < last => Err(AppendError::InvalidProducerEpoch(format!(
+            "epoch {epoch} of producer {producer_id} is older than its last epoch {last}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// A marker with the epoch of the open transaction belongs to the one before, unless no higher epoch exists. Without an
+/// open transaction it is a retry, which has to succeed.
+fn check_bumped_marker(
+    entry: Option<&ProducerStateEntry>,
+    header: &BatchHeader,
+) -> Result<(), AppendError> {
+    let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
+    if open_epoch(entry) == Some(epoch) && epoch != i16::MAX {
+        return Err(AppendError::InvalidProducerEpoch(format!(
+            "the marker of producer {producer_id} in epoch {epoch} is of an earlier transaction"
+        )));
+    }
+    Ok(())
+}

@@ -15,6 +15,7 @@ mod following;
 mod harness;
 mod isr_proposals;
 mod librdkafka;
+mod markers;
 mod mixed;
 mod producers;
 mod refusals;

@@ -32,7 +32,7 @@ fn mixed() -> ClusterOptions {
     let mut options = ClusterOptions::new()
         .shape(shape)
         .node_of(HIGHWATER, BrokerKind::Highwater);
-    for feature in ["transaction", "group", "share", "streams"] {
+    for feature in ["group", "share", "streams"] {
         options = options.feature(&format!("{feature}.version"), 0);
     }
     options

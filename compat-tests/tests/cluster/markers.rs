@@ -1,0 +1,103 @@
+//! Verifications and markers between a transaction's coordinator and leaders on other brokers.
+
+use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
+use compat_tests::process::eventually;
+use compat_tests::raw::{
+    Connection, TxnProducer, code, fetch_partition, fetch_request, topic_name,
+};
+use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use kafka_protocol::messages::{DescribeProducersRequest, FetchRequest, ProduceRequest};
+
+const ID: &str = "markers";
+
+#[test]
+fn markers_reach_new_and_returning_leaders_and_pass_over_deleted_topics() {
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("transaction.state.log.num.partitions", 1);
+    for_highwater_cluster(&options, |cluster| {
+        let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
+        let producer = TxnProducer::start(&mut coordinator, ID);
+        let own = cluster
+            .partition(1, "__transaction_state", 0)
+            .unwrap()
+            .leader;
+        let (leaving, staying) = (own % 3 + 1, (own + 1) % 3 + 1);
+        cluster.create_topic("elected", &[&[leaving, staying, own]], &[]);
+        for topic in ["offline", "deleted", "recreated"] {
+            cluster.create_topic(topic, &[&[leaving]], &[]);
+        }
+        let mut leader = cluster.connect(leaving).unwrap();
+        for topic in ["elected", "offline", "deleted", "recreated"] {
+            write_three_at_once(&mut leader, &producer, topic);
+        }
+        assert_eq!(open_since(cluster, staying, "elected"), 0, "on a follower");
+
+        cluster.stop(leaving).unwrap();
+        cluster.wait_for_partition("elected", 0, "an election", |view| view.leader == staying);
+        cluster.delete_topic("recreated").unwrap();
+        cluster.create_topic("recreated", &[&[staying]], &[]);
+        let mut reader = cluster.connect(staying).unwrap();
+        reader.send(12, &read_committed("elected", 0)).unwrap();
+        assert_eq!(stable_offset(&mut reader), 0);
+
+        // Only the marker can end this wait, and the partitions without a leader do not hold it up.
+        reader
+            .send(12, &read_committed("elected", i32::MAX))
+            .unwrap();
+        let ended = coordinator.call(5, &producer.end(true)).unwrap();
+        assert_eq!(ended.error_code, code::NONE);
+        assert!(stable_offset(&mut reader) > 3);
+        cluster.delete_topic("deleted").unwrap();
+        let mut state = || {
+            let described = coordinator.call(0, &producer.describe()).unwrap();
+            described.transaction_states[0]
+                .transaction_state
+                .to_string()
+        };
+        assert_eq!(state(), "PrepareCommit");
+
+        cluster.start_again(leaving).unwrap();
+        eventually(Cluster::PATIENCE, "the last marker", || {
+            (state() == "CompleteCommit").then_some(())
+        });
+        assert_eq!(open_since(cluster, leaving, "offline"), -1);
+        assert_eq!(open_since(cluster, staying, "recreated"), -1);
+    });
+}
+
+/// The first request waits for the coordinator; the others must not overtake it.
+fn write_three_at_once(leader: &mut Connection, producer: &TxnProducer, topic: &str) {
+    let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    for sequence in 0..3 {
+        leader
+            .send(12, &producer.produce(topic, 0, sequence, now_ms))
+            .unwrap();
+    }
+    for offset in 0..3 {
+        let response = leader.receive::<ProduceRequest>(12).unwrap();
+        let entry = &response.responses[0].partition_responses[0];
+        assert_eq!((entry.error_code, entry.base_offset), (code::NONE, offset));
+    }
+}
+
+fn read_committed(topic: &str, max_wait_ms: i32) -> FetchRequest {
+    fetch_request(topic, vec![fetch_partition(0, 0)])
+        .with_isolation_level(1)
+        .with_max_wait_ms(max_wait_ms)
+}
+
+fn stable_offset(reader: &mut Connection) -> i64 {
+    let response = reader.receive::<FetchRequest>(12).unwrap();
+    response.responses[0].partitions[0].last_stable_offset
+}
+
+/// The first offset of the only producer's open transaction, or -1.
+fn open_since(cluster: &Cluster, broker: i32, topic: &str) -> i64 {
+    let topic = TopicRequest::default()
+        .with_name(topic_name(topic))
+        .with_partition_indexes(vec![0]);
+    let request = DescribeProducersRequest::default().with_topics(vec![topic]);
+    let response = cluster.connect(broker).unwrap().call(0, &request).unwrap();
+    response.topics[0].partitions[0].active_producers[0].current_txn_start_offset
+}

@@ -60,6 +60,10 @@ impl Plan {
         Self { seed, nodes }
     }
 
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.seed.is_multiple_of(3)
+    }
+
     pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
         self.nodes
             .iter()

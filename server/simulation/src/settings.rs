@@ -6,7 +6,7 @@ use crate::plan::{CLIENT_PORT, CONTROLLER_PORT, NodePlan, Plan, ip, one_of};
 
 pub(crate) type Settings = Vec<(&'static str, String)>;
 
-/// Of `__consumer_offsets`, which has no setting of its own.
+/// Of the internal topics.
 pub(crate) const DEFAULT_MIN_INSYNC_REPLICAS: usize = 2;
 
 /// Each key with the values that a seed chooses from.
@@ -58,7 +58,25 @@ const CHOICES: &[(&str, &[i64])] = &[
     ("offsets.topic.num.partitions", &[2]),
     ("offsets.topic.replication.factor", &[3]),
     ("offsets.commit.timeout.ms", &[2000]),
-    // For `__consumer_offsets`, so that it is compacted too.
+    ("transaction.state.log.num.partitions", &[1, 2]),
+    ("transaction.state.log.replication.factor", &[3]),
+    (
+        "transaction.state.log.min.isr",
+        &[DEFAULT_MIN_INSYNC_REPLICAS as i64],
+    ),
+    (
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+        &[1000],
+    ),
+    (
+        "transaction.remove.expired.transaction.cleanup.interval.ms",
+        &[2000],
+    ),
+    (
+        "transactional.id.expiration.ms",
+        &[3000, 604_800_000, 604_800_000],
+    ),
+    // For the internal topics, so that they are compacted too.
     ("log.roll.ms", &[4000, 600_000]),
 ];
 

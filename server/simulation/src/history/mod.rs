@@ -10,6 +10,7 @@ mod freshness;
 mod group;
 mod partition;
 mod register;
+mod transactions;
 
 pub(crate) use answer::{Answer, MayHaveLost};
 pub(crate) use cluster::{ClusterHistory, TopicState};
@@ -17,3 +18,4 @@ pub(crate) use group::{Commit, GroupHistory};
 pub(crate) use partition::{
     Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,
 };
+pub(crate) use transactions::{StableFetch, StableRecord, TransactionHistory, TransactionId};

@@ -1,5 +1,6 @@
 //! What is observed, as plain data that may be used outside the node's process.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
@@ -8,12 +9,20 @@ use bytes::Bytes;
 use highwater_replication::runtime::partition::{PartitionView, RoleView};
 use highwater_storage::log::LogStatus;
 use highwater_storage::record_batch::{
-    BatchHeader, Batches, DecompressLimits, Record, decode_records, verify_crc,
+    BatchHeader, Batches, ControlRecord, DecompressLimits, Record, decode_records, verify_crc,
 };
-use highwater_storage::{BrokerEpoch, LeaderEpoch, TopicId};
+use highwater_storage::{AbortedTxn, BrokerEpoch, LeaderEpoch, TopicId};
 
 /// A partition of one incarnation of a topic.
 pub(super) type PartitionId = (TopicId, i32);
+
+/// What the markers of a log say about a batch. One outside a transaction counts as committed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Decision {
+    Open,
+    Committed,
+    Aborted,
+}
 
 /// A stored batch with a valid CRC.
 pub(crate) struct Batch {
@@ -47,6 +56,16 @@ impl Batch {
                 .and_then(Iterator::collect)
                 .expect("a stored batch with a valid CRC can be decoded")
         })
+    }
+
+    /// Of a marker that still has its record.
+    fn decision(&self) -> Option<Decision> {
+        let record = self.records().first()?;
+        match ControlRecord::parse(record.key.as_deref(), record.value.as_deref()).ok()? {
+            ControlRecord::EndTransaction(marker) if marker.is_commit => Some(Decision::Committed),
+            ControlRecord::EndTransaction(_) => Some(Decision::Aborted),
+            ControlRecord::Other { .. } => None,
+        }
     }
 
     /// Whether both are the same append. Compaction may have removed different records from each.
@@ -104,6 +123,38 @@ impl Contents {
     /// The batches that can be fetched.
     pub(super) fn visible(&self) -> &[Arc<Batch>] {
         self.reaching(self.start_offset)
+    }
+
+    /// The visible batches other than markers, the newest first.
+    pub(super) fn decisions(&self) -> impl Iterator<Item = (&Batch, Decision)> {
+        let mut markers = BTreeMap::new();
+        self.visible().iter().rev().filter_map(move |batch| {
+            if batch.is_control() {
+                markers.insert(batch.producer_id, batch.decision()?);
+                return None;
+            }
+            let decision = match batch.is_transactional() {
+                true => *markers.get(&batch.producer_id).unwrap_or(&Decision::Open),
+                false => Decision::Committed,
+            };
+            Some((&**batch, decision))
+        })
+    }
+
+    /// The latest committed record of each key, from an offset on.
+    pub(super) fn latest_by_key(&self, from: i64) -> BTreeMap<&Bytes, &Record> {
+        let mut latest = BTreeMap::new();
+        let committed = self
+            .decisions()
+            .filter(|(_, decision)| *decision == Decision::Committed);
+        for record in committed.flat_map(|(batch, _)| batch.records().iter().rev()) {
+            if let Some(key) = &record.key
+                && record.offset >= from
+            {
+                latest.entry(key).or_insert(record);
+            }
+        }
+        latest
     }
 
     /// The first batch that shares an offset with `other`.
@@ -176,6 +227,7 @@ pub(crate) struct Answers {
     pub(super) by_time: Vec<(i64, Option<i64>)>,
     pub(super) segment_max_timestamps: Vec<Option<i64>>,
     pub(super) checkpoints: Checkpoints,
+    pub(super) aborted: Vec<AbortedTxn>,
     /// Producers whose last batch is older may have expired.
     pub(super) producers_since_ms: i64,
 }

@@ -160,7 +160,7 @@ impl Sampler {
     }
 }
 
-/// Reads through maps only, so it uses up no fault that waits for a file call.
+/// Reads all but the transaction index through maps, so it seldom uses up a fault that waits for a file call.
 fn ask(log: &Log, contents: &Contents, producers_since_ms: i64) -> Result<Answers, ReadError> {
     let mut answers = Answers {
         segment_max_timestamps: log.segment_max_timestamps()?,
@@ -169,6 +169,9 @@ fn ask(log: &Log, contents: &Contents, producers_since_ms: i64) -> Result<Answer
         ..Answers::default()
     };
     let batches = contents.visible();
+    if batches.iter().any(|batch| batch.is_transactional()) {
+        answers.aborted = log.aborted_transactions(contents.start_offset, contents.end_offset)?;
+    }
     for batch in batches.iter().rev().step_by(1 + batches.len() / LOOKUPS) {
         let offset = batch.base_offset.max(contents.start_offset);
         let read = BatchHeader::parse(&log.read(offset, 1, i64::MAX, true)?.records);

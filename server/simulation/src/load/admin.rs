@@ -66,7 +66,7 @@ pub(super) struct Admin {
 
 impl Admin {
     pub(super) fn new(context: &Arc<Context>) -> Self {
-        let mut client = Client::new(context, "admin");
+        let mut client = Client::new(context, "admin").with_topics(|_| true);
         Admin {
             is_reckless: client.rng.u32(..8) == 0,
             client,

@@ -63,7 +63,22 @@ pub(super) fn encode(
     sequence: Option<Sequence>,
     compression: Compression,
 ) -> Bytes {
-    let mut builder = RecordBatchBuilder::new().compression(compression);
+    build(
+        RecordBatchBuilder::new().compression(compression),
+        records,
+        sequence,
+    )
+}
+
+pub(super) fn encode_transactional(record: Record, sequence: Sequence) -> Bytes {
+    build(
+        RecordBatchBuilder::new().transactional(),
+        &[record],
+        Some(sequence),
+    )
+}
+
+fn build(mut builder: RecordBatchBuilder, records: &[Record], sequence: Option<Sequence>) -> Bytes {
     if let Some(first) = sequence {
         builder = builder.producer(first.producer_id, first.epoch, first.number);
     }
@@ -108,7 +123,7 @@ pub(super) fn decode(bytes: &Bytes) -> Result<Vec<FetchedBatch>> {
     Ok(batches)
 }
 
-fn parse(record: &record_batch::Record) -> Option<Record> {
+pub(super) fn parse(record: &record_batch::Record) -> Option<Record> {
     let number = |bytes: &Bytes, prefix| {
         str::from_utf8(bytes)
             .ok()?

@@ -13,7 +13,7 @@ use kafka_protocol::protocol::Request;
 use simulation_machine::now_ms;
 
 use super::context::Context;
-use super::topics::{Partition, PartitionId};
+use super::topics::{Partition, PartitionId, Topic};
 use crate::history::Answer;
 use crate::plan::one_of;
 use crate::{plan, story};
@@ -75,6 +75,7 @@ pub(super) struct Client {
     name: String,
     connections: BTreeMap<i32, highwater_client::Client>,
     partitions: BTreeMap<PartitionId, Partition>,
+    uses_topic: fn(&Topic) -> bool,
     /// The broker that gets the requests which any can answer.
     contact: i32,
     refreshed_ms: Option<u64>,
@@ -110,12 +111,18 @@ impl Client {
                 .map(|&id| (id, connect(id)))
                 .collect(),
             partitions: BTreeMap::new(),
+            uses_topic: |topic| !topic.is_transactional,
             contact: one_of(&mut rng, &context.brokers),
             refreshed_ms: None,
             is_stale: false,
             metadata_min_age_ms: 600,
             rng,
         }
+    }
+
+    /// Chooses the topics whose partitions it lists. The default is those without transactions.
+    pub(super) fn with_topics(self, uses_topic: fn(&Topic) -> bool) -> Self {
+        Client { uses_topic, ..self }
     }
 
     /// Counts an operation and writes its line of the story.
@@ -149,15 +156,32 @@ impl Client {
     ) -> Outcome<(R::Response, Answer)> {
         let asked_ms = now_ms();
         let response = Box::pin(self.connection(broker).call(request)).await?;
-        let answer = Answer {
+        Ok((response, self.answer(broker, asked_ms)))
+    }
+
+    pub(super) async fn call_in<R: Request + Clone>(
+        &self,
+        version: i16,
+        broker: i32,
+        request: &R,
+    ) -> Outcome<(R::Response, Answer)> {
+        let asked_ms = now_ms();
+        let call = self
+            .connection(broker)
+            .call_within(version..=version, |_| request.clone());
+        let (_, response) = Box::pin(call).await?;
+        Ok((response, self.answer(broker, asked_ms)))
+    }
+
+    fn answer(&self, broker: i32, asked_ms: u64) -> Answer {
+        Answer {
             broker,
             leader_epoch: None,
             started_ms: self.context.exposure.started_ms(broker),
             asked_ms,
             answered_ms: now_ms(),
             max_wall_ms: highwater_host::clock::now_ms() + MAX_CLOCK_SKEW_MS,
-        };
-        Ok((response, answer))
+        }
     }
 
     pub(super) async fn call_any<R: Request>(
@@ -217,7 +241,11 @@ impl Client {
         {
             self.refresh().await;
         }
-        self.partitions.values().cloned().collect()
+        self.partitions
+            .values()
+            .filter(|partition| (self.uses_topic)(&partition.topic))
+            .cloned()
+            .collect()
     }
 
     pub(super) async fn led_partitions(&mut self) -> Vec<Partition> {

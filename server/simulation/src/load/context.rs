@@ -10,9 +10,11 @@ use parking_lot::Mutex;
 use simulation_machine::now_ms;
 use tokio::sync::watch;
 
-use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, Topic};
+use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, TRANSACTIONS_TOPIC, Topic};
 use crate::exposure::Exposure;
-use crate::history::{ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory};
+use crate::history::{
+    ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory, TransactionHistory,
+};
 use crate::story;
 use crate::verdict::Verdict;
 
@@ -22,6 +24,7 @@ pub(super) struct Context {
     pub(super) exposure: Exposure,
     pub(super) cluster: Mutex<ClusterHistory>,
     pub(super) group: Mutex<GroupHistory>,
+    pub(super) transactions: Mutex<TransactionHistory>,
     partitions: Mutex<BTreeMap<PartitionId, PartitionHistory>>,
     /// When a partition was last judged.
     judged_ms: AtomicU64,
@@ -37,6 +40,7 @@ impl Context {
             exposure,
             cluster: Mutex::default(),
             group: Mutex::default(),
+            transactions: Mutex::default(),
             partitions: Mutex::default(),
             judged_ms: AtomicU64::new(0),
             next_unique: AtomicU64::new(1),
@@ -114,6 +118,26 @@ impl Context {
         let lost = |since_ms| self.exposure.may_have_lost(OFFSETS_TOPIC, since_ms);
         let verdict = check(&mut self.group.lock(), &lost);
         enforce("group", verdict);
+    }
+
+    /// A lost marker or epoch also harms later transactions, so this excuse does not end.
+    pub(super) fn may_have_lost_transactions(&self) -> bool {
+        let topics = self.topics.iter().filter(|topic| topic.is_transactional);
+        topics
+            .map(|topic| topic.name)
+            .chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC])
+            .any(|name| self.exposure.may_have_lost(name, 0))
+    }
+
+    pub(super) fn judge_transactions(
+        &self,
+        subject: impl Display,
+        check: impl FnOnce(&mut TransactionHistory) -> Verdict,
+    ) {
+        if !self.may_have_lost_transactions() {
+            let verdict = check(&mut self.transactions.lock());
+            enforce(subject, verdict);
+        }
     }
 }
 

@@ -1,47 +1,23 @@
 //! After the faults: everything must work again, and hold what was promised.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
 use std::sync::Arc;
 
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use simulation_machine::now_ms;
 
 use super::admin::{TOPIC_RESOURCE, replicas_property};
-use super::client::{Client, RETRY_BACKOFF};
+use super::client::Client;
 use super::consumer::Consumer;
 use super::context::Context;
+use super::deadline::{AVAILABLE, Deadline};
 use super::member::Member;
 use super::offsets::{self, Query};
 use super::producer::Producer;
 use super::topics::Partition;
 use crate::history::TopicState;
-use crate::story;
 
-const AVAILABLE: &str = "everything becomes available again";
-const AVAILABLE_WITHIN_MS: u64 = 60_000;
 const LOOKUPS_BY_TIME: usize = 3;
-
-#[derive(Clone, Copy)]
-struct Deadline(u64);
-
-impl Deadline {
-    fn start() -> Self {
-        Deadline(now_ms() + AVAILABLE_WITHIN_MS)
-    }
-
-    /// Waits before the next attempt, or ends the seed if the time is up.
-    async fn back_off(self, invariant: &'static str, problem: impl Display) {
-        if now_ms() > self.0 {
-            story::fail(
-                invariant,
-                format_args!("after {AVAILABLE_WITHIN_MS} ms: {problem}"),
-            );
-        }
-        tokio::time::sleep(RETRY_BACKOFF).await;
-    }
-}
 
 pub(super) async fn run(context: &Arc<Context>) {
     let deadline = Deadline::start();

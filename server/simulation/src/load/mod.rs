@@ -9,6 +9,7 @@ mod client;
 mod commits;
 mod consumer;
 mod context;
+mod deadline;
 mod fetch_session;
 mod finish;
 mod member;
@@ -17,6 +18,7 @@ mod offsets;
 mod operator;
 mod producer;
 mod topics;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -27,6 +29,7 @@ use self::consumer::Consumer;
 use self::context::Context;
 use self::member::Member;
 use self::producer::Producer;
+use self::transactions::{Reader, TRANSACTIONAL_IDS, TransactionalProducer};
 use crate::exposure::Exposure;
 use crate::plan::Plan;
 
@@ -43,7 +46,7 @@ impl Load {
         let mut rng = simulation_machine::rng();
         let context = Arc::new(Context::new(
             plan.brokers().collect(),
-            topics::draw(&mut rng),
+            topics::draw(&mut rng, plan.has_transactions()),
             exposure,
         ));
         let mut admin = Admin::new(&context);
@@ -52,13 +55,23 @@ impl Load {
         clients.spawn(admin.run());
         clients.spawn(offsets::run(Arc::clone(&context)));
         clients.spawn(moves::run(Arc::clone(&context), plan.nodes.clone()));
-        for number in 1..=rng.u32(2..=3) {
+        // Transactions take the place of other work, so that such a seed costs about the same.
+        let (producers, consumers, members) = if plan.has_transactions() {
+            for id in TRANSACTIONAL_IDS {
+                clients.spawn(TransactionalProducer::new(&context, id).run());
+            }
+            clients.spawn(Reader::new(&context, "reader").run());
+            (1, 1, 1)
+        } else {
+            (rng.u32(2..=3), rng.u32(1..=2), rng.u32(1..=2))
+        };
+        for number in 1..=producers {
             clients.spawn(Producer::new(&context, format!("producer-{number}")).run());
         }
-        for number in 1..=rng.u32(1..=2) {
+        for number in 1..=consumers {
             clients.spawn(Consumer::new(&context, format!("consumer-{number}")).run());
         }
-        for number in 1..=rng.u32(1..=2) {
+        for number in 1..=members {
             clients.spawn(Member::new(&context, format!("member-{number}")).run());
         }
         let operator = tokio::spawn(operator::run(Arc::clone(&context)));
@@ -78,6 +91,14 @@ impl Load {
     pub(crate) async fn finish(mut self) {
         self.clients.shutdown().await;
         Box::pin(finish::run(&self.context)).await;
+        if self
+            .context
+            .topics
+            .iter()
+            .any(|topic| topic.is_transactional)
+        {
+            Box::pin(transactions::finish(&self.context)).await;
+        }
         self.operator.abort();
     }
 }

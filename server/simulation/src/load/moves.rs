@@ -15,7 +15,7 @@ use crate::plan::{NodePlan, one_of};
 /// Any directory is asked for: where the replica is already that cancels, and where there is none it is a preference.
 pub(super) async fn run(context: Arc<Context>, mut nodes: Vec<NodePlan>) {
     nodes.retain(|node| node.log_dirs > 1);
-    let mut client = Client::new(&context, "mover");
+    let mut client = Client::new(&context, "mover").with_topics(|_| true);
     let max_idle_ms = one_of(&mut client.rng, &[1000, 5000, 30_000]);
     while let Some(node) = client.rng.choice(&nodes) {
         client.idle(max_idle_ms).await;

@@ -113,7 +113,7 @@ pub(super) async fn list(client: &mut Client, partition: &Partition, query: Quer
         client.mark_stale();
     }
     let (offset, timestamp, answer) = outcome.ok()?;
-    if !partition.topic.is_transient {
+    if !partition.topic.is_transient && !partition.topic.is_transactional {
         client
             .context
             .judge(partition, |history, lost| match query {

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 
 use super::client::{Client, Outcome, TIMEOUT_MS, check};
 use super::context::Context;
-use super::topics::OFFSETS_TOPIC;
+use super::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// A partition gets its election when it has no leader at two looks in a row.
 const LOOK_EVERY: Duration = Duration::from_secs(4);
@@ -54,7 +54,7 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
         .topics
         .iter()
         .map(|topic| topic.name)
-        .chain([OFFSETS_TOPIC])
+        .chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC])
     {
         let is_exposed = context.exposure.may_have_lost(name, 0);
         let topics = metadata

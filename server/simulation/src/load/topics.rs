@@ -13,6 +13,9 @@ use crate::history::Cleanup;
 use crate::plan::one_of;
 
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub(super) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The transactional topic that is not compacted.
+pub(super) const LEDGER_TOPIC: &str = "x";
 /// Well above the difference between clocks, so that a record is clearly young or clearly expired.
 const RETENTION_MS: i64 = 600_000;
 
@@ -32,6 +35,8 @@ pub(super) struct Topic {
     /// Whether it is deleted and created again. Requests that have no topic id could then reach any
     /// incarnation, so they are judged for the other topics only.
     pub(super) is_transient: bool,
+    /// Whether it is for the transactional clients, and for them alone.
+    pub(super) is_transactional: bool,
     pub(super) partitions: i32,
     pub(super) replicas: usize,
     pub(super) min_insync_replicas: usize,
@@ -43,7 +48,7 @@ pub(super) struct Topic {
     tuning: Vec<(&'static str, &'static str)>,
 }
 
-pub(super) fn draw(rng: &mut Rng) -> Vec<Arc<Topic>> {
+pub(super) fn draw(rng: &mut Rng, has_transactions: bool) -> Vec<Arc<Topic>> {
     let plain = Cleanup::default();
     let compacted = Cleanup {
         delete_retention_ms: Some(one_of(rng, &[1, 1000, 3000, 86_400_000])),
@@ -76,7 +81,20 @@ pub(super) fn draw(rng: &mut Rng) -> Vec<Arc<Topic>> {
         let cleanup = one_of(rng, cleanups);
         Arc::new(Topic::draw(rng, name, is_transient, cleanup))
     });
-    topics.into()
+    if !has_transactions {
+        return topics.into();
+    }
+    // As in Kafka, a follower that is away for longer than `delete.retention.ms` may miss a marker.
+    let keeps_markers = Cleanup {
+        delete_retention_ms: Some(RETENTION_MS),
+        ..plain
+    };
+    let ledger = one_of(rng, &[plain, plain, plain, by_size]);
+    vec![
+        Arc::clone(&topics[rng.usize(..3)]),
+        Arc::new(Topic::draw_transactional(rng, LEDGER_TOPIC, ledger)),
+        Arc::new(Topic::draw_transactional(rng, "y", keeps_markers)),
+    ]
 }
 
 impl Topic {
@@ -98,6 +116,7 @@ impl Topic {
         Topic {
             name,
             is_transient,
+            is_transactional: false,
             partitions: one_of(rng, &[1, 1, 1, 2]),
             replicas,
             min_insync_replicas,
@@ -107,6 +126,17 @@ impl Topic {
             // Nothing else truncates what has been compacted.
             allows_unclean_election: rng.u32(..if cleanup.is_compacted() { 4 } else { 12 }) == 0,
             tuning,
+        }
+    }
+
+    /// With the usual guarantee, since one loss excuses all transactions.
+    fn draw_transactional(rng: &mut Rng, name: &'static str, cleanup: Cleanup) -> Self {
+        Topic {
+            is_transactional: true,
+            replicas: 3,
+            min_insync_replicas: 2,
+            allows_unclean_election: false,
+            ..Topic::draw(rng, name, false, cleanup)
         }
     }
 

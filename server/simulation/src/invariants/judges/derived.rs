@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use highwater_storage::LeaderEpoch;
 
-use crate::invariants::sample::{Answers, Checkpoints, Contents, ReplicaSample};
+use crate::invariants::sample::{Answers, Checkpoints, Contents, Decision, ReplicaSample};
 use crate::verdict::{Verdict, ensure};
 
 const CHECKS: &[fn(&ReplicaSample, &Answers) -> Verdict] = &[
@@ -12,6 +12,7 @@ const CHECKS: &[fn(&ReplicaSample, &Answers) -> Verdict] = &[
     time_lookups,
     max_timestamps,
     producers,
+    transactions,
     checkpoints,
 ];
 
@@ -81,7 +82,14 @@ fn producers(sample: &ReplicaSample, answers: &Answers) -> Verdict {
         .visible()
         .iter()
         .filter(|batch| batch.has_producer_id());
-    let last_batches: BTreeMap<_, _> = batches.map(|batch| (batch.producer_id, batch)).collect();
+    let mut last_batches = BTreeMap::new();
+    for batch in batches {
+        let last = last_batches.entry(batch.producer_id).or_insert(batch);
+        // Sequences go on after a marker of the same epoch.
+        if !batch.is_control() || batch.producer_epoch != last.producer_epoch {
+            *last = batch;
+        }
+    }
     for (id, last) in last_batches {
         let known = sample
             .status
@@ -96,11 +104,41 @@ fn producers(sample: &ReplicaSample, answers: &Answers) -> Verdict {
             .map(|batch| batch.next_offset() - batch.base_offset)
             .sum();
         let has_gap = last.next_offset() + kept < sample.contents.end_offset;
-        let fits = |known| known == expected || (has_gap && known > expected);
+        // The records before a marker may have been deleted.
+        let fits = |known: (i16, i32)| {
+            known == expected
+                || (has_gap && known > expected)
+                || (last.is_control() && known.0 == expected.0)
+        };
         ensure!(
             known.map_or(last.max_timestamp < answers.producers_since_ms, fits),
             "producer-state",
             "producer {id} has epoch and sequence {known:?}, but {expected:?} in its last {last:?}"
+        );
+    }
+    Ok(())
+}
+
+fn transactions(sample: &ReplicaSample, answers: &Answers) -> Verdict {
+    let batches = sample.contents.decisions();
+    for (batch, expected) in
+        batches.filter(|(batch, _)| batch.is_transactional() && batch.records_count > 0)
+    {
+        let (id, offset) = (batch.producer_id, batch.base_offset);
+        let is_open = sample.status.producers.iter().any(|known| {
+            known.producer_id == id
+                && known
+                    .current_txn_start_offset
+                    .is_some_and(|start| start <= offset)
+        });
+        let is_aborted = answers.aborted.iter().any(|aborted| {
+            aborted.producer_id == id
+                && (aborted.first_offset..aborted.last_offset).contains(&offset)
+        });
+        ensure!(
+            (is_open, is_aborted) == (expected == Decision::Open, expected == Decision::Aborted),
+            "transaction-index",
+            "{batch:?} of producer {id} is {expected:?} by the markers, but open: {is_open}, aborted: {is_aborted}"
         );
     }
     Ok(())

@@ -1,7 +1,5 @@
 //! What holds for one replica from one sample to the next.
 
-use std::collections::BTreeMap;
-
 use highwater_replication::runtime::partition::RoleView;
 use highwater_storage::log::LogStatus;
 
@@ -214,25 +212,14 @@ fn compaction_keeps_latest(step: &Step<'_>) -> Verdict {
         return Ok(());
     };
     let log = &step.now.contents;
-    let mut latest = BTreeMap::new();
-    for record in log.visible().iter().flat_map(|batch| batch.records()) {
-        if record.offset >= log.start_offset {
-            latest.insert(&record.key, record.offset);
-        }
-    }
-    let old = before
-        .contents
-        .reaching(log.start_offset)
-        .iter()
-        .flat_map(|batch| batch.records());
-    let old = old.filter(|record| record.key.is_some() && record.offset >= log.start_offset);
-    let old_latest: BTreeMap<_, _> = old.map(|record| (&record.key, record)).collect();
+    let latest = log.latest_by_key(log.start_offset);
+    let old_latest = before.contents.latest_by_key(log.start_offset);
     // A tombstone that was copied with its delete horizon can come and go between two samples.
     let has_grown = log.end_offset > before.contents.end_offset;
     for (key, old) in old_latest {
-        let new = latest.get(key);
+        let new = latest.get(key).map(|record| record.offset);
         ensure!(
-            new.map_or(old.value.is_none() || has_grown, |new| *new >= old.offset),
+            new.map_or(old.value.is_none() || has_grown, |new| new >= old.offset),
             "compaction",
             "the latest record of key {key:?} was at {}, and is at {new:?} after compaction",
             old.offset

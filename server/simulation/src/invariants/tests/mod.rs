@@ -4,3 +4,4 @@ mod cluster;
 mod logs;
 mod members;
 mod samples;
+mod transactions;

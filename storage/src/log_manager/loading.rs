@@ -90,6 +90,7 @@ impl LogManager {
         }
         drop(logs);
         self.lower_high_watermark_checkpoints();
+        self.write_missing_recovery_points();
         second
     }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
 use crate::log::Log;
-use crate::types::TopicPartition;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 use super::{LogDir, LogManager};
 
@@ -112,6 +112,23 @@ impl LogManager {
             });
             offsets.append(&mut current);
         })
+    }
+
+    /// After logs were opened: without any recovery points, a start takes a gap that a power cut left for an old one.
+    pub(super) fn write_missing_recovery_points(&self) {
+        for log_dir in &self.dirs {
+            let checkpoint = &log_dir.recovery_points;
+            let of_topic = |log: &Log| {
+                let is_topic = *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC;
+                is_topic.then(|| log.recovery_point())
+            };
+            if checkpoint.is_empty()
+                && let Err(error) = self.write_checkpoint(log_dir, checkpoint, of_topic)
+            {
+                tracing::warn!(%error, "cannot write the first recovery points");
+                log_dir.note_error(&error);
+            }
+        }
     }
 
     /// After logs were opened: a high watermark beyond the end of a log that lost its tail would, after another

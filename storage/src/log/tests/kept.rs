@@ -334,3 +334,18 @@ fn a_lost_tail_before_an_empty_segment_leaves_no_hole_before_the_first_checkpoin
     stopped.change(1, Vec::clear);
     assert_eq!(end_of(&stopped.start()), 4);
 }
+
+#[test]
+fn a_start_without_a_checkpoint_protects_the_next_one_from_a_hole() {
+    let stopped = Stopped::after(|_, _| ());
+    let logs = stopped.start();
+    let log = log_of(&logs).expect("online");
+    let active = stopped.files(".log").len() - 1;
+    let flushed = log.recovery_point();
+    for _ in 0..END {
+        append(&log, &batch(0, 1)).expect("appended");
+    }
+    drop((log, logs));
+    stopped.change(active, |bytes| bytes.truncate(batch_bytes()));
+    assert_eq!(end_of(&stopped.start()), flushed + 1);
+}

@@ -136,9 +136,15 @@ impl Fetch {
             if evaluation.is_due(&self.limits) {
                 return evaluation;
             }
+            drop(evaluation);
             let moved = tokio::time::timeout_at(self.deadline, notify.notified());
-            if !matches!(self.part.stop.until_set(moved).await, Some(Ok(()))) {
-                return self.evaluate(context, Pass::Again { may_wait: false });
+            let is_over = !matches!(self.part.stop.until_set(moved).await, Some(Ok(())));
+            // Nearly every move ends a fetch for any bytes at all, which then need not register again.
+            if is_over || self.limits.min_bytes <= 1 {
+                let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
+                if is_over || evaluation.is_due(&self.limits) {
+                    return evaluation;
+                }
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use highwater_host::fs;
+use highwater_host::{fs, system};
 
 use crate::errors::StorageError;
 
@@ -33,6 +33,8 @@ pub(super) fn refuse_old_format(path: &Path, position: u32) -> Result<(), Storag
 /// The checksum tells an old message from zeros, and from a batch whose magic byte is damaged.
 fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
     let file = fs::open(path)?;
+    // Linux would go on from this small read-ahead when the segment is scanned, at less than half the speed.
+    system::disable_read_ahead(&file);
     let mut prefix = [0; PREFIX_BYTES];
     fs::read_exact_at(&file, &mut prefix, position.into())?;
     let [.., l0, l1, l2, l3, c0, c1, c2, c3, magic] = prefix;

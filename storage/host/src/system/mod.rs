@@ -14,6 +14,7 @@ pub use lock::{try_lock, unlock};
 pub use memory::{
     ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
 };
+pub use page_cache::disable_read_ahead;
 pub(crate) use page_cache::{cache_id, reserve_ahead, reserved_bytes, start_writeback};
 #[cfg(feature = "tokio")]
 pub(crate) use process::set_socket_buffer;

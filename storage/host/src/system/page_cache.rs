@@ -1,4 +1,4 @@
-//! The way of appended bytes from the page cache to the disk. Other systems than Linux do without all of this.
+//! The way of bytes between the page cache and the disk. Other systems than Linux do without all of this.
 
 use std::fs::File;
 use std::io;
@@ -39,6 +39,16 @@ pub(crate) fn cache_id(file: &File) -> Option<String> {
         return linux::cache_id(file);
     }
     None
+}
+
+/// Asks that reads through this descriptor bring in only the pages that they need.
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub fn disable_read_ahead(file: &File) {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        // Only advice: the reads work without it.
+        let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::Random);
+    }
 }
 
 #[cfg(target_os = "linux")]

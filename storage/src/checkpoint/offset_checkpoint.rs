@@ -32,8 +32,9 @@ pub(crate) struct OffsetCheckpoint {
     offsets: Mutex<Offsets>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Offsets {
+    has_file: bool,
     in_file: Arc<BTreeMap<TopicPartition, i64>>,
     being_written: Option<Arc<BTreeMap<TopicPartition, i64>>>,
 }
@@ -48,7 +49,7 @@ impl OffsetCheckpoint {
         let offsets = match read(&dir.join(name)) {
             Err(error @ StorageError::Corrupt { .. }) => {
                 tracing::warn!(%error, "going on without an offset checkpoint");
-                BTreeMap::new()
+                None
             }
             read => read?,
         };
@@ -57,7 +58,8 @@ impl OffsetCheckpoint {
             name,
             writing: Mutex::new(()),
             offsets: Mutex::new(Offsets {
-                in_file: Arc::new(offsets),
+                has_file: offsets.is_some(),
+                in_file: Arc::new(offsets.unwrap_or_default()),
                 being_written: None,
             }),
         })
@@ -76,8 +78,22 @@ impl OffsetCheckpoint {
             .max()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.offsets.lock().in_file.is_empty()
+    /// Whether there is a valid file, with or without offsets.
+    pub(crate) fn exists(&self) -> bool {
+        self.offsets.lock().has_file
+    }
+
+    /// Writes a file without offsets, unless there is one.
+    pub(crate) fn create_if_absent(&self) -> Result<(), StorageError> {
+        if self.exists() {
+            return Ok(());
+        }
+        let _writing = self.writing.lock();
+        if !self.exists() {
+            write(&self.dir, self.name, &BTreeMap::new())?;
+            self.offsets.lock().has_file = true;
+        }
+        Ok(())
     }
 
     /// All offsets in the file.
@@ -140,7 +156,7 @@ impl OffsetCheckpoint {
         let (_writing, path) = (self.writing.lock(), self.dir.join(self.name));
         let failed = |error| StorageError::io("remove", &path, error);
         highwater_host::fs::remove_file(&path).map_err(failed)?;
-        self.offsets.lock().in_file = Arc::default();
+        *self.offsets.lock() = Offsets::default();
         highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
@@ -162,17 +178,17 @@ impl OffsetCheckpoint {
         // Whoever creates a partition looks at the offsets, and must not wait for the disk.
         let written = MutexGuard::unlocked(&mut offsets, || write(&self.dir, self.name, &changed));
         offsets.being_written = None;
-        written.map(|()| offsets.in_file = changed)
+        written.map(|()| (offsets.has_file, offsets.in_file) = (true, changed))
     }
 }
 
-fn read(path: &Path) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
+fn read(path: &Path) -> Result<Option<BTreeMap<TopicPartition, i64>>, StorageError> {
     let Some(text) = read_text(path)? else {
-        return Ok(BTreeMap::new());
+        return Ok(None);
     };
     // Apache Kafka leaves the cleaner's file empty until it has something to say.
     if text.is_empty() {
-        return Ok(BTreeMap::new());
+        return Ok(None);
     }
     counted_lines(path, &text)?
         .into_iter()
@@ -180,7 +196,8 @@ fn read(path: &Path) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
             parse_line(line)
                 .ok_or_else(|| StorageError::corrupt(path, format!("bad line {line:?}")))
         })
-        .collect()
+        .collect::<Result<_, _>>()
+        .map(Some)
 }
 
 fn write(

@@ -264,7 +264,7 @@ impl OpenLog {
         let checkpoint = &self.log_dir.recovery_points;
         // A log that a checkpoint lacks is younger than it. Without any checkpoint, only compaction explains an empty
         // segment beside a gap, and nothing a gap in the metadata.
-        let is_new = !checkpoint.is_empty()
+        let is_new = checkpoint.exists()
             || (segment.size().min(next.size()) == 0 && !self.config.cleanup_policy.compact)
             || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
         let recovery_point = checkpoint

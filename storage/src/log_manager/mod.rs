@@ -318,6 +318,10 @@ impl LogManager {
         // A new partition must not begin where an old one of the same name did.
         log_dir.forget(std::slice::from_ref(topic_partition))?;
         log_dir.high_watermarks.lower(topic_partition, 0)?;
+        if *topic_partition.topic != *CLUSTER_METADATA_TOPIC {
+            // By this file, recovery tells a gap that a power cut left from one in a log that was copied here.
+            log_dir.recovery_points.create_if_absent()?;
+        }
         fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;
         log_dir.note_change();
         let log = OpenLog {

@@ -122,7 +122,7 @@ impl LogManager {
                 let is_topic = *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC;
                 is_topic.then(|| log.recovery_point())
             };
-            if checkpoint.is_empty()
+            if !checkpoint.exists()
                 && let Err(error) = self.write_checkpoint(log_dir, checkpoint, of_topic)
             {
                 tracing::warn!(%error, "cannot write the first recovery points");

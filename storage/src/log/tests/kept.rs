@@ -18,6 +18,14 @@ impl Stopped {
         Self::after(|logs, _| logs.write_checkpoints().expect("written"))
     }
 
+    /// As earlier releases left a new directory.
+    fn without_checkpoint() -> Self {
+        let stopped = Self::after(|_, _| ());
+        let checkpoint = stopped.0.path().join("recovery-point-offset-checkpoint");
+        std::fs::remove_file(checkpoint).expect("removed");
+        stopped
+    }
+
     fn after(stop: impl FnOnce(&LogManager, &Log)) -> Self {
         let stopped = Self(tempfile::tempdir().expect("a directory"));
         let logs = stopped.start();
@@ -207,7 +215,7 @@ fn a_log_that_is_younger_than_the_checkpoint_gets_no_hole() {
 
 #[test]
 fn the_metadata_log_gets_no_hole_even_without_a_checkpoint() {
-    let stopped = Stopped::after(|_, _| ());
+    let stopped = Stopped::without_checkpoint();
     stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
     let (root, metadata) = (
         stopped.0.path(),
@@ -322,14 +330,14 @@ fn a_high_watermark_checkpoint_that_cannot_be_lowered_is_removed() {
 
 #[test]
 fn an_emptied_segment_leaves_no_hole_before_the_first_checkpoint() {
-    let stopped = Stopped::after(|_, _| ());
+    let stopped = Stopped::without_checkpoint();
     stopped.change(0, Vec::clear);
     assert_eq!(end_of(&stopped.start_and_lose_nothing()), 0);
 }
 
 #[test]
 fn a_lost_tail_before_an_empty_segment_leaves_no_hole_before_the_first_checkpoint() {
-    let stopped = Stopped::after(|_, _| ());
+    let stopped = Stopped::without_checkpoint();
     stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
     stopped.change(1, Vec::clear);
     assert_eq!(end_of(&stopped.start()), 4);
@@ -337,7 +345,7 @@ fn a_lost_tail_before_an_empty_segment_leaves_no_hole_before_the_first_checkpoin
 
 #[test]
 fn a_start_without_a_checkpoint_protects_the_next_one_from_a_hole() {
-    let stopped = Stopped::after(|_, _| ());
+    let stopped = Stopped::without_checkpoint();
     let logs = stopped.start();
     let log = log_of(&logs).expect("online");
     let active = stopped.files(".log").len() - 1;
@@ -348,4 +356,11 @@ fn a_start_without_a_checkpoint_protects_the_next_one_from_a_hole() {
     drop((log, logs));
     stopped.change(active, |bytes| bytes.truncate(batch_bytes()));
     assert_eq!(end_of(&stopped.start()), flushed + 1);
+}
+
+#[test]
+fn the_first_log_of_a_directory_gets_no_hole() {
+    let stopped = Stopped::after(|_, _| ());
+    stopped.change(0, |bytes| bytes.truncate(4 * batch_bytes()));
+    assert_eq!(end_of(&stopped.start_and_lose_nothing()), 4);
 }

@@ -97,6 +97,8 @@ func transact(bootstrap string) {
 			applications[words[1]] = &application{options: []kgo.Opt{
 				kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(100 * time.Millisecond),
 				kgo.RecordPartitioner(kgo.ManualPartitioner()),
+				// The defaults can give up before a busy machine has loaded a coordinator.
+				kgo.RetryTimeout(2 * time.Minute), kgo.RequestRetries(100),
 			}}
 		}
 		if value, err := applications[words[1]].step(words[0], words[2:]); err != nil {

@@ -129,5 +129,7 @@ fn batches_of(
         Some(())
     })
     .with_context(|| format!("it is served up to {next} and not to {end}: {last_answer:?}"))?;
+    // Markers may have followed since the end was asked for.
+    batches.retain(|(header, _)| header.last_offset < end);
     Ok(batches)
 }

@@ -2,6 +2,7 @@
 //! into one pipe, which puts their lines in order.
 
 use std::io::{BufRead, BufReader, PipeWriter, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
@@ -106,6 +107,8 @@ impl Workload {
             .arg(TRANSACTION_TIMEOUT.as_millis().to_string())
             .arg(PARTITIONS.to_string())
             .args(&self.routes)
+            // If the test dies, the kernel ends a paused client with its orphaned group.
+            .process_group(0)
             .stdin(Stdio::piped())
             .stdout(self.output.try_clone()?)
             .stderr(self.log.as_file().try_clone()?)

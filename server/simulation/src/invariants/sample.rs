@@ -228,6 +228,7 @@ pub(crate) struct Answers {
     pub(super) segment_max_timestamps: Vec<Option<i64>>,
     pub(super) checkpoints: Checkpoints,
     pub(super) aborted: Vec<AbortedTxn>,
+    pub(super) last_stable_offset: i64,
     /// Producers whose last batch is older may have expired.
     pub(super) producers_since_ms: i64,
 }

@@ -165,6 +165,7 @@ fn ask(log: &Log, contents: &Contents, producers_since_ms: i64) -> Result<Answer
     let mut answers = Answers {
         segment_max_timestamps: log.segment_max_timestamps()?,
         checkpoints: files::checkpoints(&log.dir(), log.topic_partition()),
+        last_stable_offset: log.last_stable_offset(),
         producers_since_ms,
         ..Answers::default()
     };

@@ -140,6 +140,12 @@ fn transactions(sample: &ReplicaSample, answers: &Answers) -> Verdict {
             "transaction-index",
             "{batch:?} of producer {id} is {expected:?} by the markers, but open: {is_open}, aborted: {is_aborted}"
         );
+        let stable = answers.last_stable_offset;
+        ensure!(
+            !is_open || stable <= offset.max(sample.contents.start_offset),
+            "last-stable-offset",
+            "it is {stable}, but {batch:?} is in an open transaction"
+        );
     }
     Ok(())
 }

@@ -46,7 +46,7 @@ fn the_latest_record_of_a_key_is_a_committed_one() {
 
 #[test]
 fn open_and_aborted_transactions_are_those_of_the_markers() {
-    let judge = |open_from, aborted_from: Option<i64>| {
+    let judge = |open_from, aborted_from: Option<i64>, last_stable_offset| {
         let mut sample = sample();
         sample.status.producers.push(ProducerStateView {
             producer_id: 7,
@@ -64,17 +64,19 @@ fn open_and_aborted_transactions_are_those_of_the_markers() {
         });
         let answers = Answers {
             aborted: Vec::from_iter(aborted),
+            last_stable_offset,
             ..Answers::default()
         };
         broken(derived::check(&sample, &answers))
     };
-    assert_eq!(judge(Some(4), Some(2)), None);
+    assert_eq!(judge(Some(4), Some(2), 4), None);
+    assert_eq!(judge(Some(4), Some(2), 5), Some("last-stable-offset"));
     for (open_from, aborted_from) in [
         (None, Some(2)),
         (Some(2), Some(2)),
         (Some(4), None),
         (Some(4), Some(0)),
     ] {
-        assert_eq!(judge(open_from, aborted_from), Some("transaction-index"));
+        assert_eq!(judge(open_from, aborted_from, 4), Some("transaction-index"));
     }
 }

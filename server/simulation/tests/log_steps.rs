@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, mpsc};
 
 use highwater_storage::log_manager::MoveStep;
-use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{
     AppendOrigin, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, TopicId, TopicPartition,
 };
@@ -204,4 +204,42 @@ fn a_crash_at_any_step_of_a_deletion_is_not_taken_for_a_lost_log() {
         },
     );
     assert!(steps > 5, "{steps}");
+}
+
+#[test]
+fn a_flushed_transaction_index_survives_a_power_cut() {
+    let abort = |logs: &LogManager, _: &Disk| {
+        let log = logs.get(&name()).expect("online");
+        let flush = |batch: RecordBatchBuilder, origin| {
+            let batch = batch.build().expect("a batch");
+            log.append_as_leader(&batch, LeaderEpoch(4), origin, 0)
+                .expect("appended");
+            log.flush().expect("flushed");
+        };
+        // The second begins a segment, which is flushed before it has an index.
+        for sequence in 0..2 {
+            let mut batch = RecordBatchBuilder::new()
+                .producer(7, 0, sequence)
+                .transactional();
+            batch.append(0, None, None);
+            flush(batch, AppendOrigin::Client);
+        }
+        let marker = EndTransactionMarker {
+            is_commit: false,
+            coordinator_epoch: 0,
+        };
+        flush(
+            RecordBatchBuilder::end_transaction(marker, 7, 0, 0),
+            AppendOrigin::Coordinator,
+        );
+    };
+    for seed in 0..20 {
+        let survives = on_disk(seed, move |disk| {
+            assert!(with_logs(disk, abort).is_some());
+            disk.cut_power();
+            let index = disk.root().join("a/t-0/00000000000000000006.txnindex");
+            std::fs::read(index).is_ok_and(|bytes| !bytes.is_empty())
+        });
+        assert!(survives, "seed {seed}");
+    }
 }

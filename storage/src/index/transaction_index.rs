@@ -162,6 +162,16 @@ impl TransactionIndex {
         Ok(entries)
     }
 
+    /// Whether its first marker is at or after `offset`, or it cannot be read.
+    pub(crate) fn may_begin_from(&self, offset: i64) -> bool {
+        match self.entries() {
+            Ok(entries) => entries
+                .first()
+                .is_some_and(|first| first.last_offset >= offset),
+            Err(_) => true,
+        }
+    }
+
     /// Whether the file is absent or makes sense.
     pub(crate) fn is_sane(&self) -> bool {
         self.entries().is_ok()

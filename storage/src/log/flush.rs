@@ -59,7 +59,11 @@ impl Log {
         }
         // Syncing a file does not make its name durable. A segment that begins below the recovery point had its turn.
         let newest = segments.as_slice().get(segments.floor(to));
-        if newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
+        // A transaction index is created later than its segment, with its first entry.
+        let has_new_index = flushed
+            .iter()
+            .any(|segment| segment.txn_index.may_begin_from(recovery_point));
+        if has_new_index || newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
             self.sync_dir()?;
         }
         LeaderEpochCache::flush_shared(&self.epochs)?;

@@ -7,6 +7,7 @@ use super::listing::Listing;
 use super::producers::{Replay, aborted};
 use crate::errors::StorageError;
 use crate::index::AbortedTxn;
+use crate::mapped_file::SyncError;
 use crate::producer_state::ProducerStateManager;
 use crate::segment::list::SegmentList;
 
@@ -78,6 +79,16 @@ pub(super) fn recover_producers(
                 .txn_index
                 .replace(&txns)
                 .map_err(|error| StorageError::io("write", segment.txn_index.path(), error))?;
+        }
+        // No flush may come for what is below the recovery point, and after a roll no start rebuilds it.
+        let is_flushed = recovery_point.is_none_or(|offset| segment.base_offset() < offset);
+        if is_flushed && !(fits && txns.is_empty()) {
+            let index = &segment.txn_index;
+            index
+                .sync()
+                .map_err(SyncError::into_source)
+                .and_then(|()| highwater_host::fs::sync_dir(replay.dir))
+                .map_err(|error| StorageError::io("flush", index.path(), error))?;
         }
     }
     for segment in segments.as_slice() {

@@ -85,9 +85,11 @@ fn take_over(from: BrokerKind, to: BrokerKind) {
         .set("broker.heartbeat.interval.ms", 500)
         .set("offsets.topic.num.partitions", 3)
         .set("transaction.state.log.num.partitions", 3)
+        // Not before the start is over: Apache Kafka completes an abort without its marker if it began that abort
+        // in the leadership of the killed broker.
         .set(
             "transaction.abort.timed.out.transaction.cleanup.interval.ms",
-            500,
+            15_000,
         );
     let mut broker = Broker::start(from, options.clone()).unwrap();
     // Java speaks version 2 of the transaction protocol, librdkafka version 1.

@@ -31,6 +31,7 @@ const LOG_FILES: &[&str] = &[
     ".log.deleted",
     ".log.tmp",
     ".snapshot",
+    ".txnindex",
     "leader-epoch",
     "-delete",
     "-future",

@@ -18,7 +18,8 @@ use crate::errors::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::log_config::LogConfig;
 use crate::record_batch::compaction::{
-    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, index_records,
+    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, emptied,
+    index_records,
 };
 use crate::record_batch::{BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
@@ -296,6 +297,13 @@ impl Pass<'_> {
                 // A rewritten batch gets a new checksum, which would hide the damage.
                 verify_crc(bytes).map_err(|error| error.to_string())?;
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
+                    .and_then(|compacted| match compacted {
+                        // If no batch follows, only this one takes followers and consumers to the end of the log.
+                        CompactedBatch::Dropped => {
+                            emptied(header, header.last_offset() >= map.latest_offset())
+                        }
+                        stays => Ok(stays),
+                    })
                     .map_err(|error| error.to_string())?;
                 match compacted {
                     _ if header.base_offset >= self.first_uncleanable_offset => output.push(bytes),

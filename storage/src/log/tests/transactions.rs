@@ -57,3 +57,22 @@ fn replicate(log: &Log) -> i64 {
     log.set_high_watermark(log.log_end_offset());
     log.last_stable_offset()
 }
+
+#[test]
+fn compaction_leaves_a_batch_at_the_end_of_its_range() {
+    let fixture = Fixture::new(compaction::compacted());
+    let log = fixture.open();
+    let active_base = || log.active_segment().expect("open").base_offset();
+    for sequence in (0..).take_while(|_| active_base() == 0) {
+        write(&log, (7, 0), sequence, 1, TxnCheck::default()).expect("appended");
+    }
+    end(&log, (7, 0), ABORT, 1).expect("ended");
+    replicate(&log);
+    assert!(compaction::pass(&log, NOW_MS));
+    let read = log.read(0, 1, active_base(), true).expect("read");
+    let header = crate::record_batch::BatchHeader::parse(&read.records).expect("a batch");
+    assert_eq!(
+        (header.next_offset(), header.records_count),
+        (active_base(), 0)
+    );
+}

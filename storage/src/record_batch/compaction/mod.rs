@@ -233,7 +233,7 @@ fn inflate(
 }
 
 /// A batch without its records, if it is worth keeping.
-fn emptied(header: &BatchHeader, is_kept: bool) -> Result<CompactedBatch, BatchError> {
+pub(crate) fn emptied(header: &BatchHeader, is_kept: bool) -> Result<CompactedBatch, BatchError> {
     if !is_kept {
         return Ok(CompactedBatch::Dropped);
     }

@@ -164,7 +164,8 @@ async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever(
     let publisher = fixture.handle.publisher();
     let topics =
         AutoTopicCreation::new(fixture.channel.clone(), config()).in_cluster(Arc::clone(publisher));
-    topics.ensure("first").await.unwrap();
+    let not_waiting = AutoTopicCreation::new(fixture.channel.clone(), config());
+    not_waiting.ensure("first").await.unwrap();
 
     // A paused clock does not jump while a blocking task runs.
     tokio::time::pause();
@@ -176,7 +177,7 @@ async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever(
         tokio::task::yield_now().await;
     }
     // Answers come in order, so those before this one are in.
-    topics.ensure("last").await.unwrap();
+    not_waiting.ensure("last").await.unwrap();
     assert!(!waiting.iter().any(|task| task.is_finished()));
     assert_eq!(requests.load(Ordering::Relaxed), 4);
 

@@ -10,6 +10,8 @@ use super::{IndexBuilder, Segment};
 /// A walk that has not found its batch in this many bytes has no index entry to go by: from there on the file is read
 /// ahead.
 const NEAR_BYTES: usize = 128 << 10;
+/// Of larger batches it is cheaper to read the headers one by one than to read ahead.
+const LARGE_BATCH_BYTES: usize = 256 << 10;
 /// By how much.
 const READ_AHEAD_BYTES: usize = 8 << 20;
 /// With more than this behind its last entry, an index probably lacks some.
@@ -96,7 +98,8 @@ impl Segment {
             // One large batch is no long walk.
             let is_far = position as usize >= far && steps > 3;
             let is_due = asked_for <= position as usize + READ_AHEAD_BYTES / 2;
-            if is_far && is_due && asked_for < end as usize {
+            let are_small = batches.position() < steps * LARGE_BATCH_BYTES;
+            if is_far && is_due && are_small && asked_for < end as usize {
                 let from = asked_for.max(position as usize);
                 asked_for = from.saturating_add(READ_AHEAD_BYTES).min(end as usize);
                 will_need(map.get(from..asked_for));

@@ -180,11 +180,11 @@ impl MappedFile {
         Ok(map)
     }
 
-    /// A new map of the first `end` bytes for one walk through them. The system reads ahead of it in large pages, for
-    /// a fraction of the CPU time that [`will_need`] takes.
-    pub(crate) fn map_sequential(&self, end: u64) -> io::Result<Arc<FileMap>> {
+    /// A new map of the first `end` bytes for one walk through them. The system reads ahead of it, for a fraction of
+    /// the CPU time that [`will_need`] takes. Large pages are faster still, but keep other threads waiting for the CPU.
+    pub(crate) fn map_sequential(&self, end: u64, large_pages: bool) -> io::Result<Arc<FileMap>> {
         let map = FileMap::new(&*self.file()?, end, Advice::Sequential, &self.is_unreadable)?;
-        if let Some(advice) = system::large_pages_advice() {
+        if large_pages && let Some(advice) = system::large_pages_advice() {
             advise(&map.bytes, advice);
         }
         Ok(Arc::new(map))

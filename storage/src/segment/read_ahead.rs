@@ -15,6 +15,8 @@ const HOT_BYTES: u32 = 16 << 20;
 const SHORT_BYTES: usize = 16 << 10;
 /// A longer walk gets a map of its own.
 const LONG_BYTES: usize = 256 << 10;
+/// A longer walk is recovery or compaction rather than a fetch, and gets large pages.
+const SCAN_BYTES: usize = 16 << 20;
 /// What is loaded beyond what a reader of old data asks for. The system goes on from there by itself.
 const EXTRA_BYTES: usize = 1 << 20;
 /// A reader that has this much in the page cache ahead of it has left the old data behind.
@@ -83,7 +85,9 @@ impl Segment {
         let range = start as usize..end as usize;
         // This fails for a retired segment, which has only the shared map left.
         if range.len() > LONG_BYTES
-            && let Ok(map) = self.log.map_sequential(self.size().into())
+            && let Ok(map) = self
+                .log
+                .map_sequential(self.size().into(), range.len() > SCAN_BYTES)
         {
             self.note_use();
             return Ok(map);

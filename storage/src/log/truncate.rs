@@ -58,14 +58,8 @@ impl Log {
 
     fn truncate_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
-        let Some(last) = segments.as_slice().get(segments.floor(offset)) else {
-            return Err(StorageError::corrupt(&*self.location().dir, "no segment"));
-        };
+        let (last, end, new_end) = self.find_cut(&segments, offset)?;
         let size = last.size();
-        let (end, new_end) = truncation_point(last, offset).map_err(|error| match error {
-            ReadError::Storage(error) => error,
-            error => StorageError::corrupt(last.path(), error.to_string()),
-        })?;
         last.write_pending()?;
         self.lower_checkpoints(new_end)?;
         // This segment becomes the active one, and all of that counts as dirty.
@@ -83,6 +77,37 @@ impl Log {
             self.checkpoint_log_start_offset()?;
         }
         Ok(())
+    }
+
+    /// The segment that will be the last, and the position and the offset at which it will end.
+    ///
+    /// That is behind the last batch that stays, in whichever segment: only batches take a follower or a consumer
+    /// to the end of a log, so it must not end in a gap that compaction has left.
+    fn find_cut<'a>(
+        &self,
+        segments: &'a SegmentList,
+        offset: i64,
+    ) -> Result<(&'a Arc<Segment>, u32, i64), StorageError> {
+        let candidates = segments.as_slice().iter().take(segments.floor(offset) + 1);
+        let mut cut: Option<(&Arc<Segment>, u32, i64)> = None;
+        for segment in candidates.rev() {
+            let (position, end_offset) = match truncation_point(segment, offset) {
+                Ok(point) => point,
+                Err(ReadError::Storage(error)) => return Err(error),
+                Err(error) if cut.is_some() => {
+                    tracing::warn!(%error, "cannot tell where the segment before a truncation ends");
+                    break;
+                }
+                Err(error) => return Err(StorageError::corrupt(segment.path(), error.to_string())),
+            };
+            if cut.is_none_or(|(_, _, later_end)| end_offset < later_end) {
+                cut = Some((segment, position, end_offset));
+            }
+            if position > 0 || end_offset <= self.log_start_offset() {
+                break;
+            }
+        }
+        cut.ok_or_else(|| StorageError::corrupt(&*self.location().dir, "no segment"))
     }
 
     /// Copies the segment's first `end` bytes to a temporary file.

@@ -382,3 +382,27 @@ fn append_and_stop_while_writing(log: &Log, fixture: &Fixture) {
     assert!(files(&fixture.dir(), ".cleaned").is_empty());
     assert_eq!(table(log), before);
 }
+
+#[test]
+fn a_truncated_log_does_not_end_in_a_gap() {
+    for offset in 1..60 {
+        let fixture = Fixture::new(compacted());
+        let log = fixture.open();
+        for number in 0..60 {
+            let key = if number % 25 == 3 { number } else { 0 };
+            append(&log, &keyed(&[(key, Some(number))])).expect("appended");
+        }
+        assert!(pass(&log, NOW_MS));
+        let offsets = |log: &Log| Vec::from_iter(read_all(log, 0).into_iter().map(|(at, _)| at));
+        let mut kept = offsets(&log);
+        kept.retain(|at| *at < offset);
+        let end = kept.last().map_or(0, |last| last + 1);
+
+        log.truncate_to(offset).expect("truncated");
+        assert_eq!(log.log_end_offset(), end, "cut at {offset}");
+        append(&log, &keyed(&[(0, Some(0))])).expect("appended");
+        kept.push(end);
+        drop(log);
+        assert_eq!(offsets(&fixture.open_after_crash(0)), kept);
+    }
+}

@@ -95,8 +95,9 @@ fn batches_are_ordered(step: &Step<'_>) -> Verdict {
         );
         end = batch.next_offset();
     }
+    // Not even compaction may leave a gap at the end: no fetch would get across it.
     ensure!(
-        continues(end, log.end_offset),
+        end == log.end_offset,
         "valid-batches",
         "the batches end at {end}, the log at {}",
         log.end_offset

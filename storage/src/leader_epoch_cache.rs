@@ -4,6 +4,9 @@
 //! appended; it is forced to disk before the recovery point passes that record, since recovery finds the epochs
 //! of later records in the batches. An epoch that has no records yet begins at the log's end, and a start drops
 //! such epochs anyway, so it is not written for its own sake.
+//!
+//! The file begins with the last deleted record, not at the log start. A log without records then still knows the
+//! epoch in which it ends, by which an election compares it with others.
 
 use std::path::{Path, PathBuf};
 
@@ -25,6 +28,8 @@ pub(crate) struct EpochEntry {
 pub(crate) struct LeaderEpochCache {
     partition_dir: PathBuf,
     entries: Vec<EpochEntry>,
+    /// The offset just before the log start with its epoch, if that is known.
+    last_deleted: Option<EpochEntry>,
     /// Whether the file lacks the newest state.
     file_is_stale: bool,
     /// Whether the file begins before the log does. A start corrects that, so no append waits for it.
@@ -40,6 +45,7 @@ impl LeaderEpochCache {
         let mut cache = Self {
             partition_dir: partition_dir.to_owned(),
             entries: Vec::new(),
+            last_deleted: None,
             file_is_stale: false,
             file_starts_early: false,
             file_is_unsynced: false,
@@ -69,14 +75,15 @@ impl LeaderEpochCache {
         });
         self.entries.truncate(keep);
         self.entries.push(entry);
+        self.last_deleted
+            .take_if(|last| last.epoch > entry.epoch || last.start_offset >= entry.start_offset);
     }
 
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
-        let entries = self
-            .entries
-            .iter()
-            .map(|entry| (entry.epoch, entry.start_offset));
-        write_leader_epochs(dir, &Vec::from_iter(entries), durability)
+        let entries = self.last_deleted.iter().chain(&self.entries);
+        let mut entries = Vec::from_iter(entries.map(|entry| (entry.epoch, entry.start_offset)));
+        entries.dedup_by_key(|(epoch, _)| *epoch);
+        write_leader_epochs(dir, &entries, durability)
     }
 
     /// Writes the file into a directory that the log is about to move to.
@@ -139,6 +146,8 @@ impl LeaderEpochCache {
             self.entries.truncate(keep);
             self.file_is_stale = true;
         }
+        let is_cut = |last: &mut EpochEntry| last.start_offset >= end_offset;
+        self.file_is_stale |= self.last_deleted.take_if(is_cut).is_some();
     }
 
     /// Drops what lies before `start_offset`; the epoch in which it lies begins there now.
@@ -149,14 +158,35 @@ impl LeaderEpochCache {
         if before == 0 || (before == 1 && self.entries[0].start_offset == start_offset) {
             return;
         }
+        self.last_deleted = self
+            .epoch_for_offset(start_offset - 1)
+            .map(|epoch| EpochEntry {
+                epoch: epoch.0,
+                start_offset: start_offset - 1,
+            });
         self.entries.drain(..before - 1);
         self.entries[0].start_offset = start_offset;
         self.file_starts_early = true;
     }
 
+    /// The epoch of the record before `start_offset`, the log start, if this log once had that record.
+    pub(crate) fn epoch_before_start(&self, start_offset: i64) -> Option<LeaderEpoch> {
+        let last = self.last_deleted?;
+        (last.start_offset == start_offset - 1).then_some(LeaderEpoch(last.epoch))
+    }
+
+    /// The log has lost its tail and begins anew at `start_offset`, up to which its records had been deleted. An
+    /// older file may lack epochs of that tail, so only an entry for the last deleted record itself is believed.
+    pub(crate) fn begin_anew_at(&mut self, start_offset: i64) {
+        let is_last_deleted = |entry: &EpochEntry| entry.start_offset == start_offset - 1;
+        let last_deleted = self.entries.iter().copied().find(is_last_deleted);
+        self.clear();
+        self.entries.extend(last_deleted);
+    }
+
     /// Forgets all epochs.
     pub(crate) fn clear(&mut self) {
-        self.file_is_stale |= !self.entries.is_empty();
+        self.file_is_stale |= self.last_deleted.take().is_some() || !self.entries.is_empty();
         self.entries.clear();
     }
 

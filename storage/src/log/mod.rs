@@ -314,6 +314,12 @@ impl Log {
         self.epochs.read().epoch_for_offset(offset)
     }
 
+    /// The epoch of the record just before the log start, if this log had that record before it was deleted.
+    pub fn last_deleted_epoch(&self) -> Option<LeaderEpoch> {
+        let start_offset = self.log_start_offset();
+        self.epochs.read().epoch_before_start(start_offset)
+    }
+
     /// The active segment. A list without one does not exist once a log is open.
     fn active_segment(&self) -> Result<Arc<Segment>, StorageError> {
         self.segments

@@ -114,7 +114,7 @@ impl OpenLog {
             );
             self.remove_below_start(segments, was_clean)?;
             segments = vec![Segment::create(&dir, log_start_offset, &self.config)?];
-            epochs.clear();
+            epochs.begin_anew_at(log_start_offset);
             self.recovery_point = log_start_offset;
             tail = Tail {
                 next_offset: log_start_offset,

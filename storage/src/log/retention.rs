@@ -22,6 +22,7 @@ impl Log {
     pub fn increment_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
         self.follow_log_start_offset(offset)?;
         let start = self.log_start_offset();
+        self.save_last_deleted_epoch();
         let saved = self.checkpoint_log_start_offset();
         if let Err(error) = &saved {
             self.location().log_dir.note_error(error);
@@ -154,10 +155,7 @@ impl Log {
         self.publish_unstable_offset(&writer.producers, self.high_watermark());
         drop(writer);
         self.epochs.write().truncate_from_start(new_start);
-        // The file may keep entries that are too old; the next start drops them.
-        if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
-            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
-        }
+        self.flush_epochs_or_warn();
         tracing::info!(
             topic_partition = %self.topic_partition, segments = count, log_start_offset = new_start,
             "deleted segments"
@@ -173,6 +171,24 @@ impl Log {
         // Only now: until here a power cut could bring back segments that were never flushed.
         self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
         Ok(count)
+    }
+
+    /// To be called before the log start is checkpointed. If a power cut can take the records before it, only the
+    /// leader epoch checkpoint will tell in which epoch the log ends.
+    pub(crate) fn save_last_deleted_epoch(&self) {
+        if self.recovery_point() < self.log_start_offset() {
+            let _rewriting = self.rewriting.lock();
+            if self.check_open().is_ok() {
+                self.flush_epochs_or_warn();
+            }
+        }
+    }
+
+    /// The file may keep entries that are too old; the next start drops them.
+    fn flush_epochs_or_warn(&self) {
+        if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
+            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
+        }
     }
 
     /// Renames the files of segments, in this order and up to the first error, to be unlinked after `delay_ms`.

@@ -60,6 +60,9 @@ impl LogManager {
     /// # Errors
     /// When one cannot be written; the others have been tried.
     pub fn write_checkpoints(&self) -> Result<(), StorageError> {
+        for log in self.logs() {
+            log.save_last_deleted_epoch();
+        }
         let mut result = Ok(());
         for log_dir in &self.dirs {
             for written in [

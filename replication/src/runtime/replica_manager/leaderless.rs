@@ -97,8 +97,14 @@ impl Leaderless {
 
 fn log_end(log: &Log) -> LogEnd {
     let (log_start, offset) = (log.log_start_offset(), log.log_end_offset());
+    if log_start == offset
+        && let Some(epoch) = log.last_deleted_epoch()
+    {
+        let epochs = vec![(epoch, log_start)];
+        return LogEnd { offset, epochs };
+    }
     let mut epochs = Vec::new();
-    // A log whose records were all deleted may still know its epoch.
+    // A log that never had a record may still know an epoch in which it led.
     let mut at = (offset - 1).max(log_start);
     while at >= log_start
         && epochs.len() < MAX_EPOCHS

@@ -124,13 +124,13 @@ impl PartitionHistory {
             self.replicas.remove(node);
             self.lack.take_if(|lack| lack.node == *node);
         }
-        self.note_documented_limits(&before);
+        self.note_cancelled_reassignment(&before);
         self.look_for_lack(disks);
         Ok(())
     }
 
-    /// The two changes after which the manual promises less than `min.insync.replicas` says.
-    fn note_documented_limits(&self, before: &PartitionImage) {
+    /// After one, the manual promises less than `min.insync.replicas` says.
+    fn note_cancelled_reassignment(&self, before: &PartitionImage) {
         let complete =
             |state: &PartitionImage| [&state.isr[..], &state.eligible_leader_replicas].concat();
         let (had, have) = (complete(before), complete(&self.state));
@@ -139,9 +139,6 @@ impl PartitionHistory {
         if had.iter().any(is_cancelled) {
             let copies = have.len().max(1);
             self.exposure.limit_copies(&self.name.topic, copies);
-        }
-        if had.is_empty() && !have.is_empty() && self.committed.is_all_deleted() {
-            self.exposure.limit_copies(&self.name.topic, 0);
         }
     }
 

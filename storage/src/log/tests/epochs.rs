@@ -114,3 +114,53 @@ fn an_epoch_that_continues_after_an_empty_one_keeps_its_start() {
         .expect("appended");
     assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
 }
+
+#[test]
+fn a_log_without_records_knows_its_last_epoch_after_a_restart() {
+    // In the middle of an epoch, at its end, and with the records after the log start lost.
+    for (start, epoch) in [(30, 1), (50, 1), (80, 4)] {
+        let fixture = stopped(1 << 20);
+        let log = fixture.open_with(true, 80);
+        log.assign_epoch_start(LeaderEpoch(7), 80)
+            .expect("assigned");
+        log.set_high_watermark(start);
+        log.increment_log_start_offset(start).expect("deleted");
+        log.truncate_to(start).expect("truncated");
+        log.close().expect("closed");
+        for _ in 0..2 {
+            let log = fixture.open_with(true, start);
+            assert_eq!(log.last_deleted_epoch(), Some(LeaderEpoch(epoch)));
+            log.close().expect("closed");
+        }
+    }
+}
+
+#[test]
+fn the_last_epoch_outlasts_the_loss_of_the_deleted_records() {
+    let fixture = stopped(1 << 20);
+    let log = fixture.open_with(true, 80);
+    let segment = files(&fixture.dir(), ".log").remove(0);
+    let flushed = std::fs::read(&segment).expect("read");
+    let batches = [replicated(80, 5), replicated(81, 5)].concat();
+    log.append_as_follower(&batches.into(), LeaderEpoch(5), NOW_MS)
+        .expect("appended");
+    log.set_high_watermark(82);
+    log.increment_log_start_offset(82).expect("deleted");
+    drop(log);
+    std::fs::write(segment, flushed).expect("written");
+    let log = fixture.open_after_crash(80);
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (82, 82));
+    assert_eq!(log.last_deleted_epoch(), Some(LeaderEpoch(5)));
+}
+
+#[test]
+fn a_log_that_begins_anew_claims_no_last_epoch() {
+    let fixture = stopped(700);
+    let log = fixture.open_with(true, 80);
+    log.set_high_watermark(80);
+    log.increment_log_start_offset(80).expect("deleted");
+    log.truncate_fully_and_start_at(80).expect("truncated");
+    assert_eq!(log.last_deleted_epoch(), None);
+    log.close().expect("closed");
+    assert_eq!(fixture.open_with(true, 80).last_deleted_epoch(), None);
+}

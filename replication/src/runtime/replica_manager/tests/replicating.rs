@@ -285,3 +285,23 @@ async fn the_end_of_a_log_is_reported_while_nobody_leads() {
     cluster.unfence(B3);
     assert_eq!(replicas.next_log_end_reports(), []);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_log_whose_records_were_deleted_reports_their_epoch() {
+    let cluster = Cluster::start();
+    cluster.create_topic(&ALL);
+    for leader in [B1, B2] {
+        cluster.produce_all(leader).await;
+        cluster.fence(leader);
+    }
+    let replicas = cluster.replicas(B3);
+    let partition = replicas.partitions().remove(0);
+    let log = partition.log();
+    log.set_high_watermark(2);
+    log.increment_log_start_offset(2).unwrap();
+    cluster.fence(B3);
+    replicas.log_end_reports_due().await;
+    let end = replicas.next_log_end_reports().remove(0).end.unwrap();
+    let epochs: Vec<_> = end.epochs.iter().map(|(id, at)| (id.0, *at)).collect();
+    assert_eq!((end.offset, epochs), (2, vec![(1, 2)]));
+}

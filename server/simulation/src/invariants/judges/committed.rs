@@ -50,10 +50,6 @@ impl Committed {
         self.entries.last().map(|entry| &*entry.batch)
     }
 
-    pub(crate) fn is_all_deleted(&self) -> bool {
-        (1..=self.start_offset).contains(&self.end_offset)
-    }
-
     pub(crate) fn oldest_since_ms(&self) -> u64 {
         self.entries
             .first()

@@ -227,6 +227,50 @@ impl Log {
         tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
         rewrites.truncations += 1;
         self.forget_mark(&mut rewrites, &mut writer);
+        let new = if offset == self.log_end_offset() {
+            self.discard_all_before_end(&mut writer)?
+        } else {
+            self.replace_all_segments(offset)?
+        };
+        self.segments.store(Arc::new(SegmentList::new(vec![new])));
+        self.log_end_offset.store(offset, Ordering::Release);
+        self.log_start_offset.store(offset, Ordering::Release);
+        self.high_watermark.store(offset, Ordering::Release);
+        self.recovery_point.store(offset, Ordering::Release);
+        writer.index_builder = IndexBuilder::new();
+        writer.roll_clock = RollClock::of_old_segment(0);
+        writer.tail_is_dirty = false;
+        writer.producers.clear(offset);
+        self.on_producers_rebuilt(&mut writer.producers);
+        {
+            let mut epochs = self.epochs.write();
+            epochs.clear();
+            epochs.flush()?;
+        }
+        self.checkpoint_log_start_offset()
+    }
+
+    /// Leaves one empty segment at the log's end. It comes first and the others go from the oldest on, so that no
+    /// crash moves the end back: the replica may be in sync, and whoever elects it counts on that offset.
+    fn discard_all_before_end(&self, writer: &mut Writer) -> Result<Arc<Segment>, StorageError> {
+        let config = self.config.load_full();
+        let active = self.roll(writer, &config, 0)?;
+        self.settle_tail(writer, &active)?;
+        let discard = || {
+            self.remove_snapshots(|_| true);
+            self.sync_dir()?;
+            let segments = self.segments.load_full();
+            let old = segments.as_slice().iter();
+            let old = old.filter(|old| !Arc::ptr_eq(old, &active));
+            self.discard(old, config.file_delete_delay_ms)?;
+            self.sync_dir()
+        };
+        discard().inspect_err(|error| self.set_failed(error.clone()))?;
+        Ok(active)
+    }
+
+    /// Puts an empty segment that begins at `offset` in the place of all files.
+    fn replace_all_segments(&self, offset: i64) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
         Segment::create_with_suffix(&self.location().dir, offset, TEMPORARY_SUFFIX, &config)?;
         self.location()
@@ -250,23 +294,8 @@ impl Log {
             self.sync_dir()?;
             Segment::open(&self.location().dir, offset, &config)
         };
-        let new = Arc::new(replace().inspect_err(|error| self.set_failed(error.clone()))?);
-        self.segments.store(Arc::new(SegmentList::new(vec![new])));
-        self.log_end_offset.store(offset, Ordering::Release);
-        self.log_start_offset.store(offset, Ordering::Release);
-        self.high_watermark.store(offset, Ordering::Release);
-        self.recovery_point.store(offset, Ordering::Release);
-        writer.index_builder = IndexBuilder::new();
-        writer.roll_clock = RollClock::of_old_segment(0);
-        writer.tail_is_dirty = false;
-        writer.producers.clear(offset);
-        self.on_producers_rebuilt(&mut writer.producers);
-        {
-            let mut epochs = self.epochs.write();
-            epochs.clear();
-            epochs.flush()?;
-        }
-        self.checkpoint_log_start_offset()
+        let new = replace().inspect_err(|error| self.set_failed(error.clone()))?;
+        Ok(Arc::new(new))
     }
 }
 

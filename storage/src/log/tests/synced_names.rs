@@ -47,10 +47,11 @@ fn only_the_first_flush_after_a_roll_syncs_the_directory() {
 
 #[test]
 fn renames_are_on_disk_when_the_operation_returns() {
-    let operations: [fn(&Log); 5] = [
+    let operations: [fn(&Log); 6] = [
         |log| log.truncate_to(33).expect("truncated"),
         |log| log.truncate_to(3).expect("truncated"),
         |log| log.truncate_fully_and_start_at(90).expect("truncated"),
+        |log| log.truncate_fully_and_start_at(35).expect("truncated"),
         |log| assert!(pass(log, NOW_MS)),
         |log| {
             log.increment_log_start_offset(35).expect("moved");
@@ -94,6 +95,28 @@ fn a_truncation_that_cannot_create_its_file_leaves_a_working_log() {
     log.close_files_for_test();
     fill(&log, 1);
     assert_eq!(read_all(&log, 0).len(), 36);
+}
+
+#[test]
+fn a_log_that_begins_anew_at_its_end_keeps_that_end_in_a_crash() {
+    let (disk, fixture, log) = filled();
+    disk.fail_next_directory();
+    assert!(log.truncate_fully_and_start_at(35).is_err());
+    drop(log);
+    let log = fixture.open_after_crash(0);
+    assert_eq!(log.log_end_offset(), 35);
+
+    // Now the active segment is empty already.
+    disk.take_syncs_of(&fixture.dir());
+    log.truncate_fully_and_start_at(35).expect("truncated");
+    let last = fixture.dir().join("00000000000000000035.log");
+    let syncs = disk.take_syncs_of(&fixture.dir());
+    assert!(syncs.iter().all(|names| names.contains(&last)), "{syncs:?}");
+    assert_eq!(files(&fixture.dir(), ".log"), [last]);
+    fill(&log, 1);
+    drop(log);
+    let log = fixture.open_after_crash(0);
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (35, 36));
 }
 
 #[test]

@@ -15,6 +15,7 @@ const CHECKS: &[fn(&Step<'_>) -> Verdict] = &[
     commits_need_min_isr,
     restart_keeps_log,
     compaction_keeps_latest,
+    a_batch_reaches_the_end,
 ];
 
 /// What the files of a replica held when its process ended.
@@ -95,9 +96,8 @@ fn batches_are_ordered(step: &Step<'_>) -> Verdict {
         );
         end = batch.next_offset();
     }
-    // Not even compaction may leave a gap at the end: no fetch would get across it.
     ensure!(
-        end == log.end_offset,
+        continues(end, log.end_offset),
         "valid-batches",
         "the batches end at {end}, the log at {}",
         log.end_offset
@@ -226,5 +226,19 @@ fn compaction_keeps_latest(step: &Step<'_>) -> Verdict {
             old.offset
         );
     }
+    Ok(())
+}
+
+/// Not even compaction may leave a gap at the end: no fetch would get across it.
+fn a_batch_reaches_the_end(step: &Step<'_>) -> Verdict {
+    let log = &step.now.contents;
+    let last = log.visible().last();
+    let end = last.map_or(log.start_offset, |last| last.next_offset());
+    ensure!(
+        end == log.end_offset,
+        "log-end",
+        "the batches end at {end}, the log at {}",
+        log.end_offset
+    );
     Ok(())
 }

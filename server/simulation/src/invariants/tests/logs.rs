@@ -121,7 +121,8 @@ fn compaction_neither_loses_a_value_nor_brings_one_back() {
         })
     };
     assert_eq!(compact(&batches[..], &batches[1..]), None);
-    assert_eq!(compact(&batches[..], &[]), None);
+    // Both records may go, but not the header of the last batch.
+    assert_eq!(compact(&batches[..], &[]), Some("log-end"));
     assert_eq!(compact(&batches[..], &batches[..1]), Some("compaction"));
     assert_eq!(compact(&batches[..1], &[]), Some("compaction"));
 }

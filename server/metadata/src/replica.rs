@@ -156,7 +156,7 @@ impl MetadataReplica {
     /// then, but not yet forced to disk.
     ///
     /// # Errors
-    /// Nothing was appended, and the image is as before.
+    /// The image is as before, and the call can be repeated.
     pub fn append(
         &mut self,
         batches: &Bytes,
@@ -165,6 +165,10 @@ impl MetadataReplica {
     ) -> Result<ClusterDelta, MetadataError> {
         let next_offset = self.image.offset() + 1;
         let step = self.replay(split_batches(batches, next_offset)?, next_offset)?;
+        if self.log().log_end_offset() > next_offset {
+            // Left by an earlier attempt, on a disk that was too full even for the truncation.
+            self.log().truncate_to(next_offset)?;
+        }
         let appended = self
             .log()
             .append_as_follower(batches, LeaderEpoch(epoch), now_ms);

@@ -77,6 +77,20 @@ fn what_was_appended_is_in_the_image_and_in_the_log() {
 }
 
 #[test]
+fn what_a_failed_append_has_left_does_not_stop_the_next() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut replica = open(dir.path());
+    let records = batches(&replica, 1, &["a"]);
+    replica
+        .log()
+        .append_as_follower(&records, LeaderEpoch(1), NOW_MS)
+        .expect("left behind");
+    replica.append(&records, 1, NOW_MS).expect("appended");
+    assert_eq!(names(replica.image()), ["a"]);
+    assert_eq!(replica.log().log_end_offset(), replica.image().offset() + 1);
+}
+
+#[test]
 fn records_that_do_not_fit_change_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut replica = open(dir.path());

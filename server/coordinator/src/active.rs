@@ -16,6 +16,8 @@ pub(crate) struct Diverged;
 
 pub(crate) struct Active<S: StateMachine> {
     pub(crate) state: S,
+    /// Whether the records that were loaded are committed.
+    pub(crate) is_load_committed: bool,
     partition: i32,
     leader_epoch: i32,
     log: Arc<dyn CoordinatorLog<S>>,
@@ -41,6 +43,7 @@ impl<S: StateMachine> Active<S> {
     ) -> Self {
         Active {
             state,
+            is_load_committed: false,
             partition,
             leader_epoch,
             log,
@@ -101,6 +104,8 @@ impl<S: StateMachine> Active<S> {
                 }
             }
         }
+        // Theirs is the first commit in the queue.
+        self.is_load_committed = true;
         Ok(self.uncommitted.pop_front().map(|(_, then)| then))
     }
 

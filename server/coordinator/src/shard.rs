@@ -102,6 +102,17 @@ impl<S: StateMachine> Shard<S> {
         Ok(look(&self.inner.lock().phase.active()?.state))
     }
 
+    /// As [`read`](Self::read), but the shard counts as loading until what it has loaded is committed: before that,
+    /// another leader may still drop the last records.
+    pub fn read_committed<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, ResponseError> {
+        let mut inner = self.inner.lock();
+        let active = inner.phase.active()?;
+        if !active.is_load_committed {
+            return Err(ResponseError::CoordinatorLoadInProgress);
+        }
+        Ok(look(&active.state))
+    }
+
     /// Runs an operation and carries out its effects.
     pub fn run<R, E: Into<Effects<S>>>(
         self: &Arc<Self>,

@@ -215,6 +215,17 @@ async fn a_read_waits_for_the_commit_of_what_was_loaded() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_committed_read_shows_nothing_that_another_leader_may_drop() {
+    let (coordinator, log) = elected::<false>(&[1, 2], 1);
+    let committed = || coordinator.shard(0)?.read_committed(|sum| sum.value);
+    assert_eq!(value_after(&coordinator, 1).await, Ok(3));
+    assert_eq!(committed(), Err(ResponseError::CoordinatorLoadInProgress));
+    log.high_watermark.send_replace(2);
+    assert_eq!(value_after(&coordinator, 1).await, Ok(3));
+    assert_eq!(committed(), Ok(3));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_log_that_cannot_be_read_is_not_served_until_it_can() {
     let (coordinator, log) = elected::<true>(&[1], 1);
     *log.error.lock() = Some(ResponseError::KafkaStorageError);

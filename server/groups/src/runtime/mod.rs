@@ -293,12 +293,13 @@ impl GroupCoordinator {
     }
 
     /// As [`with_offsets`](Self::with_offsets), with the partitions whose offset a transaction may still change.
+    /// Fails with COORDINATOR_LOAD_IN_PROGRESS until the records that were loaded are committed.
     pub fn with_offsets_and_unstable<R>(
         &self,
         group_id: &str,
         look: impl FnOnce(Option<&TopicOffsets>, &BTreeSet<(&str, i32)>) -> R,
     ) -> Result<R, ResponseError> {
-        self.shard(group_id)?.read(|groups| {
+        self.shard(group_id)?.read_committed(|groups| {
             let offsets = groups.group(group_id).map(Group::offsets);
             look(offsets, &groups.unstable_partitions(group_id))
         })

@@ -9,6 +9,7 @@ pub mod error_code;
 mod flexible;
 pub mod java;
 pub mod kafka_names;
+pub mod re2;
 pub mod reply;
 pub mod request_shape;
 pub mod topic_id_requests;

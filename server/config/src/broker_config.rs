@@ -6,11 +6,13 @@ use std::path::PathBuf;
 
 use highwater_storage::LogConfig;
 
+use crate::consumer_groups::consumer_group_config;
 use crate::error::ConfigError;
 use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
 use crate::roles::QuorumConfig;
+use crate::settings::ConsumerGroupConfig;
 use crate::static_config::StaticConfig;
 
 macro_rules! broker_config {
@@ -41,6 +43,8 @@ macro_rules! broker_config {
             /// Defaults of topic configurations that the broker's own keys set, by the topic's key; for
             /// [`LogConfig::from_overrides`].
             pub topic_defaults: BTreeMap<&'static str, String>,
+            /// `group.consumer.*` and `group.coordinator.rebalance.protocols`.
+            pub consumer_groups: ConsumerGroupConfig,
         }
 
         /// Keys that have a field of their own.
@@ -59,6 +63,7 @@ macro_rules! broker_config {
                     max_connections_per_ip_overrides: derived.max_connections_per_ip_overrides,
                     http_listeners: derived.http_listeners,
                     topic_defaults: derived.topic_defaults,
+                    consumer_groups: consumer_group_config(layers)?,
                 })
             }
         }

@@ -52,6 +52,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .copied()
         .chain(READ_BY_HAND)
         .chain(synonyms)
+        .chain(crate::consumer_groups::tests::KEYS)
         .collect();
     for key in keys::all().filter(|key| key.support == Support::Active) {
         assert!(
@@ -230,7 +231,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 15] = [
+    const FOLLOWED_BY_A_PART: [&str; 16] = [
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
         "listener.security.protocol.map",
@@ -242,6 +243,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "max.connections.per.ip",
         "max.connections.per.ip.overrides",
         "num.recovery.threads.per.data.dir",
+        "group.consumer.assignment.interval.ms",
         "num.replica.fetchers",
         "producer.id.expiration.ms",
         "replica.alter.log.dirs.io.max.bytes.per.second",

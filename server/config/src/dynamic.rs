@@ -7,6 +7,7 @@ use arc_swap::ArcSwap;
 use highwater_storage::log_config::topic_config_key;
 
 use crate::broker_config::BrokerConfig;
+use crate::consumer_groups::{ASSIGNMENT_INTERVAL, within_bounds};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
 use crate::key::{Support, UpdateMode};
@@ -87,7 +88,10 @@ impl DynamicConfig {
         this_broker: &Entries,
     ) -> Result<BrokerConfig, ConfigError> {
         let base = self.base.entries();
-        let config = BrokerConfig::from_layers(&Layers(vec![this_broker, all_brokers, base]))?;
+        let bounds = &self.current().consumer_groups;
+        let [this, all] =
+            [this_broker, all_brokers].map(|entries| within_bounds(entries.clone(), bounds));
+        let config = BrokerConfig::from_layers(&Layers(vec![&this, &all, base]))?;
         if LISTENER_KEYS
             .iter()
             .any(|key| this_broker.contains_key(*key))
@@ -137,7 +141,10 @@ impl DynamicConfig {
                 key.parse(text).map_err(|error| error.to_string())?;
             }
         }
-        let usable = without_listeners(usable(entries, scope));
+        let mut usable = without_listeners(usable(entries, scope));
+        if !changed.contains(ASSIGNMENT_INTERVAL) {
+            usable = within_bounds(usable, &self.current().consumer_groups);
+        }
         BrokerConfig::from_layers(&Layers(vec![&usable, self.base.entries()]))
             .map(|_| ())
             .map_err(|error| error.to_string())
@@ -187,11 +194,7 @@ impl DynamicConfig {
         names.extend(self.base.entries().keys().map(String::as_str));
         names.extend(all_brokers.keys().map(String::as_str));
         names.extend(this_broker.keys().map(String::as_str));
-        let sources = [
-            (ConfigSource::DynamicBroker, this_broker),
-            (ConfigSource::DynamicDefaultBroker, all_brokers),
-            (ConfigSource::StaticBroker, self.base.entries()),
-        ];
+        let sources = self.sources(all_brokers, this_broker);
         names
             .into_iter()
             .map(|name| describe_key(name, &sources))
@@ -223,15 +226,33 @@ impl DynamicConfig {
         all_brokers: &BTreeMap<String, String>,
         this_broker: &BTreeMap<String, String>,
     ) -> Vec<ConfigSynonym> {
-        let sources = [
-            (ConfigSource::DynamicBroker, this_broker),
-            (ConfigSource::DynamicDefaultBroker, all_brokers),
-            (ConfigSource::StaticBroker, self.base.entries()),
-        ];
         let names: Vec<&str> = topic_config_key(topic_key)
             .map(|key| key.synonyms.iter().map(|synonym| synonym.name).collect())
             .unwrap_or_default();
-        synonyms(&names, &sources)
+        synonyms(&names, &self.sources(all_brokers, this_broker))
+    }
+
+    /// As [`topic_synonyms`](Self::topic_synonyms), for a key of groups.
+    pub fn group_synonyms(
+        &self,
+        group_key: &str,
+        all_brokers: &BTreeMap<String, String>,
+        this_broker: &BTreeMap<String, String>,
+    ) -> Vec<ConfigSynonym> {
+        let name = format!("group.{group_key}");
+        synonyms(&[&name], &self.sources(all_brokers, this_broker))
+    }
+
+    fn sources<'a>(
+        &'a self,
+        all_brokers: &'a Entries,
+        this_broker: &'a Entries,
+    ) -> [(ConfigSource, &'a Entries); 3] {
+        [
+            (ConfigSource::DynamicBroker, this_broker),
+            (ConfigSource::DynamicDefaultBroker, all_brokers),
+            (ConfigSource::StaticBroker, self.base.entries()),
+        ]
     }
 }
 

@@ -8,6 +8,7 @@
 //! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, the default.
 
 mod broker_config;
+mod consumer_groups;
 mod container;
 mod description;
 mod documentation;
@@ -15,6 +16,7 @@ mod dynamic;
 mod environment;
 mod error;
 mod given;
+mod group_settings;
 mod key;
 pub mod keys;
 mod layers;
@@ -38,6 +40,7 @@ pub use documentation::markdown;
 pub use dynamic::{DynamicConfig, DynamicScope};
 pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
+pub use group_settings::{GROUP_KEYS, GroupKey, validate_group_settings};
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
 pub use properties::{parse_properties, read_properties_file};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, keys};
+use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, keys, validate_group_settings};
 use highwater_replication::cluster::configs::ConfigRules;
 use highwater_replication::cluster::{
     ClusterError, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType, topic_name,
@@ -65,7 +65,7 @@ impl ConfigRules for ServerConfigRules {
         &self,
         resource: &ConfigResource,
         configs: &ConfigMap,
-        _previous: &ConfigMap,
+        previous: &ConfigMap,
     ) -> Result<(), ClusterError> {
         let invalid_request = |text: &str| Err(ClusterError::InvalidRequest(text.to_owned()));
         match resource.resource_type {
@@ -90,7 +90,11 @@ impl ConfigRules for ServerConfigRules {
             ResourceType::ClientMetrics if resource.name.is_empty() => {
                 invalid_request("Subscription name can't be empty")
             }
-            ResourceType::Group | ResourceType::ClientMetrics => match configs.keys().next() {
+            ResourceType::Group => {
+                validate_group_settings(&self.config.current().consumer_groups, configs, previous)
+                    .map_err(ClusterError::InvalidConfig)
+            }
+            ResourceType::ClientMetrics => match configs.keys().next() {
                 None => Ok(()),
                 // A key that is accepted must act.
                 Some(key) => Err(ClusterError::InvalidConfig(format!(

@@ -61,22 +61,7 @@ table! {
         "transaction.two.phase.commit.enable": Boolean = "false" => "Whether transactions may be part of a two-phase commit elsewhere. Needs InitProducerId 6, which Apache Kafka 4.4 does not offer either.";
     }
     GROUPS {
-        "group.coordinator.rebalance.protocols": List = "classic,consumer,streams", default_here("classic").list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served.";
         "group.coordinator.append.linger.ms": Int = "-1", at_least(-1) => "How long the group coordinator gathers writes; -1 adapts to the load.";
-        "group.consumer.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a new-protocol group.";
-        "group.consumer.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a new-protocol group may set.";
-        "group.consumer.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a new-protocol group may set.";
-        "group.consumer.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of new-protocol groups.";
-        "group.consumer.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a new-protocol group may set.";
-        "group.consumer.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a new-protocol group may set.";
-        "group.consumer.max.size": Int = "2147483647", at_least(1) => "Most members of one new-protocol group.";
-        "group.consumer.assignors": List = "uniform,range" => "Assignors of new-protocol groups; the first is the default.";
-        "group.consumer.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a new-protocol group.";
-        "group.consumer.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
-        "group.consumer.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
-        "group.consumer.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
-        "group.consumer.migration.policy": Text = "bidirectional", one_of_ignoring_case(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]) => "Whether groups may move between the classic and the new protocol while in use.";
-        "group.consumer.regex.refresh.interval.ms": Int = "600000", at_least(10000).internal() => "How often topic patterns of subscriptions are looked up again.";
     }
     STREAMS_GROUPS {
         "group.streams.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a streams group.";

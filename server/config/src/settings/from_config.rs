@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::client::ClientConfig;
 use super::cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
+use super::consumer_groups::ConsumerGroupConfig;
 use super::groups::GroupConfig;
 use super::network::{ListenerConfig, ListenerKind, NetworkConfig};
 use super::transactions::TransactionConfig;
@@ -185,6 +186,11 @@ impl BrokerConfig {
             offsets_retention_check_interval_ms: self.offsets_retention_check_interval_ms,
             offset_commit_timeout_ms: i64::from(self.offsets_commit_timeout_ms),
         }
+    }
+
+    /// The settings of groups with the consumer protocol (KIP-848).
+    pub fn consumer_groups(&self) -> ConsumerGroupConfig {
+        self.consumer_groups.clone()
     }
 
     /// The settings of the background work for busy logs.

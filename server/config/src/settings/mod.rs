@@ -3,6 +3,7 @@
 mod backoff;
 mod client;
 mod cluster;
+mod consumer_groups;
 mod from_config;
 mod groups;
 mod network;
@@ -11,6 +12,10 @@ mod transactions;
 pub use backoff::Backoff;
 pub use client::ClientConfig;
 pub use cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
+pub(crate) use consumer_groups::{ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT};
+pub use consumer_groups::{
+    BoundedMs, ConsumerGroupConfig, GroupTiming, MigrationPolicy, ServerAssignor,
+};
 pub use groups::GroupConfig;
 pub use network::{ListenerConfig, ListenerKind, NetworkConfig};
 pub use transactions::TransactionConfig;

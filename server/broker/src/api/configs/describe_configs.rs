@@ -1,10 +1,14 @@
-//! DescribeConfigs: topics and brokers, every key with its source and synonyms.
+//! DescribeConfigs: topics, brokers and groups, every key with its source and synonyms.
 //!
-//! Groups, client metrics and loggers have no key that acts here: they are described without entries.
+//! Client metrics and loggers have no key that acts here: they are described without entries.
 
-use highwater_config::BrokerConfigEntry;
+use std::collections::BTreeSet;
+
+use highwater_config::{BrokerConfigEntry, ConfigType, GROUP_KEYS};
 use highwater_network::RequestContext;
-use highwater_replication::cluster::{ClusterError, ClusterImage, ResourceType, topic_name};
+use highwater_replication::cluster::{
+    ClusterError, ClusterImage, ConfigResource, ResourceType, topic_name,
+};
 use highwater_wire::Reply;
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
@@ -22,6 +26,8 @@ use crate::node::ClusterPart;
 
 /// Type of a key that is not in any table.
 const UNKNOWN_TYPE: i8 = 0;
+/// The source of a value that was set on the group itself.
+const GROUP_CONFIG_SOURCE: i8 = 8;
 
 /// Handles a DescribeConfigs request.
 pub(super) fn handle(
@@ -131,7 +137,8 @@ impl View<'_> {
                     "Group name must not be empty".to_owned(),
                 ));
             }
-            Some(ResourceType::ClientMetrics | ResourceType::Group) => Vec::new(),
+            Some(ResourceType::Group) => self.group(name),
+            Some(ResourceType::ClientMetrics) => Vec::new(),
             None if name.is_empty() => {
                 return Err(ClusterError::InvalidRequest(
                     "Broker id must not be empty".to_owned(),
@@ -179,6 +186,47 @@ impl View<'_> {
             .with_config_type(entry.config_type)
             .with_synonyms(self.synonyms(entry.synonyms))
             .with_documentation(self.documentation(entry.documentation))
+    }
+
+    /// The keys that a group may set, and the others that Apache Kafka has stored for it.
+    fn group(&self, name: &str) -> Vec<DescribeConfigsResourceResult> {
+        let resource = ConfigResource {
+            resource_type: ResourceType::Group,
+            name: name.into(),
+        };
+        let own = self.image.configs(&resource).cloned().unwrap_or_default();
+        let (all_brokers, this_broker) = dynamic_broker_configs(self.part, self.image);
+        let mut names = BTreeSet::from(GROUP_KEYS.map(|key| key.name));
+        names.extend(own.keys().map(String::as_str));
+        let entry = |name: &str| {
+            let key = GROUP_KEYS.iter().find(|key| key.name == name);
+            let set = own.get(name).map(|text| Synonym {
+                name: name.to_owned(),
+                value: Some(
+                    text.trim()
+                        .parse::<i32>()
+                        .map_or_else(|_| text.clone(), |number| number.to_string()),
+                ),
+                source: GROUP_CONFIG_SOURCE,
+            });
+            let of_broker = self
+                .part
+                .config
+                .group_synonyms(name, &all_brokers, &this_broker);
+            let synonyms: Vec<_> = set
+                .into_iter()
+                .chain(of_broker.into_iter().map(Synonym::from))
+                .collect();
+            let strongest = synonyms.first()?;
+            let entry = DescribeConfigsResourceResult::default()
+                .with_name(StrBytes::from_string(name.to_owned()))
+                .with_value(strongest.value.clone().map(StrBytes::from_string))
+                .with_config_source(strongest.source)
+                .with_config_type(key.map_or(UNKNOWN_TYPE, |_| ConfigType::Int.describe_code()))
+                .with_documentation(self.documentation(key.map_or("", |key| key.doc)));
+            Some(entry.with_synonyms(self.synonyms(synonyms)))
+        };
+        names.into_iter().filter_map(entry).collect()
     }
 
     fn broker_entries(

@@ -20,6 +20,8 @@ pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
 pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 /// The feature by which clients choose the protocol of transactions (KIP-890).
 pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
+/// The feature whose level 1 turns the consumer group protocol on (KIP-848).
+pub const GROUP_VERSION_FEATURE: &str = "group.version";
 
 /// The kinds of resource that have configurations, with Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,8 +1,8 @@
 //! Which features of the cluster (KIP-584) this release has, and the levels a new cluster starts with.
 
-use highwater_replication::cluster::features::remember_choice;
+use highwater_replication::cluster::features::{ADDED_FEATURES, remember_choice};
 use highwater_replication::cluster::image::{
-    ELR_FEATURE, METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
+    ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
 use highwater_replication::cluster::records::{FeatureLevelRecord, FeatureRange};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
@@ -17,6 +17,7 @@ const METADATA_VERSION: i16 = 33;
 const FEATURES: &[(&str, i16, i16)] = &[
     (METADATA_VERSION_FEATURE, METADATA_VERSION, METADATA_VERSION),
     (ELR_FEATURE, 0, 1),
+    (GROUP_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
 ];
 
@@ -62,9 +63,12 @@ pub(super) fn feature_records(
         }
         return records;
     }
-    if image.transaction_version() == 0 && is_of_apache_kafka(image) {
-        // There the feature was available, so it is off by choice.
-        records.extend(remember_choice(image, TRANSACTION_VERSION_FEATURE, 0));
+    if is_of_apache_kafka(image) {
+        // There the features were available, so they are off by choice.
+        let off = ADDED_FEATURES
+            .iter()
+            .filter(|name| image.feature_level(name) == 0);
+        records.extend(off.filter_map(|name| remember_choice(image, name, 0)));
     }
     for (name, level) in image.features() {
         let known = FEATURES.iter().find(|(known, ..)| known == name);
@@ -130,10 +134,9 @@ mod tests {
                 supported: &supported_features(),
                 quorum: &[1],
             };
-            assert_eq!(
-                finalize_added_features(&image, controllers).is_empty(),
-                stays_off
-            );
+            let raised = finalize_added_features(&image, controllers);
+            let raised: Vec<_> = raised.iter().map(|record| record.name.as_str()).collect();
+            assert_eq!(raised, if stays_off { &[] } else { ADDED_FEATURES });
         }
     }
 }

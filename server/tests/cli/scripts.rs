@@ -195,12 +195,13 @@ fn a_refused_format_writes_nothing() {
 }
 
 #[test]
-fn a_new_cluster_has_the_transaction_version_that_it_was_formatted_with() {
-    for (options, level) in [
-        ("", "2"),
-        ("-f transaction.version=0", "0"),
-        ("-r 3.9", "0"),
-        ("-r 3.9 -f transaction.version=1", "1"),
+fn a_new_cluster_has_the_feature_levels_that_it_was_formatted_with() {
+    for (options, levels) in [
+        ("", ["1", "2"]),
+        ("-f transaction.version=0", ["1", "0"]),
+        ("-f group.version=0", ["0", "2"]),
+        ("-r 3.9", ["0", "0"]),
+        ("-r 3.9 -f transaction.version=1", ["0", "1"]),
     ] {
         let kafka = Installation::new();
         kafka.exits(0, &format!("{FORMAT} -s -t a {options}"));
@@ -213,11 +214,12 @@ fn a_new_cluster_has_the_transaction_version_that_it_was_formatted_with() {
             listed,
             "TransactionalId\tCoordinator\tProducerId\tTransactionState\t\n"
         );
-        let row = kafka.exits(
+        let rows = kafka.exits(
             0,
-            "bin/kafka-features.sh --bootstrap-server $BROKER describe | grep transaction",
+            "bin/kafka-features.sh --bootstrap-server $BROKER describe | grep -e group -e transaction",
         );
-        assert_eq!(row.split_whitespace().nth(7), Some(level), "{options}");
+        let found = rows.lines().filter_map(|row| row.split_whitespace().nth(7));
+        assert_eq!(Vec::from_iter(found), levels, "{options}");
     }
 }
 

@@ -28,6 +28,7 @@ fn features() -> Vec<broker_registration_request::Feature> {
     let ranges = [
         ("metadata.version", 7, 33),
         ("eligible.leader.replicas.version", 0, 1),
+        ("group.version", 0, 1),
         ("transaction.version", 0, 2),
     ];
     let feature = |(name, min, max): (&'static str, i16, i16)| {

@@ -2,9 +2,8 @@
 
 use clap::Args;
 use highwater_controller::{InitialFeatures, supported_features};
-use highwater_replication::cluster::image::{
-    METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
-};
+use highwater_replication::cluster::features::ADDED_FEATURES;
+use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_tools::releases;
 
 /// Its level follows from the kind of quorum, and is no record of the metadata.
@@ -55,7 +54,7 @@ impl LevelArguments {
             }
         }
         for (name, level) in releases::default_levels(version) {
-            if name == TRANSACTION_VERSION_FEATURE {
+            if ADDED_FEATURES.contains(&name) {
                 chosen.0.entry(name.to_owned()).or_insert(level);
             }
         }

@@ -9,7 +9,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, RequestHeader, RequestKind, ResponseHeader, ResponseKind};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
-/// The client id that every request carries.
+/// The client id of requests, unless their connection has another.
 const CLIENT_ID: &str = "raw";
 
 /// A reply as it came: everything after its length field.
@@ -57,6 +57,7 @@ impl Frame {
 pub struct Connection {
     stream: TcpStream,
     next_correlation_id: i32,
+    client_id: StrBytes,
 }
 
 impl Connection {
@@ -70,7 +71,15 @@ impl Connection {
         Ok(Self {
             stream,
             next_correlation_id: 1,
+            client_id: StrBytes::from_static_str(CLIENT_ID),
         })
+    }
+
+    /// The same connection with another client id.
+    #[must_use]
+    pub fn named(mut self, client_id: &str) -> Self {
+        self.client_id = super::s(client_id);
+        self
     }
 
     /// The socket itself.
@@ -91,10 +100,7 @@ impl Connection {
 
     /// Sends a request; gives its correlation id.
     pub fn send<R: Request>(&mut self, version: i16, request: &R) -> Result<i32> {
-        let id = self.take_correlation_id();
-        let frame = encode_frame(version, id, request)?;
-        self.write(&frame)?;
-        Ok(id)
+        self.send_body(R::KEY, version, &encode_body(version, request)?)
     }
 
     /// Waits for the reply to a request of type `R`.
@@ -117,7 +123,7 @@ impl Connection {
     /// Sends a frame with a proper header in front of `body`; gives its correlation id.
     pub fn send_body(&mut self, key: i16, version: i16, body: &[u8]) -> Result<i32> {
         let id = self.take_correlation_id();
-        let frame = frame_of(key, version, id, body);
+        let frame = frame_from(self.client_id.clone(), key, version, id, body);
         self.write(&frame)?;
         Ok(id)
     }
@@ -168,22 +174,38 @@ fn read_or_closed(stream: &mut TcpStream, out: &mut [u8]) -> Result<bool> {
 
 /// A whole frame of a typed request.
 pub fn encode_frame<R: Request>(version: i16, correlation_id: i32, request: &R) -> Result<Bytes> {
+    let body = encode_body(version, request)?;
+    Ok(frame_of(R::KEY, version, correlation_id, &body))
+}
+
+fn encode_body<R: Request>(version: i16, request: &R) -> Result<BytesMut> {
     let mut body = BytesMut::new();
     request
         .encode(&mut body, version)
         .with_context(|| format!("encode key {} v{version}", R::KEY))?;
-    Ok(frame_of(R::KEY, version, correlation_id, &body))
+    Ok(body)
 }
 
 /// A whole frame of any key: length, request header as this key and version want it, body.
 pub fn frame_of(key: i16, version: i16, correlation_id: i32, body: &[u8]) -> Bytes {
+    let client_id = StrBytes::from_static_str(CLIENT_ID);
+    frame_from(client_id, key, version, correlation_id, body)
+}
+
+fn frame_from(
+    client_id: StrBytes,
+    key: i16,
+    version: i16,
+    correlation_id: i32,
+    body: &[u8],
+) -> Bytes {
     let mut out = BytesMut::new();
     out.put_i32(0);
     let header = RequestHeader::default()
         .with_request_api_key(key)
         .with_request_api_version(version)
         .with_correlation_id(correlation_id)
-        .with_client_id(Some(StrBytes::from_static_str(CLIENT_ID)));
+        .with_client_id(Some(client_id));
     if header
         .encode(&mut out, request_header_version(key, version))
         .is_err()

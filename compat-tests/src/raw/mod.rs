@@ -7,6 +7,7 @@
 mod batch;
 pub mod code;
 mod connection;
+mod group_script;
 mod requests;
 mod txn_producer;
 
@@ -17,6 +18,7 @@ pub use batch::{
 pub use connection::{
     Connection, Frame, encode_frame, frame_of, read_frame, request_header_version,
 };
+pub use group_script::GroupScript;
 pub use requests::{
     fetch_partition, fetch_request, group_id, list_offsets_request, produce_request, s, topic_name,
 };

@@ -201,6 +201,8 @@ fn both_brokers_answer_the_same_field_by_field() {
     // Retention would delete records that old.
     let options = BrokerOptions::new()
         .set("log.initial.task.delay.ms", 3_600_000)
+        // Unless it is set, ours tells a group that has just changed a shorter one.
+        .set("group.consumer.heartbeat.interval.ms", 5000)
         .set("transaction.state.log.num.partitions", 2);
     let start = |kind: BrokerKind| Broker::start(kind, options.clone()).expect("the broker starts");
     let question = |key: ApiKey, version: i16, name: &str| format!("{key:?} v{version}, {name}");

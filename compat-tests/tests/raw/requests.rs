@@ -91,6 +91,8 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
         | ApiKey::ListTransactions => {
             crate::requests_transactions::variants(key, version, &on.producer, &on.topic, &on.group)
         }
+        ApiKey::ConsumerGroupHeartbeat => crate::requests_consumer_groups::heartbeat(version, on),
+        ApiKey::ConsumerGroupDescribe => crate::requests_consumer_groups::describe(on),
         _ => crate::requests_admin::variants(key, version, on),
     }
 }

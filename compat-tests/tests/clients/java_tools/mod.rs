@@ -3,6 +3,7 @@
 mod configs;
 mod console;
 mod consumer_groups;
+mod consumer_protocol;
 mod dump_log;
 mod load;
 mod queries;

@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 49] = [
+const APIS: [(&str, &str, Option<&str>); 51] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -186,6 +186,8 @@ const APIS: [(&str, &str, Option<&str>); 49] = [
     ("UnregisterBroker(64)", "0", None),
     ("DescribeTransactions(65)", "0", None),
     ("ListTransactions(66)", "0 to 2", None),
+    ("ConsumerGroupHeartbeat(68)", "0 to 1", None),
+    ("ConsumerGroupDescribe(69)", "0 to 1", None),
     ("ListConfigResources(74)", "0 to 1", None),
     ("DescribeTopicPartitions(75)", "0", None),
     ("AddRaftVoter(80)", "0 to 1", Some("0")),

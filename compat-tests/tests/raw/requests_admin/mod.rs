@@ -18,6 +18,7 @@ use crate::support::{group_id, s, topic_name};
 const UNKNOWN: &str = "no-such-topic";
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> {
     match key {

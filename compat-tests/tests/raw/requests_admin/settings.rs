@@ -24,6 +24,11 @@ pub(super) fn describe_configs(version: i16, on: &Subject) -> Vec<Variant> {
         "group.initial.rebalance.delay.ms",
         "no.such.key",
     ];
+    let group_keys = vec![
+        "consumer.session.timeout.ms",
+        "consumer.heartbeat.interval.ms",
+        "consumer.assignment.interval.ms",
+    ];
     vec![
         ("topic, all", request(TOPIC, &on.topic, None)),
         (
@@ -41,6 +46,8 @@ pub(super) fn describe_configs(version: i16, on: &Subject) -> Vec<Variant> {
         ("another broker", request(BROKER, "7", None)),
         ("no number", request(BROKER, "seven", None)),
         ("no such type", request(99, "x", None)),
+        ("group, some", request(GROUP, &on.group, Some(group_keys))),
+        ("group without a name", request(GROUP, "", None)),
     ]
 }
 
@@ -136,7 +143,19 @@ pub(super) fn incremental_alter_configs(on: &Subject) -> Vec<Variant> {
         )
     };
     let on_topic = |changes: &[(&str, i8, Option<&str>)]| request(TOPIC, &on.topic, changes, false);
+    let on_group = |name: &str, operation: i8, value: Option<&str>| {
+        request(
+            GROUP,
+            name,
+            &[("consumer.session.timeout.ms", operation, value)],
+            false,
+        )
+    };
     let mut out = vec![
+        ("group, set", on_group(&on.group, SET, Some("50000"))),
+        ("group, delete", on_group(&on.group, DELETE, None)),
+        ("group, too small", on_group(&on.group, SET, Some("1"))),
+        ("group without a name", on_group("", SET, Some("50000"))),
         ("set", on_topic(&[("retention.ms", SET, Some("888888888"))])),
         ("delete", on_topic(&[("retention.ms", DELETE, None)])),
         (

@@ -1,0 +1,312 @@
+//! Groups of every kind pass from Apache Kafka to Highwater and back in one log directory, and their members go on.
+
+use bytes::Bytes;
+use compat_tests::broker::{Broker, BrokerKind};
+use compat_tests::each_broker::{selected_brokers, turn};
+use compat_tests::process::eventually;
+use compat_tests::raw::{Connection, GroupScript, group_id, s, topic_name};
+use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupHeartbeatRequest};
+
+use crate::support::LIMIT;
+
+const IN_APACHE_KAFKA: &str = "
+    topic t 4
+    topic u 2
+    topic logs-1 1
+
+    group stable
+    set consumer.heartbeat.interval.ms=7000 consumer.session.timeout.ms=500000
+    a join topics=t,u assignor=uniform rack=r1
+    b join topics=t,u
+    settle
+    a commit t:0+u:1 offset=5 => t:0 ok, u:1 ok
+
+    group revoking
+    a join topics=u
+    b join topics=u
+    a beat => epoch=2 interval=5000 assigned=[u:0]
+
+    group static
+    a join topics=u instance=i1
+    b join topics=u instance=i2
+    settle
+    b leave epoch=-2 => ok
+
+    group regex
+    a join topics=null regex=logs-.*
+    a beat ~> assigned=[logs-1:0]
+
+    group mixed
+    n join topics=t
+    c JoinGroup topics=u id=c rack=r2
+    c SyncGroup => [u:0,1]
+    settle
+
+    group classic
+    c JoinGroup topics=u
+    c SyncGroup c@u:0,1 => ok
+    c commit u:0 offset=6 v=8 => ok
+
+    group empty
+    a join topics=u
+    a commit u:0 offset=7 => ok
+    a leave => ok
+
+    group doomed
+    a join topics=u
+    a commit u:0 => ok
+    a leave => ok
+
+    group share
+    set share.auto.offset.reset=earliest => ok
+";
+
+/// The first heartbeat after loading compares the stored hash of the topics with the broker's own.
+const UNCHANGED_IN_HIGHWATER: &str = "
+    group stable
+    a beat => interval=7000 assigned=null
+    group revoking
+    b beat => ok id=b epoch=3 interval=5000 assigned=null
+    a beat => ok id=a epoch=2 interval=5000 assigned=null
+    group static
+    a beat => assigned=null
+    group regex
+    a beat => assigned=null
+    group mixed
+    n beat => assigned=null
+    c Heartbeat => ok
+    group classic
+    c Heartbeat => ok
+
+    group share
+    a join topics=t => GroupIdNotFound
+    c JoinGroup topics=t => InconsistentGroupProtocol
+    group streams
+    a join topics=t => GroupIdNotFound
+";
+
+const IN_HIGHWATER: &str = "
+    group stable
+    c join topics=t,u => epoch=4
+    settle => sizes=2,2,2 given-up=2
+    set consumer.heartbeat.interval.ms=8000
+
+    group revoking
+    a ack => epoch=3
+    a commit u:0 epoch=2 => u:0 ok
+    a commit u:1 epoch=2 => StaleMemberEpoch
+    b beat => assigned=[u:1]
+    # Amid the next revocation.
+    a beat topics=t,u => epoch=4
+    c join topics=t => epoch=5
+    a beat => epoch=4 interval=5000 assigned=[t:0,1+u:0]
+
+    group static
+    b2 join topics=u instance=i2 => epoch=3 interval=5000 assigned=[u:1]
+    a leave epoch=-2 => ok
+
+    group regex
+    topic logs-2 1
+    a beat ~> assigned=[logs-1:0+logs-2:0]
+
+    group mixed
+    n leave => ok
+    c Heartbeat => RebalanceInProgress
+    c JoinGroup => leader=c
+    c SyncGroup c@u:0,1 => ok
+
+    group classic
+    n join topics=t => assigned=[t:0,1,2,3]
+    c JoinGroup => ok
+    c SyncGroup => [u:0,1]
+
+    group doomed
+    delete => doomed ok
+";
+
+const UNCHANGED_IN_APACHE_KAFKA: &str = "
+    group stable
+    a beat => interval=8000 assigned=null
+    group revoking
+    a beat => ok id=a epoch=4 interval=5000 assigned=null
+    group static
+    b2 beat => assigned=null
+    group regex
+    a beat => assigned=null
+    group mixed
+    c Heartbeat => ok
+    group classic
+    n beat => assigned=null
+    c Heartbeat => ok
+";
+
+const BACK_IN_APACHE_KAFKA: &str = "
+    group revoking
+    a ack => epoch=5
+    a commit t:0 epoch=4 => t:0 ok
+    a commit t:0 epoch=3 => StaleMemberEpoch
+    a commit u:0 epoch=2 => u:0 ok
+    c beat => assigned=[t:2,3]
+    group static
+    a2 join topics=u instance=i1 => epoch=3 interval=5000 assigned=[u:0]
+    group regex
+    topic logs-3 1
+    a beat ~> logs-3:0
+    group empty
+    a join => assigned=[u:0,1]
+    group share
+    set => share.auto.offset.reset=earliest
+    list types=share => share type=share state=Stable
+    list types=streams => streams type=streams
+";
+
+const GROUPS: [&str; 8] = [
+    "stable", "revoking", "static", "regex", "mixed", "classic", "empty", "doomed",
+];
+
+/// All that can be asked about the consumer groups and classic groups.
+fn description(script: &mut GroupScript) -> String {
+    let each = GROUPS
+        .map(|group| format!("group {group}\ndescribe\nDescribeGroups\nadmin fetch all\nset\n"));
+    run(
+        script,
+        &format!("list types=consumer,classic\n{}", each.concat()),
+    )
+}
+
+#[track_caller]
+fn run(script: &mut GroupScript, steps: &str) -> String {
+    script
+        .run(steps)
+        .unwrap_or_else(|error| panic!("{error:#}"))
+}
+
+/// The codec has no requests of Streams groups. Gives the answer after its header and throttle time.
+fn call_by_hand(connection: &mut Connection, key: i16, fields: &[&[u8]]) -> Bytes {
+    let header: &[&[u8]] = &[
+        &key.to_be_bytes(),
+        b"\0\0",
+        b"\0\0\0\x01",
+        b"\0\x03raw",
+        b"\0",
+    ];
+    let frame = [header, fields].concat().concat();
+    let length = i32::try_from(frame.len()).unwrap().to_be_bytes();
+    connection.write(&[&length, &frame[..]].concat()).unwrap();
+    connection
+        .read_frame()
+        .unwrap()
+        .expect("an answer")
+        .0
+        .slice(9..)
+}
+
+fn join_share_and_streams_groups(broker: &Broker) {
+    const STREAMS_GROUP_HEARTBEAT: i16 = 88;
+    let mut connection = Connection::open(broker.address()).unwrap();
+    let join = ShareGroupHeartbeatRequest::default()
+        .with_group_id(group_id("share"))
+        .with_member_id(s("sharer"))
+        .with_subscribed_topic_names(Some(vec![topic_name("t")]));
+    eventually(LIMIT, "partitions of the share group", || {
+        let assignment = connection.call(1, &join).unwrap().assignment?;
+        (!assignment.topic_partitions.is_empty()).then_some(())
+    });
+    let join: [&[u8]; 8] = [
+        b"\x08streams\x09streamer",
+        // Both epochs are 0; no instance id, no rack.
+        &[0; 10],
+        &600_000_i32.to_be_bytes(),
+        // A topology at epoch 0, whose one subtopology "0" reads "t".
+        b"\x01\0\0\0\0\x02\x020\x02\x02t\x01\x01\x01\x01\x01\0\0",
+        // No tasks.
+        b"\x01\x01\x01",
+        b"\x08process",
+        // No endpoint, tags or offsets; no shutdown.
+        b"\xff\0\0\0\0",
+        b"\0",
+    ];
+    let answer = call_by_hand(&mut connection, STREAMS_GROUP_HEARTBEAT, &join);
+    assert!(answer.starts_with(&[0, 0]), "{answer:?}");
+}
+
+fn describe_share_and_streams_groups(broker: &Broker) -> String {
+    const STREAMS_GROUP_DESCRIBE: i16 = 89;
+    let mut connection = Connection::open(broker.address()).unwrap();
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id("share")]);
+    let share = connection.call(1, &request).unwrap().groups;
+    let streams = call_by_hand(
+        &mut connection,
+        STREAMS_GROUP_DESCRIBE,
+        &[b"\x02\x08streams\0\0"],
+    );
+    let both = format!("{share:?}\n{streams:?}");
+    assert!(
+        both.contains("sharer") && both.contains("streamer"),
+        "{both}"
+    );
+    both
+}
+
+#[test]
+fn groups_pass_from_apache_kafka_to_highwater_and_back() {
+    for kind in selected_brokers() {
+        pass_through(*kind);
+    }
+}
+
+/// With Apache Kafka in Highwater's place, this shows that the expectations are right.
+fn pass_through(middle: BrokerKind) {
+    let _turn = turn(BrokerKind::ApacheKafka);
+    let folder = tempfile::tempdir().unwrap();
+    let options = GroupScript::broker_options()
+        .log_dir(folder.path())
+        // Racks are part of the hash.
+        .set("broker.rack", "rack-a");
+    let mut of_kafka = options
+        .clone()
+        .set("share.coordinator.state.topic.num.partitions", 1)
+        .set("group.streams.initial.rebalance.delay.ms", 0);
+    for kind in ["share", "streams"] {
+        of_kafka = of_kafka
+            .set(&format!("group.{kind}.session.timeout.ms"), 600_000)
+            .set(&format!("group.{kind}.max.session.timeout.ms"), 600_000);
+    }
+
+    let mut kafka = Broker::start(BrokerKind::ApacheKafka, of_kafka.clone()).unwrap();
+    let mut script = GroupScript::new(kafka.address()).unwrap();
+    run(&mut script, IN_APACHE_KAFKA);
+    join_share_and_streams_groups(&kafka);
+    let others = describe_share_and_streams_groups(&kafka);
+    let described = description(&mut script);
+    kafka.stop().unwrap();
+
+    let options = match middle {
+        BrokerKind::Highwater => options,
+        BrokerKind::ApacheKafka => of_kafka,
+    };
+    let mut highwater = Broker::start(middle, options).unwrap();
+    go_on(&mut script, &highwater, &described, UNCHANGED_IN_HIGHWATER);
+    run(&mut script, IN_HIGHWATER);
+    let described = description(&mut script);
+    highwater.stop().unwrap();
+
+    kafka.start_again().unwrap();
+    go_on(&mut script, &kafka, &described, UNCHANGED_IN_APACHE_KAFKA);
+    assert_eq!(describe_share_and_streams_groups(&kafka), others);
+    run(&mut script, BACK_IN_APACHE_KAFKA);
+}
+
+/// The groups are as they were described, before and after heartbeats that change nothing.
+fn go_on(script: &mut GroupScript, broker: &Broker, described: &str, heartbeats: &str) {
+    script.move_to(broker.address()).unwrap();
+    for steps in ["", heartbeats] {
+        run(script, steps);
+        let now = description(script);
+        assert!(
+            now == described,
+            "{} has\n{now}\nin place of\n{described}",
+            broker.kind()
+        );
+    }
+}

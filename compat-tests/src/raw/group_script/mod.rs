@@ -157,6 +157,7 @@ impl GroupScript {
         let mut step = Step::parse(line);
         let answer = self.perform(&mut step)?;
         step.finish()?;
+        ensure!(!answer.contains(text::TOO_LONG), "{answer}");
         Ok(text::shortened(&self.aliased(&answer)))
     }
 

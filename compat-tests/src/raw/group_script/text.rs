@@ -7,6 +7,8 @@ use super::step::Partitions;
 
 /// A run of one character that is longer than this is written as in a script.
 const LONGEST_RUN: usize = 40;
+/// In place of a message of more than 32767 bytes.
+pub(super) const TOO_LONG: &str = "the error message is longer than Java clients can read";
 
 /// `ok`, or the error's name.
 pub(super) fn error(code: i16) -> String {
@@ -16,6 +18,7 @@ pub(super) fn error(code: i16) -> String {
 /// As [`error`], with the message unless that is null.
 pub(super) fn error_with(code: i16, message: Option<&StrBytes>) -> String {
     match message {
+        Some(message) if i16::try_from(message.len()).is_err() => TOO_LONG.to_owned(),
         Some(message) => format!("{} {:?}", error(code), message.as_str()),
         None => error(code),
     }

@@ -76,7 +76,7 @@ impl<S: StateMachine> Active<S> {
         task: &Waker,
         actions: &mut Vec<S::Action>,
     ) -> Result<(), Diverged> {
-        self.carry_out(effects, now, actions)?;
+        self.carry_out(effects, now, actions);
         while let Some(then) = self.pop_committed(task)? {
             match then {
                 AfterCommit::Report {
@@ -84,7 +84,7 @@ impl<S: StateMachine> Active<S> {
                     base_offset,
                 } => {
                     let effects = self.state.on_appended(append, Ok(base_offset), now);
-                    self.carry_out(effects, now, actions)?;
+                    self.carry_out(effects, now, actions);
                 }
                 AfterCommit::Reply(replies) => send(&mut self.waiting, replies),
             }
@@ -109,16 +109,8 @@ impl<S: StateMachine> Active<S> {
         Ok(self.uncommitted.pop_front().map(|(_, then)| then))
     }
 
-    fn carry_out(
-        &mut self,
-        effects: Effects<S>,
-        now: Now,
-        actions: &mut Vec<S::Action>,
-    ) -> Result<(), Diverged> {
+    fn carry_out(&mut self, effects: Effects<S>, now: Now, actions: &mut Vec<S::Action>) {
         send(&mut self.waiting, effects.replies);
-        if effects.reload {
-            return Err(Diverged);
-        }
         for append in effects.appends {
             let (topic, partition) = (S::TOPIC, self.partition);
             match self
@@ -136,16 +128,36 @@ impl<S: StateMachine> Active<S> {
                 Err(error) => {
                     log_refusal(topic, partition, error);
                     let effects = self.state.on_appended(append, Err(error), now);
-                    self.carry_out(effects, now, actions)?;
+                    self.carry_out(effects, now, actions);
                 }
             }
         }
-        if !effects.replies_after_commit.is_empty() {
-            let then = AfterCommit::Reply(effects.replies_after_commit);
-            self.uncommitted.push_back((None, then));
-        }
+        self.reply_after_commit(effects.replies_after_commit);
         actions.extend(effects.actions);
-        Ok(())
+    }
+
+    fn reply_after_commit(&mut self, replies: Vec<(ReplyToken, S::Reply)>) {
+        if replies.is_empty() {
+            return;
+        }
+        let Some((_, AfterCommit::Reply(earlier))) = self.uncommitted.back_mut() else {
+            self.uncommitted
+                .push_back((None, AfterCommit::Reply(replies)));
+            return;
+        };
+        // While the high watermark stands still, requests time out and come again: those that nobody waits for go.
+        if earlier.len() == earlier.capacity() {
+            let waiting = &mut self.waiting;
+            earlier.retain(|(token, _)| {
+                let is_given_up = waiting.get(token).is_none_or(oneshot::Sender::is_closed);
+                if is_given_up {
+                    waiting.remove(token);
+                }
+                !is_given_up
+            });
+            earlier.reserve(earlier.len());
+        }
+        earlier.extend(replies);
     }
 
     /// Ends every parked request.

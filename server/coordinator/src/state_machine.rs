@@ -23,8 +23,7 @@ pub type ReplyToken = u64;
 /// - *Unknown*, as when the leadership is lost: the state is unloaded, and loaded again if this broker still leads.
 ///
 /// So a state may change when its records are committed, or already when it asks for the append. In the second case it
-/// undoes the change on a refusal or sets [`Effects::reload`], and answers what it reads through
-/// [`Effects::replies_after_commit`].
+/// undoes the change on a refusal, and answers what it reads through [`Effects::replies_after_commit`].
 pub trait StateMachine: Sized + Send + 'static {
     /// A record as it is read from the log.
     type Record;
@@ -79,8 +78,6 @@ pub struct Effects<S: StateMachine> {
     pub replies_after_commit: Vec<(ReplyToken, S::Reply)>,
     /// Carried out when the shard's lock is released.
     pub actions: Vec<S::Action>,
-    /// The state no longer matches the log: after `replies`, it is dropped and loaded again.
-    pub reload: bool,
 }
 
 impl<S: StateMachine> Default for Effects<S> {
@@ -90,7 +87,6 @@ impl<S: StateMachine> Default for Effects<S> {
             appends: Vec::new(),
             replies_after_commit: Vec::new(),
             actions: Vec::new(),
-            reload: false,
         }
     }
 }

@@ -48,11 +48,16 @@ impl<const WAITS: bool> StateMachine for Sum<WAITS> {
         }
     }
 
-    fn on_appended(&mut self, _: i64, result: Result<i64, ResponseError>, _: Now) -> Effects<Self> {
-        Effects {
-            reload: result.is_err(),
-            ..Effects::default()
+    fn on_appended(
+        &mut self,
+        term: i64,
+        result: Result<i64, ResponseError>,
+        _: Now,
+    ) -> Effects<Self> {
+        if result.is_err() {
+            self.value -= term;
         }
+        Effects::default()
     }
 }
 
@@ -168,14 +173,28 @@ async fn operations_build_on_each_other_and_are_answered_at_their_commit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_append_is_undone_by_loading_again() {
+async fn a_refused_append_is_undone_before_the_next_operation() {
     let (coordinator, log) = elected::<false>(&[], 9);
     let shard = coordinator.shard(0).unwrap();
     add(&shard, &[1]);
     *log.error.lock() = Some(ResponseError::NotEnoughReplicas);
-    assert_eq!(add(&shard, &[2, 4]).wait().await, None);
-    assert_eq!(value_after(&coordinator, 1_000).await, Ok(1));
-    assert!(shard.is_unloaded());
+    add(&shard, &[2]);
+    assert_eq!(add(&shard, &[4]).wait().await, Some(5));
+    assert_eq!(*log.terms.lock(), [1, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_that_were_given_up_do_not_pile_up_behind_a_commit() {
+    let (coordinator, log) = elected::<false>(&[], 0);
+    let shard = coordinator.shard(0).unwrap();
+    add(&shard, &[1]);
+    let patient = add(&shard, &[]);
+    for _ in 0..1_000 {
+        add(&shard, &[]);
+    }
+    assert!(shard.waiting_requests() < 10);
+    log.high_watermark.send_replace(1);
+    assert_eq!(patient.wait().await, Some(1));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,9 @@
-//! The ids of groups and members, and the topic that stores them.
+//! The ids of groups, members and partitions, and the topic that stores them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use uuid::Uuid;
 
 /// The internal topic that holds groups and committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -8,5 +11,50 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// A group's id.
 pub type GroupId = Arc<str>;
 
-/// A member's id, made by the coordinator.
+/// A member's id, made by the coordinator, or in a consumer group by the client.
 pub type MemberId = Arc<str>;
+
+/// A partition, named by its topic's id.
+pub type TopicIdPartition = (Uuid, i32);
+
+/// Partitions in the order of topic id and index.
+pub type Partitions = BTreeSet<TopicIdPartition>;
+
+/// The protocol that a group follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupType {
+    /// JoinGroup and SyncGroup; also a group that has only offsets.
+    Classic,
+    /// ConsumerGroupHeartbeat (KIP-848).
+    Consumer,
+    /// Written by Apache Kafka (KIP-932); kept and not served.
+    Share,
+    /// Written by Apache Kafka (KIP-1071); kept and not served.
+    Streams,
+}
+
+impl GroupType {
+    /// The name in ListGroups.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            GroupType::Classic => "classic",
+            GroupType::Consumer => "consumer",
+            GroupType::Share => "share",
+            GroupType::Streams => "streams",
+        }
+    }
+}
+
+/// The partitions of each topic, given in the order of their topics.
+pub fn by_topic<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicIdPartition>,
+) -> Vec<(Uuid, Vec<i32>)> {
+    let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
+    for (topic_id, partition) in partitions {
+        match topics.last_mut() {
+            Some((last, indexes)) if last == topic_id => indexes.push(*partition),
+            _ => topics.push((*topic_id, vec![*partition])),
+        }
+    }
+    topics
+}

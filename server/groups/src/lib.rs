@@ -1,4 +1,4 @@
-//! The group coordinator: consumer groups of the classic protocol and the offsets they commit.
+//! The group coordinator: groups of the classic and of the consumer protocol (KIP-848), and the offsets they commit.
 //!
 //! A group belongs to the partition of `__consumer_offsets` that [`partition_for`] names, and is served by the leader
 //! of that partition. Three layers, each knowing only the one below it:
@@ -21,9 +21,11 @@ pub mod runtime;
 pub mod state;
 mod topic;
 
-pub use highwater_config::settings::GroupConfig;
+pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;
-pub use ids::{GroupId, MemberId, OFFSETS_TOPIC};
+pub use ids::{
+    GroupId, GroupType, MemberId, OFFSETS_TOPIC, Partitions, TopicIdPartition, by_topic,
+};
 pub use offsets_log::OffsetsLog;
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;

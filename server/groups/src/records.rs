@@ -3,24 +3,34 @@
 //! A key starts with its type: 1 (or 0, written long ago) is a committed offset, 2 a group of the classic protocol.
 //! A value starts with its version. Offsets are written in version 4, which is flexible and carries the topic id in
 //! tag 0, or in version 1 when the client gave a retention time of its own; groups are written in version 3. All
-//! versions from 0 are read.
+//! versions from 0 are read. The records of consumer groups (KIP-848) are in [`consumer`].
 
 use bytes::{BufMut, Bytes};
-use highwater_wire::primitives::{Prefix, ReadError, Reader, write_unsigned_varint};
-use thiserror::Error;
+use highwater_wire::primitives::Reader;
 use uuid::Uuid;
+
+pub use self::consumer::ConsumerRecord;
+pub use self::fields::RecordError;
+use self::fields::{
+    put_bytes, put_compact_string, put_first_tag, put_nullable_string, put_string,
+    read_array_length, read_bytes, read_first_tag, read_nullable_string, read_string, read_uuid,
+};
+use crate::ids::{GroupId, GroupType};
+
+pub mod consumer;
+pub(crate) mod fields;
 
 const OFFSET_COMMIT_KEY_LEGACY: i16 = 0;
 const OFFSET_COMMIT_KEY: i16 = 1;
 const GROUP_METADATA_KEY: i16 = 2;
+const SHARE_GROUP_KEY: i16 = 11;
+const STREAMS_GROUP_KEY: i16 = 17;
 
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY: i16 = 1;
 const OFFSET_COMMIT_VERSION: i16 = 4;
 const GROUP_METADATA_VERSION: i16 = 3;
 /// The newest version of both values; the first flexible one.
 const NEWEST_VERSION: i16 = 4;
-
-const TOPIC_ID_TAG: u32 = 0;
 
 /// One record of `__consumer_offsets`; a value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +52,13 @@ pub enum GroupRecord {
         group: String,
         /// The group as of its last generation.
         value: Option<GroupMetadataValue>,
+    },
+    /// A part of a consumer group.
+    Consumer {
+        /// The group's id.
+        group: GroupId,
+        /// Which part, and its value.
+        record: ConsumerRecord,
     },
 }
 
@@ -100,38 +117,6 @@ pub struct MemberMetadata {
     pub assignment: Bytes,
 }
 
-/// A record of `__consumer_offsets` that cannot be read.
-#[derive(Debug, Error, PartialEq, Eq)]
-pub enum RecordError {
-    /// The key or value ends before its last field.
-    #[error("key or value ends too early")]
-    TooShort,
-    /// A length is negative where the field is not nullable.
-    #[error("a length is negative")]
-    NegativeLength,
-    /// A string is not UTF-8.
-    #[error("a string is not valid UTF-8")]
-    InvalidUtf8,
-    /// A variable-length integer is too long.
-    #[error("a variable-length integer is too long")]
-    InvalidVarint,
-    /// A string or an array is longer than its field can say.
-    #[error("a string or array is too long for its field")]
-    TooLong,
-    /// The value has a version that did not exist when this was written.
-    #[error("unknown value version {0}")]
-    UnknownVersion(i16),
-}
-
-impl From<ReadError> for RecordError {
-    fn from(error: ReadError) -> Self {
-        match error {
-            ReadError::Truncated => Self::TooShort,
-            ReadError::VarintTooLong | ReadError::VarintOverflow => Self::InvalidVarint,
-        }
-    }
-}
-
 impl GroupRecord {
     /// The key's bytes. Fails when a name is longer than 32,767 bytes, as in Kafka.
     pub fn key(&self) -> Result<Bytes, RecordError> {
@@ -152,6 +137,7 @@ impl GroupRecord {
                 out.put_i16(GROUP_METADATA_KEY);
                 put_string(&mut out, group)?;
             }
+            GroupRecord::Consumer { group, record } => record.put_key(&mut out, group)?,
         }
         Ok(out.into())
     }
@@ -165,10 +151,11 @@ impl GroupRecord {
             GroupRecord::GroupMetadata { value, .. } => {
                 value.as_ref().map(GroupMetadataValue::encode).transpose()
             }
+            GroupRecord::Consumer { record, .. } => record.value(),
         }
     }
 
-    /// Reads a record. `None` is a record of a kind that is not known here (groups of newer protocols), which a reader
+    /// Reads a record. `None` is a record of a kind that is not known here (share and Streams groups), which a reader
     /// passes over.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, RecordError> {
         let key = &mut Reader::new(key);
@@ -183,9 +170,23 @@ impl GroupRecord {
                 group: read_string(key, false)?,
                 value: value.map(GroupMetadataValue::decode).transpose()?,
             })),
-            _ => Ok(None),
+            key_type => {
+                let decoded = ConsumerRecord::decode(key_type, key, value)?;
+                Ok(decoded.map(|(group, record)| GroupRecord::Consumer { group, record }))
+            }
         }
     }
+}
+
+/// The group and its type, if this is the key of the record that makes a share or a Streams group.
+pub(crate) fn unserved_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
+    let key = &mut Reader::new(key);
+    let group_type = match key.int16().ok()? {
+        SHARE_GROUP_KEY => GroupType::Share,
+        STREAMS_GROUP_KEY => GroupType::Streams,
+        _ => return None,
+    };
+    Some((read_string(key, false).ok()?.into(), group_type))
 }
 
 impl OffsetCommitValue {
@@ -203,14 +204,8 @@ impl OffsetCommitValue {
             out.put_i32(self.leader_epoch);
             put_compact_string(&mut out, &self.metadata)?;
             out.put_i64(self.commit_timestamp_ms);
-            if self.topic_id.is_nil() {
-                write_unsigned_varint(0, &mut out);
-            } else {
-                write_unsigned_varint(1, &mut out);
-                write_unsigned_varint(TOPIC_ID_TAG, &mut out);
-                write_unsigned_varint(16, &mut out);
-                out.put_slice(self.topic_id.as_bytes());
-            }
+            let topic_id = &self.topic_id.as_bytes()[..];
+            put_first_tag(&mut out, (!self.topic_id.is_nil()).then_some(topic_id))?;
         }
         Ok(out.into())
     }
@@ -228,15 +223,11 @@ impl OffsetCommitValue {
         } else {
             None
         };
-        let mut topic_id = Uuid::nil();
-        if flexible {
-            value.tagged_fields::<ReadError>(|tag, mut field| {
-                if tag == TOPIC_ID_TAG {
-                    topic_id = Uuid::from_u128(u128::from_be_bytes(field.array()?));
-                }
-                Ok(())
-            })?;
-        }
+        let topic_id = if flexible {
+            read_first_tag(value, read_uuid)?.unwrap_or_default()
+        } else {
+            Uuid::nil()
+        };
         Ok(OffsetCommitValue {
             offset,
             leader_epoch,
@@ -328,64 +319,6 @@ fn read_version(reader: &mut Reader<'_>) -> Result<i16, RecordError> {
         version @ 0..=NEWEST_VERSION => Ok(version),
         version => Err(RecordError::UnknownVersion(version)),
     }
-}
-
-/// Of the negative lengths, only -1 is null.
-fn read_nullable_string(
-    reader: &mut Reader<'_>,
-    flexible: bool,
-) -> Result<Option<String>, RecordError> {
-    let length = match reader.raw_length(Prefix::of_string(flexible))? {
-        -1 => return Ok(None),
-        length => usize::try_from(length).map_err(|_| RecordError::NegativeLength)?,
-    };
-    let text = str::from_utf8(reader.take(length)?).map_err(|_| RecordError::InvalidUtf8)?;
-    Ok(Some(text.to_owned()))
-}
-
-fn read_string(reader: &mut Reader<'_>, flexible: bool) -> Result<String, RecordError> {
-    read_nullable_string(reader, flexible)?.ok_or(RecordError::NegativeLength)
-}
-
-fn read_bytes(reader: &mut Reader<'_>, flexible: bool) -> Result<Bytes, RecordError> {
-    let length = read_array_length(reader, flexible)?;
-    Ok(Bytes::copy_from_slice(reader.take(length)?))
-}
-
-fn read_array_length(reader: &mut Reader<'_>, flexible: bool) -> Result<usize, RecordError> {
-    reader
-        .length(Prefix::of_array(flexible))?
-        .ok_or(RecordError::NegativeLength)
-}
-
-fn put_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
-    out.put_i16(i16::try_from(text.len()).map_err(|_| RecordError::TooLong)?);
-    out.put_slice(text.as_bytes());
-    Ok(())
-}
-
-fn put_nullable_string(out: &mut Vec<u8>, text: Option<&str>) -> Result<(), RecordError> {
-    match text {
-        Some(text) => put_string(out, text),
-        None => {
-            out.put_i16(-1);
-            Ok(())
-        }
-    }
-}
-
-fn put_compact_string(out: &mut Vec<u8>, text: &str) -> Result<(), RecordError> {
-    // Kafka refuses longer ones too: its string length is an i16 in every encoding it checks.
-    let length = i16::try_from(text.len()).map_err(|_| RecordError::TooLong)?;
-    write_unsigned_varint(length as u32 + 1, out);
-    out.put_slice(text.as_bytes());
-    Ok(())
-}
-
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Result<(), RecordError> {
-    out.put_i32(i32::try_from(bytes.len()).map_err(|_| RecordError::TooLong)?);
-    out.put_slice(bytes);
-    Ok(())
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
 use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
-use crate::records::GroupRecord;
+use crate::records::{GroupRecord, unserved_group};
 use crate::state::{ReplayedRecord, TransactionalBatch};
 
 /// How much of the log is read at a time.
@@ -133,16 +133,17 @@ fn replayed(header: &BatchHeader, record: Record) -> Option<ReplayedRecord> {
             }
         };
     }
-    match GroupRecord::decode(
-        record.key.as_deref().unwrap_or_default(),
-        record.value.as_deref(),
-    ) {
+    let key = record.key.as_deref().unwrap_or_default();
+    match GroupRecord::decode(key, record.value.as_deref()) {
         Ok(Some(record)) if header.is_transactional() => Some(ReplayedRecord::Transactional {
             producer_id,
             record,
         }),
         Ok(Some(record)) => Some(ReplayedRecord::Plain(record)),
-        Ok(None) => None,
+        Ok(None) => unserved_group(key).map(|(group, group_type)| ReplayedRecord::UnservedGroup {
+            group,
+            group_type: record.value.is_some().then_some(group_type),
+        }),
         Err(error) => {
             tracing::warn!(offset, %error, "passing over a group record that cannot be read");
             None

@@ -6,21 +6,24 @@ use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_storage::BrokerId;
 
 use crate::runtime::GroupCoordinator;
+use crate::state::Cluster;
 
 impl GroupCoordinator {
     /// Takes up the partitions of `__consumer_offsets` that `local_broker` leads when the broker starts.
     pub fn on_start(self: &Arc<Self>, image: &ClusterImage, local_broker: BrokerId) {
+        self.set_image(image, true);
         self.shards.on_start(image, local_broker);
     }
 
     /// Follows a change of the metadata, after the replica manager has: partitions of `__consumer_offsets` that were
-    /// won or lost, and offsets of topics that are gone.
+    /// won or lost, the topics and settings of consumer groups, and offsets of topics that are gone.
     pub fn on_metadata(
         self: &Arc<Self>,
         image: &ClusterImage,
         delta: &ClusterDelta,
         local_broker: BrokerId,
     ) {
+        self.set_image(image, !delta.created_topics.is_empty());
         self.shards.on_metadata(image, delta, local_broker);
         let deleted = delta.deleted_topics.iter();
         let deleted: Vec<_> = deleted
@@ -29,5 +32,18 @@ impl GroupCoordinator {
         if !deleted.is_empty() {
             self.on_topics_deleted(&deleted);
         }
+    }
+
+    fn set_image(&self, image: &ClusterImage, has_new_topics: bool) {
+        self.cluster.rcu(|cluster| {
+            let mut next = Cluster::clone(cluster);
+            if image.offset() >= next.image.offset() {
+                next.image = image.clone();
+            }
+            if has_new_topics {
+                next.topics_created_at = next.image.offset();
+            }
+            next
+        });
     }
 }

@@ -35,6 +35,12 @@ pub(super) fn code(ctx: &RequestContext, error: Option<ResponseError>) -> i16 {
     }
 }
 
+/// A message may quote an id of any length, and Java's clients refuse a string of more than 32,767 bytes.
+pub(super) fn error_message(mut message: String) -> StrBytes {
+    message.truncate(message.floor_char_boundary(i16::MAX as usize));
+    StrBytes::from_string(message)
+}
+
 /// A text to keep: it does not hold on to the buffer of its request.
 pub(super) fn owned(text: &str) -> Arc<str> {
     Arc::from(text)

@@ -1,4 +1,4 @@
-//! Partitions, logs, groups and the cluster as this broker sees it.
+//! Partitions, logs and the cluster as this broker sees it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -35,14 +35,6 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictions",
         "Incremental fetch sessions that had to make room.",
         broker.fetch_sessions.evictions(),
-    )?;
-    families.gauge(
-        "kafka_coordinator_group_groupmetadatamanager_numgroups",
-        "Groups that this broker coordinates.",
-        broker
-            .groups
-            .list()
-            .map_or(0, |groups| number(groups.len())),
     )?;
     logs(families, broker)
 }

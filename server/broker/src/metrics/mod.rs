@@ -4,6 +4,7 @@
 
 mod broker;
 mod families;
+mod groups;
 mod network;
 mod process;
 mod transactions;
@@ -38,6 +39,7 @@ impl Collector for BrokerCollector {
         let mut families = Families(encoder);
         network::encode(&mut families, &self.0.network_metrics)?;
         broker::encode(&mut families, &self.0)?;
+        groups::encode(&mut families, &self.0)?;
         transactions::encode(&mut families, &self.0)?;
         process::encode(&mut families)
     }

@@ -1,6 +1,5 @@
 //! Fits the groups and their log to the shared coordinator runtime.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use highwater_coordinator::{
@@ -10,13 +9,13 @@ use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
 use crate::offsets_log::{LoadedChunk, OffsetsLog, coordinator_error, transactional_error};
-use crate::state::{self, AfterAppend, Append, GroupReply, GroupShard, ReplayedRecord};
+use crate::state::{self, Action, AfterAppend, Append, GroupReply, GroupShard, ReplayedRecord};
 
 impl StateMachine for GroupShard {
     type Record = ReplayedRecord;
     type Append = Append;
     type Reply = GroupReply;
-    type Action = Infallible;
+    type Action = Action;
 
     const TOPIC: &'static str = OFFSETS_TOPIC;
     // Members go on consuming while the topic has too few replicas.
@@ -62,7 +61,8 @@ impl From<state::Effects> for Effects<GroupShard> {
         Effects {
             replies: effects.replies,
             appends: effects.appends,
-            ..Effects::default()
+            replies_after_commit: effects.replies_after_commit,
+            actions: effects.actions,
         }
     }
 }

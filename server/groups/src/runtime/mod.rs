@@ -11,15 +11,19 @@ use highwater_host::random;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
+use self::actions::Actions;
 use self::machine::GroupLog;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, GroupType};
 use crate::offsets_log::OffsetsLog;
+pub use crate::state::ListedGroup;
 use crate::state::{
     CommitOutcome, CommitRequest, Effects, Group, GroupDescription, GroupReply, GroupShard,
-    JoinReply, JoinRequest, LeavingMember, SyncReply, SyncRequest, TopicOffsets, TransactionMarker,
-    TransactionalProducer,
+    JoinReply, JoinRequest, LeavingMember, SharedCluster, SyncReply, SyncRequest, TopicOffsets,
+    TransactionMarker, TransactionalProducer,
 };
 
+mod actions;
+mod consumer;
 mod machine;
 
 #[cfg(test)]
@@ -28,20 +32,11 @@ mod tests;
 /// The longest group id that a record of `__consumer_offsets` can hold.
 const MAX_GROUP_ID_BYTES: usize = i16::MAX as usize;
 
-/// A group as ListGroups shows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedGroup {
-    /// The group's id.
-    pub group_id: GroupId,
-    /// The protocol type, empty for a simple group.
-    pub protocol_type: Arc<str>,
-    /// Kafka's name of the group's state.
-    pub state: &'static str,
-}
-
 /// Serves the groups of all `__consumer_offsets` partitions that this broker leads.
 pub struct GroupCoordinator {
     config: Arc<GroupConfig>,
+    pub(crate) cluster: SharedCluster,
+    actions: Arc<Actions>,
     pub(crate) shards: Arc<Coordinator<GroupShard>>,
 }
 
@@ -50,13 +45,16 @@ impl GroupCoordinator {
     /// has or will be made with. Must be called within a tokio runtime.
     pub fn new(config: GroupConfig, log: Arc<dyn OffsetsLog>, partitions: i32) -> Arc<Self> {
         let config = Arc::new(config);
+        let (cluster, actions) = (SharedCluster::default(), Arc::new(Actions::new()));
         Arc::new(GroupCoordinator {
             config: config.clone(),
+            cluster: cluster.clone(),
+            actions: actions.clone(),
             shards: Coordinator::<GroupShard>::new(
                 Arc::new(GroupLog(log)),
                 partitions,
-                move |_, _| GroupShard::new(config.clone()),
-                |_, action| match action {},
+                move |_, _| GroupShard::in_cluster(config.clone(), cluster.clone()),
+                move |shard, action| actions.perform(shard, action),
             ),
         })
     }
@@ -173,7 +171,26 @@ impl GroupCoordinator {
         }
     }
 
-    /// LeaveGroup: the result for each member, or one for the request.
+    /// LeaveGroup: the result for each member, or one for the request, when the departures are committed.
+    pub fn leave_and_wait(
+        &self,
+        group_id: &str,
+        members: &[LeavingMember],
+    ) -> Answer<CommitOutcome> {
+        if group_id.is_empty() {
+            return Answer::Ready(Err(ResponseError::InvalidGroupId));
+        }
+        let started = self.shard(group_id).and_then(|shard| {
+            shard.run_with_token(|groups, token, now| {
+                let (results, effects) =
+                    groups.leave_and_reply(group_id, members, Some(token), now);
+                (Ok(results), effects)
+            })
+        });
+        self.written(started)
+    }
+
+    /// As [`leave_and_wait`](Self::leave_and_wait), without waiting: the departures may still be undone.
     pub fn leave(
         &self,
         group_id: &str,
@@ -270,7 +287,6 @@ impl GroupCoordinator {
             Err(error) | Ok((Err(error), _)) => return Answer::Ready(Err(error)),
             Ok((Ok(results), waiting)) => (results, waiting),
         };
-        let timeout_ms = u64::try_from(self.config.offset_commit_timeout_ms).unwrap_or(0);
         let finish = move |reply| match reply {
             Some(GroupReply::Written(Ok(()))) => Ok(outcome),
             Some(GroupReply::Written(Err(error))) => Err(error),
@@ -279,7 +295,12 @@ impl GroupCoordinator {
         let timed_out = Err(ResponseError::CoordinatorNotAvailable);
         waiting
             .answer(finish)
-            .timeout(Duration::from_millis(timeout_ms), timed_out)
+            .timeout(self.commit_timeout(), timed_out)
+    }
+
+    /// How long a request waits for the commit of its records.
+    fn commit_timeout(&self) -> Duration {
+        Duration::from_millis(u64::try_from(self.config.offset_commit_timeout_ms).unwrap_or(0))
     }
 
     /// Looks at a group's committed offsets; `None` if there is no such group.
@@ -299,28 +320,42 @@ impl GroupCoordinator {
         group_id: &str,
         look: impl FnOnce(Option<&TopicOffsets>, &BTreeSet<(&str, i32)>) -> R,
     ) -> Result<R, ResponseError> {
-        self.shard(group_id)?.read_committed(|groups| {
-            let offsets = groups.group(group_id).map(Group::offsets);
-            look(offsets, &groups.unstable_partitions(group_id))
-        })
+        self.fetch_offsets(group_id, None, -1, look)
     }
 
-    /// DescribeGroups, for one group; `None` if there is no such group.
+    /// OffsetFetch: as [`with_offsets_and_unstable`](Self::with_offsets_and_unstable), for a sender that may name itself
+    /// as a member of a consumer group.
+    pub fn fetch_offsets<R>(
+        &self,
+        group_id: &str,
+        member_id: Option<&str>,
+        member_epoch: i32,
+        look: impl FnOnce(Option<&TopicOffsets>, &BTreeSet<(&str, i32)>) -> R,
+    ) -> Result<R, ResponseError> {
+        self.shard(group_id)?.read(|groups| {
+            groups.validate_offset_fetch(group_id, member_id, member_epoch)?;
+            let offsets = groups.group(group_id).map(Group::offsets);
+            Ok(look(offsets, &groups.unstable_partitions(group_id)))
+        })?
+    }
+
+    /// The type of a group; `None` if there is no such group.
+    pub fn group_type(&self, group_id: &str) -> Result<Option<GroupType>, ResponseError> {
+        self.shard(group_id)?
+            .read(|groups| groups.group_type(group_id))
+    }
+
+    /// DescribeGroups, for one group; `None` if there is no such classic group.
     pub fn describe(&self, group_id: &str) -> Result<Option<GroupDescription>, ResponseError> {
         self.shard(group_id)?
-            .read(|groups| groups.group(group_id).map(Group::describe))
+            .read(|groups| groups.describe(group_id))
     }
 
     /// ListGroups.
     pub fn list(&self) -> Result<Vec<ListedGroup>, ResponseError> {
         let mut listed = Vec::new();
-        self.shards.read_all(|groups| {
-            listed.extend(groups.groups().map(|group| ListedGroup {
-                group_id: group.id().clone(),
-                protocol_type: group.protocol_type().cloned().unwrap_or_default(),
-                state: group.state().as_str(),
-            }));
-        })?;
+        self.shards
+            .read_all(|groups| listed.extend(groups.list()))?;
         Ok(listed)
     }
 }

@@ -1,17 +1,35 @@
 //! Listing, describing and deleting groups.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 
+use super::change::Changed;
+use super::consumer::{ConsumerGroupDescription, PROTOCOL_TYPE, Refusal, StoredGroup};
 use super::effects::Effects;
 use super::group::{Group, GroupState};
 use super::offsets::tombstone;
 use super::pending::partitions_of;
-use super::replies::ReplyToken;
+use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
-use crate::ids::{GroupId, MemberId};
+use super::timers::Now;
+use crate::ids::{GroupId, GroupType, MemberId};
+use crate::records::GroupRecord;
+
+/// A group as ListGroups shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedGroup {
+    /// The group's id.
+    pub group_id: GroupId,
+    /// The protocol that it follows.
+    pub group_type: GroupType,
+    /// The protocol type, empty for a simple group.
+    pub protocol_type: Arc<str>,
+    /// Kafka's name of the group's state.
+    pub state: &'static str,
+}
 
 /// A group as DescribeGroups shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +40,7 @@ pub struct GroupDescription {
     pub protocol_type: Arc<str>,
     /// The chosen protocol while the group is stable, else empty.
     pub protocol: Arc<str>,
-    /// The members; what they know and own only while the group is stable.
+    /// The members; their metadata only while the group is stable.
     pub members: Vec<MemberDescription>,
 }
 
@@ -54,11 +72,7 @@ impl Group {
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
             metadata: member.metadata(protocol.as_deref()),
-            assignment: if is_stable {
-                member.assignment.clone()
-            } else {
-                Bytes::new()
-            },
+            assignment: member.assignment.clone(),
         });
         GroupDescription {
             state: self.state,
@@ -69,31 +83,136 @@ impl Group {
     }
 }
 
+/// A group as readers see it: without changes that are not committed.
+enum Shown<'a> {
+    Classic(&'a Group),
+    Consumer(&'a StoredGroup),
+}
+
 impl GroupShard {
+    fn shown(&self, group_id: &str) -> Option<Shown<'_>> {
+        if let Some(group) = self.committed.get(group_id) {
+            return Some(Shown::Consumer(group));
+        }
+        let outgoing = self.outgoing.get(group_id).and_then(VecDeque::front);
+        outgoing.or(self.groups.get(group_id)).map(Shown::Classic)
+    }
+
+    /// The type of a group, if there is one of this id.
+    pub fn group_type(&self, group_id: &str) -> Option<GroupType> {
+        match self.shown(group_id) {
+            Some(Shown::Classic(_)) => Some(GroupType::Classic),
+            Some(Shown::Consumer(_)) => Some(GroupType::Consumer),
+            None => self.unserved.get(group_id).copied(),
+        }
+    }
+
+    /// DescribeGroups; `None` if there is no classic group of this id.
+    pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
+        match self.shown(group_id)? {
+            Shown::Classic(group) => Some(group.describe()),
+            Shown::Consumer(_) => None,
+        }
+    }
+
+    /// ConsumerGroupDescribe.
+    pub fn describe_consumer_group(
+        &self,
+        group_id: &str,
+    ) -> Result<ConsumerGroupDescription, Refusal> {
+        match self.committed.get(group_id) {
+            Some(group) => Ok(group.describe(&self.cluster.load())),
+            None => Err(Refusal::no_group(match self.group_type(group_id) {
+                Some(_) => format!("Group {group_id} is not a consumer group."),
+                None => format!("Group {group_id} not found."),
+            })),
+        }
+    }
+
+    /// ListGroups, in the order of the ids.
+    pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
+        let classic = self.groups.keys().chain(self.outgoing.keys());
+        let group_ids = BTreeSet::from_iter(classic.chain(self.committed.keys()));
+        group_ids.into_iter().filter_map(|group_id| {
+            let (group_type, protocol_type, state) = match self.shown(group_id)? {
+                Shown::Classic(group) => (
+                    GroupType::Classic,
+                    group.protocol_type.clone().unwrap_or_default(),
+                    group.state.as_str(),
+                ),
+                Shown::Consumer(group) => (
+                    GroupType::Consumer,
+                    PROTOCOL_TYPE.into(),
+                    group.state().as_str(),
+                ),
+            };
+            Some(ListedGroup {
+                group_id: group_id.clone(),
+                group_type,
+                protocol_type,
+                state,
+            })
+        })
+    }
+
     /// Deletes groups without members. Results that are `Ok` hold once the answer under `token` says so.
     pub fn delete_groups(
         &mut self,
         group_ids: &[GroupId],
         token: ReplyToken,
     ) -> (Vec<Result<(), ResponseError>>, Effects) {
-        let mut records = Vec::new();
+        let mut effects = Effects::default();
+        let (mut changes, mut deleted) = (Vec::new(), BTreeSet::new());
         let delete = |group_id: &GroupId| {
-            let group = self
-                .groups
-                .get(group_id)
-                .ok_or(ResponseError::GroupIdNotFound)?;
-            if group.state != GroupState::Empty {
+            if deleted.contains(group_id) {
+                return Ok(());
+            }
+            let is_empty = match self.consumers.get(group_id) {
+                Some(group) => Some(group.is_empty()),
+                None => self
+                    .groups
+                    .get(group_id)
+                    .map(|group| group.state == GroupState::Empty),
+            };
+            if !is_empty.ok_or(ResponseError::GroupIdNotFound)? {
                 return Err(ResponseError::NonEmptyGroup);
             }
-            for (topic, partition) in partitions_of(self.stored_offsets(group_id)) {
-                records.push(tombstone(group_id, topic, partition));
-            }
-            records.push(group.tombstone());
+            let offsets = partitions_of(self.stored_offsets(group_id)).into_iter();
+            let offsets = offsets.map(|(topic, partition)| tombstone(group_id, topic, partition));
+            let offsets = offsets.collect();
+            changes.push(self.delete_group(group_id, offsets, &mut effects));
+            deleted.insert(group_id.clone());
             Ok(())
         };
         let results = group_ids.iter().map(delete).collect();
-        let mut effects = Effects::default();
-        effects.apply(records, Some(token));
+        let reply = (token, GroupReply::Written(Ok(())));
+        if changes.is_empty() {
+            effects.replies.push(reply);
+        } else {
+            effects.append_changes(changes, Some(reply));
+        }
         (results, effects)
+    }
+
+    /// Deletes a group without members, after the tombstones of its offsets.
+    pub(super) fn delete_group(
+        &mut self,
+        group_id: &GroupId,
+        offsets: Vec<GroupRecord>,
+        effects: &mut Effects,
+    ) -> Changed {
+        // No deadline begins, and no time is stored.
+        let any_time = Now {
+            wall_ms: 0,
+            monotonic_ms: 0,
+        };
+        let mut change = self.change(group_id, any_time, effects);
+        change.put_offset_tombstones(offsets);
+        if change.group.stored.exists() {
+            change.delete_consumer_group();
+        } else {
+            change.remove_classic_group();
+        }
+        change.end()
     }
 }

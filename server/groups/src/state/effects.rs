@@ -6,6 +6,8 @@ use bytes::Bytes;
 use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 
+use super::change::Changed;
+use super::consumer::RegexSearch;
 use super::member::Member;
 use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
@@ -31,6 +33,19 @@ pub struct Effects {
     pub replies: Vec<(ReplyToken, GroupReply)>,
     /// Batches to append, in order.
     pub appends: Vec<Append>,
+    /// Requests that are answered once all that is in the log by now is committed.
+    pub replies_after_commit: Vec<(ReplyToken, GroupReply)>,
+    /// Work outside the shard.
+    pub actions: Vec<Action>,
+}
+
+/// Work outside the shard.
+#[derive(Debug)]
+pub enum Action {
+    /// To be run in the background; the result goes to [`GroupShard::on_regexes_matched`](super::GroupShard::on_regexes_matched).
+    Search(RegexSearch),
+    /// A new epoch of a consumer group is committed.
+    CountRebalance,
 }
 
 impl Effects {
@@ -56,7 +71,7 @@ impl Effects {
         (Err(error), self)
     }
 
-    /// Appends `records` that change the state by being replayed. Without records the request is answered at once.
+    /// Appends offsets and their tombstones, which count when they are committed. Without records the request is answered at once.
     pub(super) fn apply(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
         if records.is_empty() {
             if let Some(token) = token {
@@ -97,6 +112,13 @@ pub enum AfterAppend {
     },
     /// A static member that came back into a stable group gets its old assignment.
     StaticRejoin(Box<StaticRejoin>),
+    /// Groups have changed already: readers see it, or it is undone. Then the request is answered.
+    Changes {
+        /// What was done to each group.
+        changes: Vec<Changed>,
+        /// The request that waits, if any, and its answer in case of success.
+        reply: Option<(ReplyToken, GroupReply)>,
+    },
     /// The records themselves are applied to the state, then the request is answered.
     Apply {
         /// The request that waits, if any.

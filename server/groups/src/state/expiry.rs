@@ -2,10 +2,8 @@
 //!
 //! Kafka's rule: the offsets of a group with a protocol type are kept from the moment it became Empty; while it is
 //! Stable, only those of topics that no consumer subscribes to run out, from the commit; during a rebalance none do. A
-//! simple group's offsets are kept from their commit. An Empty group without offsets goes with the last of them.
+//! simple group's offsets are kept from their commit, and so are a consumer group's for topics that it does not consume. An Empty group without offsets goes with the last of them.
 //! A pending offset keeps its group and the committed offset of its partition, whose tombstone would drop it too.
-
-use std::collections::BTreeSet;
 
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
@@ -30,19 +28,42 @@ impl GroupShard {
     pub(super) fn expire_offsets(&mut self, now: Now, effects: &mut Effects) {
         self.schedule_expiry(now);
         let mut records = Vec::new();
+        let without_offsets = self.consumers.iter().filter(|(id, group)| {
+            group.is_empty() && !self.groups.contains_key(*id) && self.pending.all(id).count() == 0
+        });
+        let mut unused = Vec::from_iter(without_offsets.map(|(id, _)| id.clone()));
         for group in self.groups.values() {
+            if self.unserved.contains_key(&group.id) && group.protocol_type.is_none() {
+                continue;
+            }
+            let consumer_group = self.consumers.get(&group.id);
             let pending = partitions_of(self.pending.all(&group.id));
+            let is_used = |topic: &str, partition| {
+                pending.contains(&(topic, partition))
+                    || group.is_subscribed_to(topic)
+                    || consumer_group.is_some_and(|group| group.is_subscribed_to(topic))
+            };
             let retention_ms = self.config.offsets_retention_ms;
-            let all_expired = group.expired_offsets(now, retention_ms, &pending, &mut records);
-            if all_expired && group.is_unused() && pending.is_empty() {
-                records.push(group.tombstone());
+            if group.expired_offsets(now, retention_ms, is_used, &mut records)
+                && group.is_unused()
+                && consumer_group.is_none_or(|group| group.is_empty())
+                && pending.is_empty()
+            {
+                unused.push(group.id.clone());
             }
         }
-        if !records.is_empty() {
-            tracing::info!(tombstones = records.len(), "expiring offsets and groups");
+        if !records.is_empty() || !unused.is_empty() {
+            let (offsets, groups) = (records.len(), unused.len());
+            tracing::info!(offsets, groups, "expiring offsets and groups");
         }
         for batch in records.chunks(MAX_TOMBSTONES_PER_BATCH) {
             effects.apply(batch.to_vec(), None);
+        }
+        // A consumer group has three.
+        for batch in unused.chunks(MAX_TOMBSTONES_PER_BATCH / 3) {
+            let delete = |group_id| self.delete_group(group_id, Vec::new(), effects);
+            let changes = batch.iter().map(delete).collect();
+            effects.append_changes(changes, None);
         }
     }
 }
@@ -51,6 +72,11 @@ impl Group {
     /// No member, and no member id that was handed out.
     pub(super) fn is_unused(&self) -> bool {
         self.state == GroupState::Empty && self.pending_joins.is_empty()
+    }
+
+    /// Nothing but the place where offsets were.
+    pub(super) fn is_vacant(&self) -> bool {
+        self.is_unused() && self.protocol_type.is_none() && self.offsets.is_empty()
     }
 
     pub(super) fn tombstone(&self) -> GroupRecord {
@@ -65,15 +91,13 @@ impl Group {
         &self,
         now: Now,
         retention_ms: i64,
-        pending: &BTreeSet<(&str, i32)>,
+        is_used: impl Fn(&str, i32) -> bool,
         records: &mut Vec<GroupRecord>,
     ) -> bool {
         let mut all_expired = true;
         for (topic, partitions) in &self.offsets {
-            let is_consumed = self.is_subscribed_to(topic);
             for (partition, committed) in partitions {
-                let is_used = is_consumed || pending.contains(&(&**topic, *partition));
-                if !is_used && self.is_expired(committed, now, retention_ms) {
+                if !is_used(topic, *partition) && self.is_expired(committed, now, retention_ms) {
                     records.push(tombstone(&self.id, topic, *partition));
                 } else {
                     all_expired = false;

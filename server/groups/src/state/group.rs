@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_wire::primitives::{Prefix, Reader};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
+use super::consumer::{PROTOCOL_TYPE, subscribed_topics};
 use super::effects::{Effects, Step};
 use super::member::{Member, MemberProtocol};
 use super::replies::{JoinReply, ReplyToken, SyncReply};
@@ -62,9 +62,6 @@ pub struct CommittedOffset {
     pub record_offset: i64,
 }
 
-/// The protocol type of consumers; only theirs has metadata that the broker looks into.
-const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
-
 /// A group of the classic protocol and its committed offsets.
 #[derive(Clone, Debug)]
 pub struct Group {
@@ -90,7 +87,7 @@ pub struct Group {
     /// How many members have a JoinGroup parked.
     pub(super) awaiting_join: usize,
     /// The topics of all members of a consumer group; `None` when it is not one or cannot be determined.
-    pub(super) subscribed_topics: Option<HashSet<Box<str>>>,
+    pub(super) subscribed_topics: Option<HashSet<Arc<str>>>,
     /// A member was added since the delay of the first rebalance began.
     pub(super) new_member_added: bool,
     pub(super) join_timer: Option<JoinTimer>,
@@ -162,7 +159,7 @@ impl Group {
     }
 
     pub(super) fn uses_consumer_protocol(&self) -> bool {
-        self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
+        self.protocol_type.as_deref() == Some(PROTOCOL_TYPE)
     }
 
     /// Whether a topic is consumed; if that cannot be determined, a consumer group is taken to consume every topic.
@@ -350,6 +347,22 @@ impl Group {
         self.members.len() == self.awaiting_join && self.pending_joins.is_empty()
     }
 
+    /// Everything that the group has in the shard's timer queue.
+    pub(super) fn timers(&self) -> Vec<(i64, TimerKey)> {
+        let members = self.members.values();
+        let sessions = members.filter_map(|member| Some((&member.id, member.timer_at_ms?)));
+        let pending = self.pending_joins.iter().map(|(id, at_ms)| (id, *at_ms));
+        let heartbeats = sessions.chain(pending);
+        let mut timers =
+            Vec::from_iter(heartbeats.map(|(id, at_ms)| (at_ms, self.heartbeat_key(id))));
+        let group = || self.id.clone();
+        let join_ms = self.join_timer.map(|timer| timer.deadline_ms);
+        timers.extend(join_ms.map(|at_ms| (at_ms, TimerKey::Join { group: group() })));
+        let sync_ms = self.sync_deadline_ms;
+        timers.extend(sync_ms.map(|at_ms| (at_ms, TimerKey::Sync { group: group() })));
+        timers
+    }
+
     pub(super) fn heartbeat_key(&self, member_id: &MemberId) -> TimerKey {
         TimerKey::Heartbeat {
             group: self.id.clone(),
@@ -391,7 +404,7 @@ impl Group {
     }
 
     /// The topics that consumers subscribe to, read from their metadata for the chosen protocol.
-    pub(super) fn compute_subscribed_topics(&self) -> Option<HashSet<Box<str>>> {
+    pub(super) fn compute_subscribed_topics(&self) -> Option<HashSet<Arc<str>>> {
         if !self.uses_consumer_protocol() {
             return None;
         }
@@ -401,9 +414,9 @@ impl Group {
         }
         let protocol = self.protocol_name.as_deref()?;
         for member in self.members.values() {
-            match subscription_topics(member.metadata(Some(protocol))) {
-                Some(subscribed) => topics.extend(subscribed),
-                None => {
+            match subscribed_topics(&member.metadata(Some(protocol))) {
+                Ok(subscribed) => topics.extend(subscribed),
+                Err(_) => {
                     tracing::warn!(
                         group = &*self.id,
                         protocol,
@@ -441,19 +454,4 @@ impl Group {
             }),
         }
     }
-}
-
-/// The topics of a consumer's subscription: its version, then an array of names; what follows does not matter here.
-fn subscription_topics(metadata: Bytes) -> Option<Vec<Box<str>>> {
-    let mut reader = Reader::new(&metadata);
-    let version = reader.int16().ok()?;
-    if version < 0 {
-        return None;
-    }
-    let mut topics = Vec::new();
-    for _ in 0..reader.length(Prefix::Int32).ok()?? {
-        let name = reader.nullable_bytes(Prefix::Int16).ok()??;
-        topics.push(str::from_utf8(name).ok()?.into());
-    }
-    Some(topics)
 }

@@ -8,10 +8,10 @@ use kafka_protocol::ResponseError;
 use super::effects::{AfterAppend, Effects, StaticRejoin, Step};
 use super::group::{Group, GroupState};
 use super::member::{Member, MemberProtocol};
-use super::replies::{JoinReply, ReplyToken, SyncReply};
+use super::replies::{GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::{GroupId, MemberId};
+use crate::ids::{GroupId, GroupType, MemberId};
 
 /// How long the JoinGroup of a new member may stay parked: Kafka's bound on members that never come back.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1_000;
@@ -52,16 +52,40 @@ impl GroupShard {
     pub fn join(&mut self, request: JoinRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let is_new_member = request.member_id.is_empty();
-        if !self.groups.contains_key(&request.group_id) {
+        if self.unserved.get(&request.group_id) == Some(&GroupType::Share) {
+            let error = ResponseError::InconsistentGroupProtocol;
+            effects.join(token, JoinReply::error(error, ""));
+            return effects;
+        }
+        let consumer_group = self.consumers.get(&request.group_id);
+        if consumer_group.is_some_and(|group| !group.is_empty()) {
+            let mut change = self.change(&request.group_id, now, &mut effects);
+            match change.classic_join(&request) {
+                Ok(reply) => change.append(Some((token, GroupReply::Join(reply)))),
+                Err(error) => change.refuse(token, GroupReply::Join(JoinReply::error(error, ""))),
+            }
+            return effects;
+        }
+        if consumer_group.is_some() || !self.groups.contains_key(&request.group_id) {
             if !is_new_member {
                 let error = ResponseError::UnknownMemberId;
                 effects.join(token, JoinReply::error(error, &request.member_id));
                 return effects;
             }
             let group = Group::new(request.group_id.clone(), now.wall_ms);
-            let record = group.metadata_record(|_| Bytes::new());
-            self.groups.insert(request.group_id.clone(), group);
-            effects.append(vec![record], AfterAppend::Nothing);
+            if consumer_group.is_some()
+                && !group.supports_protocols(&request.protocol_type, &request.protocols)
+            {
+                let error = ResponseError::InconsistentGroupProtocol;
+                effects.join(token, JoinReply::error(error, ""));
+                return effects;
+            }
+            let mut change = self.change(&request.group_id, now, &mut effects);
+            if change.group.stored.exists() {
+                change.delete_consumer_group();
+            }
+            change.create_classic_group(group);
+            change.append(None);
         }
         let group_id = request.group_id.clone();
         self.with_group(&group_id, now, &mut effects, |group, step| {

@@ -7,6 +7,7 @@ use kafka_protocol::ResponseError;
 use super::effects::{Effects, Step};
 use super::group::{Group, GroupState};
 use super::join::answer_removed;
+use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::MemberId;
@@ -33,6 +34,12 @@ impl GroupShard {
         now: Now,
     ) -> Result<(), ResponseError> {
         let mut effects = Effects::default();
+        if self.consumers.contains_key(group_id) {
+            let mut change = self.change(&group_id.into(), now, &mut effects);
+            let result = change.classic_heartbeat(member_id, instance_id, generation);
+            change.append(None);
+            return result;
+        }
         self.with_group(group_id, now, &mut effects, |group, step| {
             group.heartbeat(step, member_id, instance_id, generation)
         })
@@ -46,7 +53,26 @@ impl GroupShard {
         members: &[LeavingMember],
         now: Now,
     ) -> (Vec<Result<(), ResponseError>>, Effects) {
+        self.leave_and_reply(group_id, members, None, now)
+    }
+
+    /// As [`leave`](Self::leave). Results that are `Ok` hold once the answer under `token` says so.
+    pub fn leave_and_reply(
+        &mut self,
+        group_id: &str,
+        members: &[LeavingMember],
+        token: Option<ReplyToken>,
+        now: Now,
+    ) -> (Vec<Result<(), ResponseError>>, Effects) {
         let mut effects = Effects::default();
+        let reply = token.map(|token| (token, GroupReply::Written(Ok(()))));
+        if self.consumers.contains_key(group_id) {
+            let mut change = self.change(&group_id.into(), now, &mut effects);
+            let results = change.leave(members);
+            change.append(reply);
+            return (results, effects);
+        }
+        effects.replies_after_commit.extend(reply);
         let results = self.with_group(group_id, now, &mut effects, |group, step| {
             group.leave(step, members)
         });

@@ -2,12 +2,18 @@
 //!
 //! Nothing here waits, reads a clock or draws a random number. Every operation takes [`Now`], and what it wants done
 //! comes back in [`Effects`]: answers to requests that were parked under a [`ReplyToken`], and records to append. The
-//! caller appends them in that order and reports each result through [`GroupShard::on_appended`]; offsets and deletions
-//! become visible only then, by the same code that replays the log, so that the live state is always the replayed one.
+//! caller appends them in that order and reports each result through [`GroupShard::on_appended`].
+//!
+//! Groups change when their records are appended, so that the next request builds on them, and change back if the append
+//! is refused. Answers wait for the commit, and so do readers: offsets and descriptions show only what is committed, put
+//! there by the same code that replays the log.
 //!
 //! Every token given to an operation is answered exactly once: at once, later, or when the shard is unloaded.
 
 mod admin;
+mod change;
+mod cluster;
+mod consumer;
 mod effects;
 mod expiry;
 mod group;
@@ -28,8 +34,13 @@ mod transactions;
 #[cfg(test)]
 mod tests;
 
-pub use admin::{GroupDescription, MemberDescription};
-pub use effects::{AfterAppend, Append, Effects};
+pub use admin::{GroupDescription, ListedGroup, MemberDescription};
+pub use cluster::{Cluster, SharedCluster};
+pub use consumer::{
+    ConsumerGroupDescription, ConsumerGroupState, ConsumerHeartbeat, ConsumerMemberDescription,
+    DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch,
+};
+pub use effects::{Action, AfterAppend, Append, Effects};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;
 pub use member::{Member, MemberProtocol};

@@ -12,7 +12,7 @@ use super::pending::{InFlight, OffsetKey, keys, partitions_of};
 use super::replies::{CommitOutcome, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, GroupType};
 use crate::records::{GroupRecord, OffsetCommitValue};
 
 /// An OffsetCommit or TxnOffsetCommit request, for partitions that exist.
@@ -24,7 +24,7 @@ pub struct CommitRequest {
     pub member_id: Arc<str>,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<Arc<str>>,
-    /// The generation, negative for a consumer without group management.
+    /// The generation or member epoch, negative for a consumer without group management.
     pub generation: i32,
     /// How long the offsets are kept, if the client says so (versions 2 to 4).
     pub retention_ms: Option<i64>,
@@ -60,10 +60,12 @@ impl GroupShard {
         now: Now,
     ) -> (CommitOutcome, Effects) {
         let mut effects = Effects::default();
-        let validated = self.with_group(&request.group_id, now, &mut effects, |group, step| {
-            group.validate_commit(request)?;
-            group.touch_committing(step, request);
-            Ok(())
+        let validated = self.validate_for_other_types(request, false).or_else(|| {
+            self.with_group(&request.group_id, now, &mut effects, |group, step| {
+                group.validate_commit(request)?;
+                group.touch_committing(step, request);
+                Ok(())
+            })
         });
         if let Err(error) = validated.unwrap_or_else(|| request.validate_without_group()) {
             return effects.refuse(token, error);
@@ -71,6 +73,32 @@ impl GroupShard {
         let (outcome, records) = self.begin_commit(request, false, token, now);
         effects.apply(records, Some(token));
         (outcome, effects)
+    }
+
+    /// The verdict on a commit to a group that is not a classic one.
+    pub(super) fn validate_for_other_types(
+        &self,
+        request: &CommitRequest,
+        is_transactional: bool,
+    ) -> Option<Result<(), ResponseError>> {
+        if self.unserved.get(&request.group_id) == Some(&GroupType::Share) {
+            return Some(Err(ResponseError::GroupIdNotFound));
+        }
+        let group = self.consumers.get(&request.group_id)?;
+        Some(group.stored.validate_commit(request, is_transactional))
+    }
+
+    /// Whether the sender of an OffsetFetch may read: a member of a consumer group must have its committed epoch.
+    pub fn validate_offset_fetch(
+        &self,
+        group_id: &str,
+        member_id: Option<&str>,
+        member_epoch: i32,
+    ) -> Result<(), ResponseError> {
+        let group = self.committed.get(group_id);
+        group.map_or(Ok(()), |group| {
+            group.validate_fetch(member_id, member_epoch)
+        })
     }
 
     /// The result for each offset, and the records of those that are accepted, which are in flight from now on.
@@ -125,16 +153,21 @@ impl GroupShard {
         token: ReplyToken,
     ) -> (CommitOutcome, Effects) {
         let mut effects = Effects::default();
-        let Some(group) = self.groups.get(group_id) else {
-            return effects.refuse(token, ResponseError::GroupIdNotFound);
-        };
-        if group.state != GroupState::Empty && !group.uses_consumer_protocol() {
-            return effects.refuse(token, ResponseError::NonEmptyGroup);
-        }
+        let is_subscribed_to: &dyn Fn(&str) -> bool =
+            match (self.consumers.get(group_id), self.groups.get(group_id)) {
+                (Some(group), _) => &|topic| group.is_subscribed_to(topic),
+                (_, None) => return effects.refuse(token, ResponseError::GroupIdNotFound),
+                (_, Some(group))
+                    if group.state != GroupState::Empty && !group.uses_consumer_protocol() =>
+                {
+                    return effects.refuse(token, ResponseError::NonEmptyGroup);
+                }
+                (_, Some(group)) => &|topic| group.is_subscribed_to(topic),
+            };
         let mut records = Vec::new();
         let stored = partitions_of(self.stored_offsets(group_id));
         let delete = |(topic, partition): &(Arc<str>, i32)| {
-            if group.is_subscribed_to(topic) {
+            if is_subscribed_to(topic) {
                 return Err(ResponseError::GroupSubscribedToTopic);
             }
             if stored.contains(&(&**topic, *partition)) {
@@ -178,6 +211,11 @@ impl CommitRequest {
     /// Whether it names no generation, member or instance.
     pub(super) fn is_anonymous(&self) -> bool {
         self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none()
+    }
+
+    /// Whether the client knows STALE_MEMBER_EPOCH, which came with GROUP_ID_NOT_FOUND for an unknown group.
+    pub(super) fn knows_member_epochs(&self) -> bool {
+        self.unknown_group_error == ResponseError::GroupIdNotFound
     }
 
     /// Without a generation, the group comes to be when its first offset is on disk.

@@ -8,6 +8,28 @@ use super::replies::{JoinMember, JoinReply};
 use super::timers::{InitialDelay, JoinTimer, TimerKey};
 
 impl Group {
+    /// A stored group with members is loaded as Stable. One that a downgrade leaves with unassigned partitions is stored
+    /// without the time of its state, so that the next coordinator rebalances it too.
+    pub(super) fn mark_as_unbalanced(&mut self) {
+        self.state_timestamp_ms = None;
+    }
+
+    /// The group was loaded or put back: sessions begin again, and a rebalance that is owed begins.
+    pub(super) fn resume(&mut self, step: &mut Step<'_>) {
+        let member_ids: Vec<_> = self.members.keys().cloned().collect();
+        for member_id in member_ids {
+            self.touch(step, &member_id);
+        }
+        if self.state != GroupState::Stable {
+            return;
+        }
+        if self.members.len() > step.config.max_size {
+            self.prepare_rebalance(step, "group is larger than group.max.size");
+        } else if self.state_timestamp_ms.is_none() {
+            self.prepare_rebalance(step, "group was a consumer group");
+        }
+    }
+
     /// Begins a rebalance, or looks whether the one that runs can end.
     pub(super) fn rebalance_or_complete_join(&mut self, step: &mut Step<'_>, reason: &str) {
         if self.state == GroupState::PreparingRebalance {

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use super::consumer::ConsumerGroup;
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
 use super::pending::{put, remove};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::GroupId;
-use crate::records::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
+use crate::ids::{GroupId, GroupType};
+use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue};
 
 /// A record of the log as the loader finds it.
 #[derive(Clone, Debug)]
@@ -29,6 +30,13 @@ pub enum ReplayedRecord {
         producer_id: i64,
         /// Whether it was committed.
         committed: bool,
+    },
+    /// A share or a Streams group begins or ends.
+    UnservedGroup {
+        /// The group.
+        group: GroupId,
+        /// Its type; `None` if it was deleted.
+        group_type: Option<GroupType>,
     },
 }
 
@@ -59,6 +67,12 @@ impl GroupShard {
                 producer_id,
                 committed,
             } => self.apply_marker(producer_id, committed, now),
+            ReplayedRecord::UnservedGroup { group, group_type } => {
+                match group_type {
+                    Some(group_type) => self.unserved.insert(group, group_type),
+                    None => self.unserved.remove(&group),
+                };
+            }
         }
     }
 
@@ -90,22 +104,23 @@ impl GroupShard {
             .map(|group| group.id.clone())
             .collect();
         for group_id in with_members {
-            self.with_group(&group_id, now, &mut effects, |group, step| {
-                let member_ids: Vec<_> = group.members.keys().cloned().collect();
-                for member_id in member_ids {
-                    group.touch(step, &member_id);
-                }
-                if group.members.len() > step.config.max_size {
-                    group.prepare_rebalance(step, "group is larger than group.max.size");
-                }
-            });
+            self.with_group(&group_id, now, &mut effects, Group::resume);
+        }
+        for (group_id, stored) in &mut self.committed {
+            stored.adopt_orphans();
+            let group = Box::new(ConsumerGroup::new(stored.clone()));
+            self.consumers.insert(group_id.clone(), group);
+        }
+        for group_id in Vec::from_iter(self.consumers.keys().cloned()) {
+            let mut change = self.change(&group_id, now, &mut effects);
+            change.start_sessions();
+            change.append(None);
         }
         self.schedule_expiry(now);
         effects
     }
 
-    /// Applies records of one's own batch that is now committed. A group that got a member since its tombstone was
-    /// decided on stays: its next generation is written again.
+    /// Applies the offsets of one's own batch that is now committed.
     pub(super) fn apply_committed(
         &mut self,
         base_offset: i64,
@@ -113,12 +128,6 @@ impl GroupShard {
         now: Now,
     ) {
         for (offset, record) in (base_offset..).zip(records) {
-            if let GroupRecord::GroupMetadata { group, value: None } = &record
-                && let Some(group) = self.groups.get(&**group)
-                && group.state != GroupState::Empty
-            {
-                continue;
-            }
             self.apply(offset, record, now);
         }
     }
@@ -148,10 +157,32 @@ impl GroupShard {
             GroupRecord::GroupMetadata {
                 group,
                 value: Some(value),
-            } => self.apply_group(&group, value),
-            GroupRecord::GroupMetadata { group, value: None } => {
-                self.apply_group_tombstone(&group, now);
+            } => {
+                // An id has one group. A release that passed over consumer groups left no tombstones of them.
+                self.committed.remove(&*group);
+                self.apply_group(&group, value);
             }
+            GroupRecord::GroupMetadata { group, value: None } => {
+                self.take_classic_group(&group);
+            }
+            GroupRecord::Consumer { group, record } => {
+                if !record.is_tombstone() && !self.committed.contains_key(&group) {
+                    self.take_classic_group(&group);
+                }
+                self.apply_consumer_record(&group, record);
+            }
+        }
+    }
+
+    /// Applies a record to the committed copy of a consumer group.
+    pub(super) fn apply_consumer_record(&mut self, group_id: &GroupId, record: ConsumerRecord) {
+        if record == ConsumerRecord::Group(None) {
+            self.drop_if_vacant(group_id);
+        }
+        let stored = self.committed.entry(group_id.clone()).or_default();
+        stored.apply(record);
+        if !stored.exists() {
+            self.committed.remove(group_id);
         }
     }
 
@@ -162,7 +193,7 @@ impl GroupShard {
         entry.or_insert_with_key(|group_id| Group::new(group_id.clone(), now.wall_ms))
     }
 
-    fn apply_offset_tombstone(&mut self, group_id: &str, topic: &str, partition: i32) {
+    pub(super) fn apply_offset_tombstone(&mut self, group_id: &str, topic: &str, partition: i32) {
         if let Some(group) = self.groups.get_mut(group_id) {
             remove(&mut group.offsets, topic, partition);
         }
@@ -213,22 +244,6 @@ impl GroupShard {
             group.leader = known_leader;
         }
         self.groups.insert(group.id.clone(), group);
-    }
-
-    /// The group goes. Offsets that are still there make it a simple group.
-    fn apply_group_tombstone(&mut self, group_id: &str, now: Now) {
-        let Some(mut group) = self.groups.remove(group_id) else {
-            return;
-        };
-        let pending: Vec<_> = group.pending_joins.keys().cloned().collect();
-        for member_id in pending {
-            group.remove_pending(&mut self.timers, &member_id);
-        }
-        if !group.offsets.is_empty() {
-            let mut simple = Group::new(group.id.clone(), now.wall_ms);
-            simple.offsets = group.offsets;
-            self.groups.insert(simple.id.clone(), simple);
-        }
     }
 }
 

@@ -6,6 +6,7 @@ use bytes::Bytes;
 pub use highwater_coordinator::ReplyToken;
 use kafka_protocol::ResponseError;
 
+use super::consumer::{HeartbeatReply, Refusal};
 use crate::ids::MemberId;
 
 /// An answer to a parked request.
@@ -17,6 +18,20 @@ pub enum GroupReply {
     Sync(SyncReply),
     /// To a request that waits for its records to be committed.
     Written(Result<(), ResponseError>),
+    /// To a ConsumerGroupHeartbeat.
+    Heartbeat(Result<HeartbeatReply, Refusal>),
+}
+
+impl GroupReply {
+    /// What is sent in its place when the records that it rests on were refused.
+    pub(super) fn failed(self, error: ResponseError) -> Self {
+        match self {
+            GroupReply::Join(_) => GroupReply::Join(JoinReply::error(error, "")),
+            GroupReply::Sync(_) => GroupReply::Sync(SyncReply::error(error)),
+            GroupReply::Written(_) => GroupReply::Written(Err(error)),
+            GroupReply::Heartbeat(_) => GroupReply::Heartbeat(Err(error.into())),
+        }
+    }
 }
 
 /// The results of an OffsetCommit request, if it was not refused as a whole.

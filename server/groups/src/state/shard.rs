@@ -1,24 +1,38 @@
 //! [`GroupShard`]: routes timers and results of appends to the groups.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 
+use super::cluster::SharedCluster;
+use super::consumer::{ConsumerGroup, Sessions, StoredGroup, TopicHashes};
 use super::effects::{AfterAppend, Effects, Step};
 use super::group::Group;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
 use super::timers::{Now, TimerKey, TimerQueue};
-use crate::ids::GroupId;
+use crate::ids::{GroupId, GroupType};
 use crate::records::GroupRecord;
 
 /// All groups of one `__consumer_offsets` partition. See [`state`](super).
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: Arc<GroupConfig>,
+    pub(super) cluster: SharedCluster,
+    /// Classic groups; and as simple ones, the offsets of all other groups.
     pub(super) groups: HashMap<GroupId, Group>,
+    /// Classic groups whose tombstone is not committed yet, oldest first: readers still see them.
+    pub(super) outgoing: HashMap<GroupId, VecDeque<Group>>,
+    /// Consumer groups with all that was appended.
+    pub(super) consumers: HashMap<GroupId, Box<ConsumerGroup>>,
+    /// Consumer groups as far as they are committed.
+    pub(super) committed: HashMap<GroupId, StoredGroup>,
+    /// Share and Streams groups. Apache Kafka could not load a consumer group of the same id.
+    pub(super) unserved: HashMap<GroupId, GroupType>,
+    pub(super) sessions: Sessions,
+    pub(super) topic_hashes: TopicHashes,
     pub(super) timers: TimerQueue,
     pub(super) pending: PendingOffsets,
 }
@@ -26,20 +40,32 @@ pub struct GroupShard {
 impl GroupShard {
     /// A shard without groups, to be filled by [`GroupShard::replay`].
     pub fn new(config: Arc<GroupConfig>) -> Self {
+        Self::in_cluster(config, SharedCluster::default())
+    }
+
+    /// As [`new`](Self::new), with the topics and settings that consumer groups need.
+    pub fn in_cluster(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
         GroupShard {
             config,
+            cluster,
             groups: HashMap::new(),
+            outgoing: HashMap::new(),
+            consumers: HashMap::new(),
+            committed: HashMap::new(),
+            unserved: HashMap::new(),
+            sessions: Sessions::default(),
+            topic_hashes: TopicHashes::default(),
             timers: TimerQueue::default(),
             pending: PendingOffsets::default(),
         }
     }
 
-    /// The groups, in no order.
+    /// The classic groups, in no order. The offsets of a consumer group are a simple group among them.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.values()
     }
 
-    /// One group.
+    /// One of [`groups`](Self::groups).
     pub fn group(&self, group_id: &str) -> Option<&Group> {
         self.groups.get(group_id)
     }
@@ -70,6 +96,7 @@ impl GroupShard {
     /// Runs every timer that is due.
     pub fn on_time(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
+        let mut members = BTreeMap::<_, Vec<_>>::new();
         while let Some(key) = self.timers.pop_due(now.monotonic_ms) {
             match key {
                 TimerKey::Heartbeat { group, member } => {
@@ -84,8 +111,12 @@ impl GroupShard {
                     self.with_group(&group, now, &mut effects, Group::on_sync_timer);
                 }
                 TimerKey::ExpireOffsets => self.expire_offsets(now, &mut effects),
+                TimerKey::ConsumerMember { group, member } => {
+                    members.entry(group).or_default().push(member);
+                }
             }
         }
+        self.on_member_timers(members, now, &mut effects);
         effects
     }
 
@@ -114,10 +145,23 @@ impl GroupShard {
             }
             AfterAppend::StaticRejoin(rejoin) => {
                 let group = rejoin.group.clone();
-                let found = self.with_group(&group, now, &mut effects, |group, step| {
+                self.with_group(&group, now, &mut effects, |group, step| {
                     group.on_static_rejoin_appended(step, &rejoin, result);
                 });
-                debug_assert!(found.is_some(), "a group with members is never removed");
+            }
+            AfterAppend::Changes { changes, reply } => {
+                for changed in changes {
+                    match result {
+                        Ok(_) => self.on_change_committed(changed, &mut effects),
+                        Err(error) => self.undo(changed, error, now, &mut effects),
+                    }
+                }
+                effects
+                    .replies
+                    .extend(reply.map(|(token, reply)| match result {
+                        Ok(_) => (token, reply),
+                        Err(error) => (token, reply.failed(error)),
+                    }));
             }
             AfterAppend::Apply { token, records } => {
                 if let Some(token) = token {

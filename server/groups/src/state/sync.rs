@@ -9,7 +9,7 @@ use kafka_protocol::ResponseError;
 use super::effects::{AfterAppend, Effects, Step};
 use super::group::{Group, GroupState};
 use super::join::answer_removed;
-use super::replies::{ReplyToken, SyncReply};
+use super::replies::{GroupReply, ReplyToken, SyncReply};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::{GroupId, MemberId};
@@ -39,6 +39,14 @@ impl GroupShard {
     pub fn sync(&mut self, request: SyncRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
+        if self.consumers.contains_key(&group_id) {
+            let mut change = self.change(&group_id, now, &mut effects);
+            match change.classic_sync(&request) {
+                Ok(reply) => change.append(Some((token, GroupReply::Sync(reply)))),
+                Err(error) => change.refuse(token, GroupReply::Sync(SyncReply::error(error))),
+            }
+            return effects;
+        }
         let found = self.with_group(&group_id, now, &mut effects, |group, step| {
             if let Err(error) = group.validate_sync(&request) {
                 step.effects.sync(token, SyncReply::error(error));
@@ -143,7 +151,12 @@ impl Group {
         mut assignments: BTreeMap<MemberId, Bytes>,
         result: Result<i64, ResponseError>,
     ) {
-        if self.state != GroupState::CompletingRebalance || self.generation != generation {
+        // A group that was deleted and made again counts the same generations, with other members.
+        let is_same_group = assignments.keys().any(|id| self.members.contains_key(id));
+        if self.state != GroupState::CompletingRebalance
+            || self.generation != generation
+            || !is_same_group
+        {
             return;
         }
         if let Err(error) = result {

@@ -44,6 +44,13 @@ pub enum TimerKey {
     },
     /// Offsets are checked for expiry.
     ExpireOffsets,
+    /// A member of a consumer group may have missed a deadline.
+    ConsumerMember {
+        /// The group.
+        group: GroupId,
+        /// The member.
+        member: MemberId,
+    },
 }
 
 /// Deadlines on the monotonic clock. Who sets one knows where it is, so that it can be taken out again: nothing

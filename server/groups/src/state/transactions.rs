@@ -22,13 +22,14 @@ impl GroupShard {
         now: Now,
     ) -> (CommitOutcome, Effects) {
         let mut effects = Effects::default();
-        let validated = match self.groups.get(&request.group_id) {
+        let as_classic = || match self.groups.get(&request.group_id) {
             // Producers before KIP-447 name no member; only their epoch fences them.
             Some(_) if request.is_anonymous() => Ok(()),
             Some(group) => group.validate_generation(request),
             None => request.validate_without_group(),
         };
-        if let Err(error) = validated {
+        let validated = self.validate_for_other_types(request, true);
+        if let Err(error) = validated.unwrap_or_else(as_classic) {
             return effects.refuse(token, error);
         }
         let (outcome, records) = self.begin_commit(request, true, token, now);

@@ -9,7 +9,7 @@ use kafka_protocol::messages::describe_groups_response::{DescribedGroup, Describ
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::coordinator_answer::{code, text, text_option};
+use crate::api::coordinator_answer::{code, error_message, text, text_option};
 
 /// From this version on the operations that the client may do are reported on request (KIP-430).
 const AUTHORIZED_OPERATIONS: i16 = 3;
@@ -19,7 +19,7 @@ const UNKNOWN_GROUP: i16 = 6;
 const DEAD: &str = "Dead";
 /// All that can be done with a group, as a bit field of Kafka's codes: read (3), delete (6), describe (8), describe its
 /// configurations (10), alter them (11).
-const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(super) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Describes groups one by one.
 pub(super) fn handle(
@@ -29,10 +29,10 @@ pub(super) fn handle(
 ) -> Reply {
     let reports_operations =
         request.include_authorized_operations && ctx.api_version >= AUTHORIZED_OPERATIONS;
-    let groups = request.groups.into_iter().map(|group_id| {
+    let described = request.groups.into_iter().map(|group_id| {
         let mut described = match groups.describe(&group_id) {
             Ok(Some(group)) => describe(group),
-            Ok(None) => unknown(ctx, &group_id),
+            Ok(None) => unknown(groups, ctx, &group_id),
             Err(error) => DescribedGroup::default().with_error_code(code(ctx, Some(error))),
         };
         if reports_operations && described.error_code == 0 {
@@ -40,19 +40,22 @@ pub(super) fn handle(
         }
         described.with_group_id(group_id)
     });
-    let response = DescribeGroupsResponse::default().with_groups(groups.collect());
+    let response = DescribeGroupsResponse::default().with_groups(described.collect());
     ctx.encode(&response).into()
 }
 
-fn unknown(ctx: &RequestContext, group_id: &GroupId) -> DescribedGroup {
+fn unknown(groups: &GroupCoordinator, ctx: &RequestContext, group_id: &GroupId) -> DescribedGroup {
     let described = DescribedGroup::default().with_group_state(StrBytes::from_static_str(DEAD));
     if ctx.api_version < UNKNOWN_GROUP {
         return described;
     }
-    let message = format!("Group {} not found.", group_id.as_str());
+    let message = match groups.group_type(group_id) {
+        Ok(Some(_)) => format!("Group {} is not a classic group.", group_id.as_str()),
+        Ok(None) | Err(_) => format!("Group {} not found.", group_id.as_str()),
+    };
     described
         .with_error_code(code(ctx, Some(ResponseError::GroupIdNotFound)))
-        .with_error_message(Some(StrBytes::from_string(message)))
+        .with_error_message(Some(error_message(message)))
 }
 
 fn describe(group: GroupDescription) -> DescribedGroup {

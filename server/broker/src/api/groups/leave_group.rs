@@ -1,15 +1,15 @@
 //! LeaveGroup (key 13): members go, one by itself or several at an administrator's request.
 
 use highwater_groups::GroupCoordinator;
-use highwater_groups::state::LeavingMember;
+use highwater_groups::state::{CommitOutcome, LeavingMember};
 use highwater_network::RequestContext;
-use highwater_wire::Reply;
+use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
-use crate::api::coordinator_answer::{code, owned, owned_option};
+use crate::api::coordinator_answer::{code, owned, owned_option, reply};
 
 /// From this version on a request names any number of members (KIP-345).
 const BATCH: i16 = 3;
@@ -26,7 +26,15 @@ pub(super) fn handle(
         vec![MemberIdentity::default().with_member_id(request.member_id)]
     };
     let leaving: Vec<_> = members.iter().map(leaving_member).collect();
-    let left = groups.leave(&request.group_id, &leaving);
+    let left = groups.leave_and_wait(&request.group_id, &leaving);
+    reply(ctx, left, |ctx, left| respond(ctx, members, left))
+}
+
+fn respond(
+    ctx: &RequestContext,
+    members: Vec<MemberIdentity>,
+    left: CommitOutcome,
+) -> ResponseBody {
     let response = match left {
         Err(error) => LeaveGroupResponse::default().with_error_code(code(ctx, Some(error))),
         Ok(results) if ctx.api_version >= BATCH => {
@@ -39,7 +47,7 @@ pub(super) fn handle(
             LeaveGroupResponse::default().with_error_code(code(ctx, error))
         }
     };
-    ctx.encode(&response).into()
+    ctx.encode(&response)
 }
 
 fn leaving_member(member: &MemberIdentity) -> LeavingMember {

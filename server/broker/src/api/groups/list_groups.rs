@@ -13,8 +13,6 @@ use crate::api::coordinator_answer::{code, text};
 const STATES: i16 = 4;
 /// From this version on a group's type is reported (KIP-848).
 const TYPES: i16 = 5;
-/// The type of every group here.
-const CLASSIC: &str = "classic";
 
 /// Lists groups, by state and type if the request says so. Upper and lower case do not matter.
 pub(super) fn handle(
@@ -26,7 +24,7 @@ pub(super) fn handle(
         filter.is_empty()
             || filter
                 .iter()
-                .any(|wanted| wanted.eq_ignore_ascii_case(value))
+                .any(|wanted| wanted.trim().eq_ignore_ascii_case(value))
     };
     let response = match groups.list() {
         Err(error) => ListGroupsResponse::default().with_error_code(code(ctx, Some(error))),
@@ -34,7 +32,7 @@ pub(super) fn handle(
             let groups = groups
                 .into_iter()
                 .filter(|group| passes(&request.states_filter, group.state))
-                .filter(|_| passes(&request.types_filter, CLASSIC))
+                .filter(|group| passes(&request.types_filter, group.group_type.as_str()))
                 .map(|group| listed(ctx, &group));
             ListGroupsResponse::default().with_groups(groups.collect())
         }
@@ -50,7 +48,7 @@ fn listed(ctx: &RequestContext, group: &runtime::ListedGroup) -> ListedGroup {
         listed.group_state = StrBytes::from_static_str(group.state);
     }
     if ctx.api_version >= TYPES {
-        listed.group_type = StrBytes::from_static_str(CLASSIC);
+        listed.group_type = StrBytes::from_static_str(group.group_type.as_str());
     }
     listed
 }

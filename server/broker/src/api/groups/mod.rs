@@ -1,6 +1,8 @@
 //! Consumer groups and their offsets.
 
 mod commit_results;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod delete_groups;
 mod describe_groups;
 mod find_coordinator;
@@ -34,5 +36,7 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         async TxnOffsetCommit(TxnOffsetCommit) => txn_offset_commit::handle;
         sync DeleteGroups(DeleteGroupsRequest) => delete_groups::handle;
         sync OffsetDelete(OffsetDeleteRequest) => offset_delete::handle;
+        sync ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) => consumer_group_heartbeat::handle;
+        sync ConsumerGroupDescribe(ConsumerGroupDescribeRequest) => consumer_group_describe::handle;
     }
 };

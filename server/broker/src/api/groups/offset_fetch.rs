@@ -16,7 +16,7 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
-use kafka_protocol::messages::{GroupId, OffsetFetchResponse, TopicName};
+use kafka_protocol::messages::{OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, text};
@@ -64,12 +64,8 @@ pub(super) fn handle(
 ) -> Reply {
     let image = part.controller.image();
     if ctx.api_version >= BATCH {
-        let groups = request.groups.into_iter().map(|group| {
-            let OffsetFetchRequestGroup {
-                group_id, topics, ..
-            } = group;
-            fetch(part, ctx, &image, group_id, topics, request.require_stable)
-        });
+        let groups = request.groups.into_iter();
+        let groups = groups.map(|group| fetch(part, ctx, &image, group, request.require_stable));
         let response = OffsetFetchResponse::default().with_groups(groups.collect());
         return ctx.encode(&response).into();
     }
@@ -85,14 +81,10 @@ pub(super) fn handle(
         topics.collect::<Vec<_>>()
     });
     let asked = topics.clone().unwrap_or_default();
-    let group = fetch(
-        part,
-        ctx,
-        &image,
-        request.group_id,
-        topics,
-        request.require_stable,
-    );
+    let group = OffsetFetchRequestGroup::default()
+        .with_group_id(request.group_id)
+        .with_topics(topics);
+    let group = fetch(part, ctx, &image, group, request.require_stable);
     ctx.encode(&single_group(ctx, group, &asked)).into()
 }
 
@@ -142,11 +134,10 @@ fn fetch(
     part: &GroupsPart,
     ctx: &RequestContext,
     image: &ClusterImage,
-    group_id: GroupId,
-    topics: Option<Vec<OffsetFetchRequestTopics>>,
+    group: OffsetFetchRequestGroup,
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
-    let look = |offsets: Offsets<'_>| match topics {
+    let look = |offsets: Offsets<'_>| match group.topics {
         Some(topics) if ctx.api_version >= TOPIC_IDS => {
             partitions_by_id(ctx, image, offsets, topics)
         }
@@ -160,15 +151,19 @@ fn fetch(
             .collect(),
         None => all_partitions(ctx, image, offsets),
     };
-    let looked_up = part
-        .groups
-        .with_offsets_and_unstable(&group_id, |committed, unstable| {
+    let (group_id, member_id) = (group.group_id, group.member_id.as_deref());
+    let looked_up = part.groups.fetch_offsets(
+        &group_id,
+        member_id,
+        group.member_epoch,
+        |committed, unstable| {
             let unstable = require_stable.then_some(unstable);
             look(Offsets {
                 committed,
                 unstable,
             })
-        });
+        },
+    );
     let response = OffsetFetchResponseGroup::default().with_group_id(group_id);
     match looked_up {
         Ok(topics) => response.with_topics(topics),

@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::*;
 use crate::records::GroupRecord;
 
+mod consumer;
 mod expiry;
 mod join;
 mod model;
@@ -77,6 +78,7 @@ fn read_back(record: &GroupRecord) -> GroupRecord {
 
 struct Harness {
     config: Arc<GroupConfig>,
+    cluster: SharedCluster,
     shard: GroupShard,
     now: Now,
     log: Vec<ReplayedRecord>,
@@ -88,13 +90,18 @@ struct Harness {
     /// Appends are not committed until [`Harness::commit`].
     holds_commits: bool,
     uncommitted: VecDeque<(i64, AfterAppend)>,
+    /// Sent when all appends are committed.
+    after_commit: Vec<(ReplyToken, GroupReply)>,
+    searches: Vec<RegexSearch>,
 }
 
 impl Harness {
     fn new(config: GroupConfig) -> Self {
         let config = Arc::new(config);
+        let cluster = SharedCluster::default();
         let mut harness = Harness {
-            shard: GroupShard::new(config.clone()),
+            shard: GroupShard::in_cluster(config.clone(), cluster.clone()),
+            cluster,
             config,
             now: Now {
                 wall_ms: 1_000_000,
@@ -107,6 +114,8 @@ impl Harness {
             append_error: None,
             holds_commits: false,
             uncommitted: VecDeque::new(),
+            after_commit: Vec::new(),
+            searches: Vec::new(),
         };
         let effects = harness.shard.on_loaded(harness.now);
         harness.run_effects(effects);
@@ -130,12 +139,12 @@ impl Harness {
     fn run_effects(&mut self, effects: Effects) {
         let mut to_do = VecDeque::from([effects]);
         while let Some(effects) = to_do.pop_front() {
-            for (token, reply) in effects.replies {
-                assert!(
-                    self.outstanding.remove(&token),
-                    "token {token} is answered twice"
-                );
-                self.replies.insert(token, reply);
+            self.reply(effects.replies);
+            self.after_commit.extend(effects.replies_after_commit);
+            for action in effects.actions {
+                if let Action::Search(search) = action {
+                    self.searches.push(search);
+                }
             }
             for append in effects.appends {
                 let result = match self.append_error.take() {
@@ -161,6 +170,20 @@ impl Harness {
                     }
                 }
             }
+        }
+        if self.uncommitted.is_empty() {
+            let replies = std::mem::take(&mut self.after_commit);
+            self.reply(replies);
+        }
+    }
+
+    fn reply(&mut self, replies: Vec<(ReplyToken, GroupReply)>) {
+        for (token, reply) in replies {
+            assert!(
+                self.outstanding.remove(&token),
+                "token {token} is answered twice"
+            );
+            self.replies.insert(token, reply);
         }
     }
 
@@ -196,9 +219,10 @@ impl Harness {
     fn restart(&mut self) {
         let replayed = self.replayed();
         let old = std::mem::replace(&mut self.shard, replayed);
-        for (token, reply) in old.unload().replies {
-            assert!(self.outstanding.remove(&token));
-            self.replies.insert(token, reply);
+        self.reply(old.unload().replies);
+        self.searches.clear();
+        for (token, _) in self.after_commit.drain(..) {
+            self.outstanding.remove(&token);
         }
         let effects = self.shard.on_loaded(self.now);
         self.run_effects(effects);
@@ -211,6 +235,10 @@ impl Harness {
             if let AfterAppend::Apply {
                 token: Some(token), ..
             }
+            | AfterAppend::Changes {
+                reply: Some((token, _)),
+                ..
+            }
             | AfterAppend::Transactional { token, .. } = then
             {
                 self.outstanding.remove(&token);
@@ -220,7 +248,7 @@ impl Harness {
     }
 
     fn replayed(&self) -> GroupShard {
-        let mut shard = GroupShard::new(self.config.clone());
+        let mut shard = GroupShard::in_cluster(self.config.clone(), self.cluster.clone());
         for (offset, record) in (0..).zip(&self.log) {
             shard.replay(offset, record.clone(), self.now);
         }

@@ -15,6 +15,7 @@ fn expected(log: &[ReplayedRecord]) -> (BTreeMap<Key, i64>, BTreeSet<Key>) {
                 producer_id,
                 record,
             } => (record, next_marker.get(producer_id).copied()),
+            ReplayedRecord::UnservedGroup { .. } => continue,
             ReplayedRecord::EndTransaction {
                 producer_id,
                 committed,

@@ -1,0 +1,93 @@
+//! ConsumerGroupDescribe (key 69): the epochs of consumer groups, and what their members own and shall own.
+
+use highwater_groups::GroupCoordinator;
+use highwater_groups::state::{
+    ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions,
+};
+use highwater_network::RequestContext;
+use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::consumer_group_describe_response::{
+    Assignment, DescribedGroup, Member, TopicPartitions,
+};
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName,
+};
+use kafka_protocol::protocol::StrBytes;
+
+use super::describe_groups::ALL_OPERATIONS;
+use crate::api::coordinator_answer::{code, error_message, text, text_option};
+
+/// From this version on a member's protocol is reported (KIP-1099).
+const MEMBER_TYPE: i16 = 1;
+const CLASSIC_MEMBER: i8 = 0;
+const CONSUMER_MEMBER: i8 = 1;
+
+/// Describes groups one by one. For a classic group the answer is GROUP_ID_NOT_FOUND, and clients ask DescribeGroups.
+pub(super) fn handle(
+    groups: &GroupCoordinator,
+    ctx: &RequestContext,
+    request: ConsumerGroupDescribeRequest,
+) -> Reply {
+    let is_served = groups.serves_consumer_protocol();
+    let described = request.group_ids.into_iter().map(|group_id| {
+        let found = if is_served {
+            groups.describe_consumer_group(&group_id)
+        } else {
+            Err(ResponseError::UnsupportedVersion.into())
+        };
+        let described = match found {
+            Ok(group) if request.include_authorized_operations => {
+                describe(ctx, group).with_authorized_operations(ALL_OPERATIONS)
+            }
+            Ok(group) => describe(ctx, group),
+            Err(refusal) => DescribedGroup::default()
+                .with_error_code(code(ctx, Some(refusal.error)))
+                .with_error_message(refusal.message.map(error_message)),
+        };
+        described.with_group_id(group_id)
+    });
+    let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());
+    ctx.encode(&response).into()
+}
+
+fn describe(ctx: &RequestContext, group: ConsumerGroupDescription) -> DescribedGroup {
+    let members = group.members.into_iter().map(|each| member(ctx, each));
+    DescribedGroup::default()
+        .with_group_state(StrBytes::from_static_str(group.state.as_str()))
+        .with_group_epoch(group.epoch)
+        .with_assignment_epoch(group.assignment_epoch)
+        .with_assignor_name(StrBytes::from_static_str(group.assignor))
+        .with_members(members.collect())
+}
+
+fn member(ctx: &RequestContext, member: ConsumerMemberDescription) -> Member {
+    let subscription = &member.subscription;
+    let topics = subscription.topics.iter();
+    let described = Member::default()
+        .with_member_id(text(&member.member_id))
+        .with_instance_id(text_option(subscription.instance_id.as_ref()))
+        .with_rack_id(text_option(subscription.rack_id.as_ref()))
+        .with_member_epoch(member.epoch)
+        .with_client_id(text(&subscription.client_id))
+        .with_client_host(text(&subscription.client_host))
+        .with_subscribed_topic_names(topics.map(|name| TopicName(text(name))).collect())
+        .with_subscribed_topic_regex(Some(text(&subscription.regex)))
+        .with_assignment(assignment(member.assignment))
+        .with_target_assignment(assignment(member.target));
+    match subscription.classic {
+        _ if ctx.api_version < MEMBER_TYPE => described,
+        Some(_) => described.with_member_type(CLASSIC_MEMBER),
+        None => described.with_member_type(CONSUMER_MEMBER),
+    }
+}
+
+fn assignment(topics: Vec<DescribedPartitions>) -> Assignment {
+    let topics = topics.into_iter().map(|topic| {
+        TopicPartitions::default()
+            .with_topic_id(topic.topic_id)
+            .with_topic_name(TopicName(text(&topic.topic)))
+            .with_partitions(topic.partitions)
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}

@@ -1,0 +1,93 @@
+//! ConsumerGroupHeartbeat (key 68): all that a member of a consumer group says and is told (KIP-848).
+
+use std::sync::Arc;
+
+use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal};
+use highwater_groups::{GroupCoordinator, MemberId};
+use highwater_host::random;
+use highwater_network::RequestContext;
+use highwater_storage::TopicId;
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+
+use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
+
+/// From this version on the client makes its member id (KIP-1082).
+const CLIENT_MEMBER_ID: i16 = 1;
+
+/// The reply is parked until the records that it rests on are committed.
+pub(super) fn handle(
+    groups: &GroupCoordinator,
+    ctx: &RequestContext,
+    request: ConsumerGroupHeartbeatRequest,
+) -> Reply {
+    if !groups.serves_consumer_protocol() {
+        return respond(ctx, Err(ResponseError::UnsupportedVersion.into())).into();
+    }
+    let answer = groups.consumer_heartbeat(heartbeat(ctx, request));
+    reply(ctx, answer, respond)
+}
+
+fn heartbeat(ctx: &RequestContext, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+    let topics = request.subscribed_topic_names.as_ref();
+    let owned_partitions = request.topic_partitions.as_ref().map(|topics| {
+        let each = topics.iter().flat_map(|topic| {
+            let indexes = topic.partitions.iter();
+            indexes.map(|index| (topic.topic_id, *index))
+        });
+        each.collect()
+    });
+    ConsumerHeartbeat {
+        group_id: owned(&request.group_id),
+        member_id: member_id(ctx, &request),
+        may_omit_member_id: ctx.api_version < CLIENT_MEMBER_ID,
+        epoch: request.member_epoch,
+        instance_id: owned_option(request.instance_id.as_ref()),
+        rack_id: owned_option(request.rack_id.as_ref()),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != -1),
+        topics: topics.map(|names| Arc::new(names.iter().map(|name| owned(name)).collect())),
+        regex: owned_option(request.subscribed_topic_regex.as_ref()),
+        regex_error: None,
+        assignor: owned_option(request.server_assignor.as_ref()),
+        owned: owned_partitions,
+        owns_topics: request
+            .topic_partitions
+            .is_some_and(|topics| !topics.is_empty()),
+        client_id: owned(ctx.client_id.as_deref().unwrap_or_default()),
+        client_host: ctx.client_host().into(),
+    }
+}
+
+/// In version 0 a member may join without an id, and gets one in Kafka's spelling of a UUID.
+fn member_id(ctx: &RequestContext, request: &ConsumerGroupHeartbeatRequest) -> MemberId {
+    let may_be_made = ctx.api_version < CLIENT_MEMBER_ID && request.member_epoch == 0;
+    if may_be_made && request.member_id.is_empty() {
+        return TopicId(random::uuid()).to_string().into();
+    }
+    owned(&request.member_id)
+}
+
+fn respond(ctx: &RequestContext, answer: Result<HeartbeatReply, Refusal>) -> ResponseBody {
+    let response = ConsumerGroupHeartbeatResponse::default();
+    ctx.encode(&match answer {
+        Ok(reply) => response
+            .with_member_id(Some(text(&reply.member_id)))
+            .with_member_epoch(reply.epoch)
+            .with_heartbeat_interval_ms(reply.heartbeat_interval_ms)
+            .with_assignment(reply.assignment.map(assignment)),
+        Err(refusal) => response
+            .with_error_code(code(ctx, Some(refusal.error)))
+            .with_error_message(refusal.message.map(error_message)),
+    })
+}
+
+fn assignment(topics: Vec<(uuid::Uuid, Vec<i32>)>) -> Assignment {
+    let topics = topics.into_iter().map(|(topic_id, partitions)| {
+        TopicPartitions::default()
+            .with_topic_id(topic_id)
+            .with_partitions(partitions)
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}

@@ -1,0 +1,54 @@
+//! The groups that this broker coordinates.
+
+use std::fmt;
+
+use highwater_groups::GroupType;
+
+use super::families::{Families, number};
+use crate::node::Broker;
+
+const PREFIX: &str = "kafka_server_group_coordinator_metrics";
+
+pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    // None are counted while a partition is being loaded.
+    let groups = broker.groups.list().unwrap_or_default();
+    let of_type = |wanted| {
+        groups
+            .iter()
+            .filter(move |group| group.group_type == wanted)
+    };
+    families.gauge(
+        "kafka_coordinator_group_groupmetadatamanager_numgroups",
+        "Groups that this broker coordinates.",
+        number(groups.len()),
+    )?;
+    families.gauges(
+        &format!("{PREFIX}_group_count"),
+        "Groups that this broker coordinates, by protocol.",
+        [GroupType::Classic, GroupType::Consumer]
+            .map(|each| ([("protocol", each.as_str())], number(of_type(each).count()))),
+    )?;
+    families.gauges(
+        &format!("{PREFIX}_consumer_group_count"),
+        "Groups of the consumer protocol, by state.",
+        ["empty", "assigning", "reconciling", "stable"].map(|state| {
+            let in_state = of_type(GroupType::Consumer)
+                .filter(|group| group.state.eq_ignore_ascii_case(state));
+            ([("state", state)], number(in_state.count()))
+        }),
+    )?;
+    families.counter(
+        &format!("{PREFIX}_consumer_group_rebalance_count"),
+        "New epochs of groups of the consumer protocol.",
+        broker.groups.consumer_group_rebalances(),
+    )?;
+    let times = broker.groups.load_times();
+    for (name, time) in [("max", times.max), ("avg", times.average)] {
+        families.real_gauge(
+            &format!("{PREFIX}_partition_load_time_{name}"),
+            "Milliseconds for loading a partition of __consumer_offsets.",
+            time.as_secs_f64() * 1_000.0,
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,53 @@
+//! What shards want done outside their lock.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use highwater_coordinator::Shard;
+use highwater_host::task;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+
+use crate::state::{Action, GroupShard, RegexSearch};
+
+/// Searches by regular expression that run at a time, however many groups ask.
+const SEARCH_THREADS: usize = 2;
+
+pub(super) struct Actions {
+    tasks: Handle,
+    searching: Semaphore,
+    pub(super) rebalances: AtomicU64,
+}
+
+impl Actions {
+    pub(super) fn new() -> Self {
+        Actions {
+            tasks: Handle::current(),
+            searching: Semaphore::new(SEARCH_THREADS),
+            rebalances: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<GroupShard>>, action: Action) {
+        match action {
+            Action::Search(search) => {
+                self.tasks.spawn(self.clone().search(shard.clone(), search));
+            }
+            Action::CountRebalance => {
+                self.rebalances.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+    }
+
+    async fn search(self: Arc<Self>, shard: Arc<Shard<GroupShard>>, search: RegexSearch) {
+        let _turn = self.searching.acquire().await;
+        match task::spawn_blocking(move || search.run()).await {
+            Ok(matches) => {
+                // The next coordinator of a shard that has ended searches for itself.
+                let _ = shard.run(|groups, now| ((), groups.on_regexes_matched(matches, now)));
+            }
+            Err(error) if error.is_cancelled() => {}
+            Err(error) => tracing::error!(%error, "the search for a group's topics failed"),
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! Changes of a group that apply when their records are appended, and are undone if the append is refused.
+//!
+//! These are all changes of a consumer group, and the end and the replacement of a classic group. A refusal comes before
+//! any other operation runs, so only the last change of a group is ever undone. An append whose fate is unknown ends
+//! the shard.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use kafka_protocol::ResponseError;
+
+use super::cluster::Cluster;
+use super::consumer::ConsumerGroup;
+use super::effects::{Action, AfterAppend, Effects};
+use super::group::Group;
+use super::replies::{GroupReply, ReplyToken};
+use super::shard::GroupShard;
+use super::timers::Now;
+use crate::ids::GroupId;
+use crate::records::{ConsumerRecord, GroupRecord};
+
+/// An operation on one group id. It ends in [`append`](Self::append), [`refuse`](Self::refuse) or [`end`](Self::end).
+#[must_use]
+pub(super) struct Change<'a> {
+    pub(super) shard: &'a mut GroupShard,
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) now: Now,
+    pub(super) effects: &'a mut Effects,
+    pub(super) id: GroupId,
+    /// Out of the shard while it changes; without any record if there is no such consumer group.
+    pub(super) group: Box<ConsumerGroup>,
+    records: Vec<GroupRecord>,
+    undo: Vec<ConsumerRecord>,
+}
+
+/// What a change has done to one group.
+#[derive(Debug)]
+pub struct Changed {
+    id: GroupId,
+    records: Vec<GroupRecord>,
+    undo: Vec<ConsumerRecord>,
+}
+
+impl Change<'_> {
+    pub(super) fn put(&mut self, record: ConsumerRecord) {
+        self.undo.push(self.group.apply(record.clone()));
+        self.group.changed_at_ms = Some(self.now.monotonic_ms);
+        let group = self.id.clone();
+        self.records.push(GroupRecord::Consumer { group, record });
+    }
+
+    /// Offsets are read as far as they are committed, so they go then.
+    pub(super) fn put_offset_tombstones(&mut self, tombstones: Vec<GroupRecord>) {
+        self.records.extend(tombstones);
+    }
+
+    /// Ends the classic group, if there is one; its offsets stay. Whoever waits in it is told to join again.
+    pub(super) fn remove_classic_group(&mut self) {
+        let error = ResponseError::RebalanceInProgress;
+        if let Some(mut group) = self.shard.take_classic_group(&self.id) {
+            group.answer_all(self.effects, error);
+            self.records.push(group.tombstone());
+            let outgoing = self.shard.outgoing.entry(self.id.clone());
+            outgoing.or_default().push_back(group);
+        }
+    }
+
+    /// Stores a classic group in the place of a consumer group that this change has deleted.
+    pub(super) fn create_classic_group(&mut self, group: Group) {
+        let record = group.metadata_record(|member| member.assignment.clone());
+        self.records.push(record);
+        self.shard.put_classic_group(group, self.now, self.effects);
+    }
+
+    /// Gives what was done, for a batch with the changes of other groups.
+    pub(super) fn end(self) -> Changed {
+        self.end_with(|_, _, changed| changed)
+    }
+
+    fn end_with<R>(self, then: impl FnOnce(&mut GroupShard, &mut Effects, Changed) -> R) -> R {
+        if self.group.stored.exists() {
+            self.shard.consumers.insert(self.id.clone(), self.group);
+        }
+        let changed = Changed {
+            id: self.id,
+            records: self.records,
+            undo: self.undo,
+        };
+        then(self.shard, self.effects, changed)
+    }
+
+    /// Appends the records as one batch. The reply is sent when they and all before them are committed.
+    pub(super) fn append(self, reply: Option<(ReplyToken, GroupReply)>) {
+        self.end_with(|_, effects, changed| effects.append_changes(vec![changed], reply));
+    }
+
+    /// Takes everything back and replies at once.
+    pub(super) fn refuse(self, token: ReplyToken, reply: GroupReply) {
+        let now = self.now;
+        self.end_with(|shard, effects, changed| {
+            shard.undo(changed, ResponseError::RebalanceInProgress, now, effects);
+            effects.replies.push((token, reply));
+        });
+    }
+}
+
+impl Effects {
+    /// Appends the changes of different groups as one batch.
+    pub(super) fn append_changes(
+        &mut self,
+        changes: Vec<Changed>,
+        reply: Option<(ReplyToken, GroupReply)>,
+    ) {
+        let records = changes.iter().flat_map(|changed| &changed.records);
+        let records = Vec::from_iter(records.cloned());
+        if records.is_empty() {
+            self.replies_after_commit.extend(reply);
+        } else {
+            self.append(records, AfterAppend::Changes { changes, reply });
+        }
+    }
+}
+
+impl GroupShard {
+    pub(super) fn change<'a>(
+        &'a mut self,
+        group_id: &GroupId,
+        now: Now,
+        effects: &'a mut Effects,
+    ) -> Change<'a> {
+        let known = self.consumers.remove_entry(group_id);
+        let (id, group) = known.unwrap_or_else(|| (group_id.clone(), Box::default()));
+        Change {
+            cluster: self.cluster.load_full(),
+            shard: self,
+            now,
+            effects,
+            id,
+            group,
+            records: Vec::new(),
+            undo: Vec::new(),
+        }
+    }
+
+    /// Readers see the change from now on.
+    pub(super) fn on_change_committed(&mut self, changed: Changed, effects: &mut Effects) {
+        self.end_sessions_of_absent(&changed.id, &changed.undo);
+        for record in changed.records {
+            match record {
+                GroupRecord::Consumer { record, .. } => {
+                    if matches!(record, ConsumerRecord::Group(Some(_))) {
+                        effects.actions.push(Action::CountRebalance);
+                    }
+                    self.apply_consumer_record(&changed.id, record);
+                }
+                GroupRecord::OffsetCommit {
+                    topic, partition, ..
+                } => self.apply_offset_tombstone(&changed.id, &topic, partition),
+                GroupRecord::GroupMetadata { value: None, .. } => {
+                    self.take_outgoing(&changed.id, VecDeque::pop_front);
+                    self.drop_if_vacant(&changed.id);
+                }
+                GroupRecord::GroupMetadata { value: Some(_), .. } => {}
+            }
+        }
+    }
+
+    /// Whoever waits in a classic group that the change has made gets `error`.
+    pub(super) fn undo(
+        &mut self,
+        changed: Changed,
+        error: ResponseError,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let Changed { id, records, undo } = changed;
+        let group = self.consumers.entry(id.clone()).or_default();
+        group.take_back(undo.clone());
+        if !group.stored.exists() {
+            self.consumers.remove(&id);
+        }
+        self.end_sessions_of_absent(&id, &undo);
+        for record in records {
+            match record {
+                GroupRecord::GroupMetadata { value: None, .. } => {
+                    if let Some(group) = self.take_outgoing(&id, VecDeque::pop_back) {
+                        self.put_classic_group(group, now, effects);
+                    }
+                }
+                GroupRecord::GroupMetadata { value: Some(_), .. } => {
+                    if let Some(mut group) = self.take_classic_group(&id) {
+                        group.answer_all(effects, error);
+                    }
+                }
+                GroupRecord::Consumer { .. } | GroupRecord::OffsetCommit { .. } => {}
+            }
+        }
+    }
+
+    fn take_outgoing(
+        &mut self,
+        group_id: &str,
+        take: fn(&mut VecDeque<Group>) -> Option<Group>,
+    ) -> Option<Group> {
+        let outgoing = self.outgoing.get_mut(group_id)?;
+        let group = take(outgoing);
+        if outgoing.is_empty() {
+            self.outgoing.remove(group_id);
+        }
+        group
+    }
+
+    fn end_sessions_of_absent(&mut self, group_id: &GroupId, records: &[ConsumerRecord]) {
+        let members = self
+            .consumers
+            .get(group_id)
+            .map(|group| &group.stored.members);
+        for record in records {
+            if let ConsumerRecord::Member(member_id, _) = record
+                && !members.is_some_and(|members| members.contains_key(member_id))
+            {
+                let key = (group_id.clone(), member_id.clone());
+                self.sessions.end(&key, &mut self.timers);
+            }
+        }
+    }
+
+    /// Takes a classic group out, without its timers. Its offsets stay behind as a simple group.
+    pub(super) fn take_classic_group(&mut self, group_id: &str) -> Option<Group> {
+        let mut group = self.groups.remove(group_id)?;
+        for (deadline_ms, key) in group.timers() {
+            self.timers.cancel(deadline_ms, key);
+        }
+        if !group.offsets.is_empty() {
+            let mut simple = Group::new(group.id.clone(), 0);
+            simple.state_timestamp_ms = None;
+            simple.offsets = std::mem::take(&mut group.offsets);
+            self.groups.insert(simple.id.clone(), simple);
+        }
+        Some(group)
+    }
+
+    /// Puts a classic group in, with the offsets that are there and with its timers.
+    fn put_classic_group(&mut self, mut group: Group, now: Now, effects: &mut Effects) {
+        let id = group.id.clone();
+        let simple = self.groups.remove(&id);
+        group.offsets = simple.map(|simple| simple.offsets).unwrap_or_default();
+        for (deadline_ms, key) in group.timers() {
+            self.timers.schedule(deadline_ms, key);
+        }
+        self.groups.insert(id.clone(), group);
+        self.with_group(&id, now, effects, Group::resume);
+    }
+
+    /// A simple group whose offsets are gone goes with the tombstone of the group that had them.
+    pub(super) fn drop_if_vacant(&mut self, group_id: &str) {
+        if self.groups.get(group_id).is_some_and(Group::is_vacant) {
+            self.groups.remove(group_id);
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! A consumer group with all that was appended, and the counts that spare a heartbeat a walk over its members.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use highwater_config::settings::{ConsumerGroupConfig, ServerAssignor};
+
+use super::regexes::RegexSearches;
+use super::stored::StoredGroup;
+use crate::ids::{MemberId, TopicIdPartition};
+use crate::records::ConsumerRecord;
+use crate::records::consumer::{CurrentAssignment, Subscription};
+
+/// How often each key was counted; none is there with 0.
+pub(super) type Counts<K> = BTreeMap<K, usize>;
+
+#[derive(Debug, Default)]
+pub(in crate::state) struct ConsumerGroup {
+    pub(in crate::state) stored: StoredGroup,
+    pub(in crate::state) index: Index,
+    /// The offset of the metadata that the stored hash was last compared with.
+    pub(super) hashed_at: Option<i64>,
+    /// When a record was last put, on the monotonic clock.
+    pub(in crate::state) changed_at_ms: Option<i64>,
+    pub(super) searches: RegexSearches,
+}
+
+/// Follows from the stored group alone.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(in crate::state) struct Index {
+    /// Member ids by `group.instance.id`.
+    pub(super) static_members: HashMap<Arc<str>, MemberId>,
+    /// Members that subscribe by name.
+    pub(super) topics: Counts<Arc<str>>,
+    pub(super) regexes: Counts<Arc<str>>,
+    pub(super) assignors: Counts<Arc<str>>,
+    pub(super) classic_members: usize,
+    /// Members that have a partition assigned or pending: one, unless the log says otherwise.
+    pub(in crate::state) owners: Counts<TopicIdPartition>,
+}
+
+impl ConsumerGroup {
+    pub(in crate::state) fn new(stored: StoredGroup) -> Self {
+        let mut index = Index::default();
+        for (member_id, member) in &stored.members {
+            index.count_member(member_id, member, 1);
+        }
+        for current in stored.currents.values() {
+            index.count_owner(current, 1);
+        }
+        ConsumerGroup {
+            stored,
+            index,
+            ..ConsumerGroup::default()
+        }
+    }
+
+    /// Applies a record, and gives the one that takes it back.
+    pub(in crate::state) fn apply(&mut self, record: ConsumerRecord) -> ConsumerRecord {
+        let replaced = self.stored.apply(record.clone());
+        self.index.count(&replaced, -1);
+        self.index.count(&record, 1);
+        replaced
+    }
+
+    /// Applies what [`apply`](Self::apply) gave, last first. What was looked up for those records is looked up again.
+    pub(in crate::state) fn take_back(&mut self, undo: Vec<ConsumerRecord>) {
+        for record in undo.into_iter().rev() {
+            if matches!(record, ConsumerRecord::Regex(..)) {
+                self.searches.outdate();
+            }
+            self.apply(record);
+            self.hashed_at = None;
+        }
+    }
+
+    pub(in crate::state) fn is_empty(&self) -> bool {
+        self.stored.members.is_empty()
+    }
+
+    /// Every name that a member subscribes to. One may come several times.
+    pub(super) fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
+        let matched = self.stored.regexes.values();
+        let by_name = self.index.topics.keys();
+        by_name.chain(matched.flat_map(|resolved| &resolved.topics))
+    }
+
+    pub(in crate::state) fn is_subscribed_to(&self, topic: &str) -> bool {
+        let mut matched = self.stored.regexes.values();
+        self.index.topics.contains_key(topic)
+            || matched.any(|resolved| resolved.topics.contains(topic))
+    }
+
+    pub(super) fn has_only_classic_members(&self) -> bool {
+        self.index.classic_members == self.stored.members.len()
+    }
+}
+
+impl Index {
+    fn count(&mut self, record: &ConsumerRecord, change: isize) {
+        match record {
+            ConsumerRecord::Member(id, Some(member)) => self.count_member(id, member, change),
+            ConsumerRecord::Current(_, Some(current)) => self.count_owner(current, change),
+            _ => {}
+        }
+    }
+
+    fn count_member(&mut self, member_id: &MemberId, member: &Subscription, change: isize) {
+        if let Some(instance_id) = &member.instance_id {
+            if change > 0 {
+                self.static_members
+                    .insert(instance_id.clone(), member_id.clone());
+            } else if self.static_members.get(instance_id) == Some(member_id) {
+                self.static_members.remove(instance_id);
+            }
+        }
+        for topic in member.topics.iter() {
+            count(&mut self.topics, topic, change);
+        }
+        if !member.regex.is_empty() {
+            count(&mut self.regexes, &member.regex, change);
+        }
+        if let Some(assignor) = &member.assignor {
+            count(&mut self.assignors, assignor, change);
+        }
+        if member.classic.is_some() {
+            self.classic_members = self.classic_members.saturating_add_signed(change);
+        }
+    }
+
+    fn count_owner(&mut self, current: &CurrentAssignment, change: isize) {
+        let pending = current.pending_revocation.keys();
+        for partition in current.assigned.keys().chain(pending) {
+            count(&mut self.owners, partition, change);
+        }
+    }
+}
+
+pub(super) fn count<K: Ord + Clone>(counts: &mut Counts<K>, key: &K, change: isize) {
+    let count = counts.entry(key.clone()).or_default();
+    *count = count.saturating_add_signed(change);
+    if *count == 0 {
+        counts.remove(key);
+    }
+}
+
+/// The offered assignor that most members ask for; of equals, the one that is offered first.
+pub(super) fn preferred_assignor(
+    votes: &Counts<Arc<str>>,
+    config: &ConsumerGroupConfig,
+) -> ServerAssignor {
+    let offered = config.assignors.iter().rev().copied();
+    offered
+        .max_by_key(|assignor| votes.get(assignor.name()))
+        .unwrap_or(ServerAssignor::Uniform)
+}

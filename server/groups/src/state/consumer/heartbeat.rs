@@ -1,0 +1,175 @@
+//! ConsumerGroupHeartbeat: a member joins, says what it wants and owns, and learns what it shall own.
+
+use kafka_protocol::ResponseError;
+
+use super::pace::heartbeat_interval_ms;
+use super::request::{ConsumerHeartbeat, HeartbeatReply, JOIN, LEAVE_FOR_A_WHILE, Refusal};
+use crate::ids::{MemberId, by_topic};
+use crate::records::consumer::{CurrentAssignment, MemberState, Subscription};
+use crate::state::change::Change;
+use crate::state::{Effects, GroupReply, GroupShard, Now, ReplyToken};
+
+impl GroupShard {
+    /// A heartbeat that has passed [`ConsumerHeartbeat::validate`]. A refusal is answered under `token` at once, and
+    /// anything else when all that it rests on is committed.
+    pub fn consumer_heartbeat(
+        &mut self,
+        request: &ConsumerHeartbeat,
+        token: ReplyToken,
+        now: Now,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        let mut change = self.change(&request.group_id, now, &mut effects);
+        match change.heartbeat(request) {
+            Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
+            Err(refusal) => change.refuse(token, GroupReply::Heartbeat(Err(refusal))),
+        }
+        effects
+    }
+}
+
+impl Change<'_> {
+    fn heartbeat(&mut self, request: &ConsumerHeartbeat) -> Result<HeartbeatReply, Refusal> {
+        self.require_consumer_group(request.epoch)?;
+        if request.epoch < JOIN {
+            return self.leave_by_heartbeat(request);
+        }
+        let member_id = self.admit(request)?;
+        let known = self.group.stored.members.get(&member_id);
+        let subscription = merged(known.map(|known| &**known), request);
+        if let Some(reason) = &request.regex_error
+            && !self.group.index.regexes.contains_key(&subscription.regex)
+        {
+            let regex = &subscription.regex;
+            return Err(Refusal::new(
+                ResponseError::InvalidRegularExpression,
+                format!(
+                    "SubscribedTopicRegex `{regex}` is not a valid regular expression: {reason}."
+                ),
+            ));
+        }
+        let is_new_subscription = self.subscribe(&member_id, subscription);
+        let timing = self.cluster.timing(&self.id);
+        let assignment_due_in_ms = self.update_target(&timing);
+        let owned = request.owned.as_ref();
+        let progress = self.reconcile(&member_id, is_new_subscription, owned)?;
+        self.search_regexes_if_due();
+
+        let member = self.group.stored.members.get(&member_id);
+        let rebalance_timeout_ms = member.map_or(0, |member| member.rebalance_timeout_ms);
+        let is_revoking =
+            self.group.stored.current(&member_id).state == MemberState::UnrevokedPartitions;
+        self.keep_alive(&member_id, timing.session_timeout_ms, |deadline, now_ms| {
+            let running = deadline.filter(|_| !progress.has_moved);
+            is_revoking.then(|| running.unwrap_or(now_ms + i64::from(rebalance_timeout_ms)))
+        });
+
+        let current = self.group.stored.current(&member_id);
+        let tells_assignment = request.is_full() || progress.has_new_partitions;
+        let changed_at_ms = self.group.changed_at_ms;
+        let quiet_ms = changed_at_ms.map(|at_ms| self.now.monotonic_ms - at_ms);
+        let members = self.group.stored.members.len();
+        Ok(HeartbeatReply {
+            epoch: current.epoch,
+            heartbeat_interval_ms: heartbeat_interval_ms(
+                &timing,
+                members,
+                quiet_ms,
+                assignment_due_in_ms,
+            ),
+            assignment: tells_assignment.then(|| by_topic(current.assigned.keys())),
+            member_id,
+        })
+    }
+
+    /// Only a joining member makes a consumer group, of nothing or of a classic group.
+    fn require_consumer_group(&mut self, member_epoch: i32) -> Result<(), Refusal> {
+        if self.group.stored.exists() {
+            return Ok(());
+        }
+        let id = &self.id;
+        let is_unserved = self.shard.unserved.contains_key(id);
+        if member_epoch == JOIN && !is_unserved {
+            return self.upgrade();
+        }
+        Err(Refusal::no_group(
+            if is_unserved || self.shard.groups.contains_key(id) {
+                format!("Group {id} is not a consumer group.")
+            } else if member_epoch < JOIN {
+                format!("Group {id} not found.")
+            } else {
+                format!("Consumer group {id} not found.")
+            },
+        ))
+    }
+
+    /// Checks that the sender is a member or may become one, and lets a static member take its place again.
+    fn admit(&mut self, request: &ConsumerHeartbeat) -> Result<MemberId, Refusal> {
+        let (member_id, instance_id) = (&request.member_id, request.instance_id.as_deref());
+        self.require_room(member_id, instance_id)?;
+        if request.epoch != JOIN {
+            let known = self.find_member(member_id, instance_id)?;
+            check_epoch(self.group.stored.current(&known), request)?;
+            return Ok(known);
+        }
+        if let (Some(instance_id), Some(old_id)) = (instance_id, self.static_member(instance_id)) {
+            let has_left = self.group.stored.current(&old_id).epoch == LEAVE_FOR_A_WHILE;
+            if !has_left && !self.is_classic_member(&old_id) {
+                return Err(Refusal::new(
+                    ResponseError::UnreleasedInstanceId,
+                    format!(
+                        "Static member {member_id} with instance id {instance_id} cannot join the group because the \
+                         instance id is owned by {old_id} member."
+                    ),
+                ));
+            }
+            self.replace_static_member(&old_id, member_id);
+        }
+        Ok(member_id.clone())
+    }
+}
+
+/// The previous epoch is accepted if the answer with the next one may have been lost.
+fn check_epoch(current: &CurrentAssignment, request: &ConsumerHeartbeat) -> Result<(), Refusal> {
+    let (received, known) = (request.epoch, current.epoch);
+    let owns_nothing_else = || {
+        let is_assigned = |partition| current.assigned.contains_key(partition);
+        let owned = request.owned.as_ref();
+        owned.is_some_and(|owned| owned.iter().all(is_assigned))
+    };
+    if received == known
+        || (received < known && received == current.previous_epoch && owns_nothing_else())
+    {
+        return Ok(());
+    }
+    let relation = if received > known {
+        "greater"
+    } else {
+        "smaller"
+    };
+    Err(Refusal::new(
+        ResponseError::FencedMemberEpoch,
+        format!(
+            "The consumer group member has a {relation} member epoch ({received}) than the one known by the group \
+             coordinator ({known}). The member must abandon all its partitions and rejoin."
+        ),
+    ))
+}
+
+/// What is known of a member, with what its request says.
+fn merged(known: Option<&Subscription>, request: &ConsumerHeartbeat) -> Subscription {
+    let known = known.cloned().unwrap_or_default();
+    Subscription {
+        instance_id: request.instance_id.clone().or(known.instance_id),
+        rack_id: request.rack_id.clone().or(known.rack_id),
+        client_id: request.client_id.clone(),
+        client_host: request.client_host.clone(),
+        topics: request.topics.clone().unwrap_or(known.topics),
+        regex: request.regex.clone().unwrap_or(known.regex),
+        rebalance_timeout_ms: request
+            .rebalance_timeout_ms
+            .unwrap_or(known.rebalance_timeout_ms),
+        assignor: request.assignor.clone().or(known.assignor),
+        classic: None,
+    }
+}

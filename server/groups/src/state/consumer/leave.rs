@@ -1,0 +1,108 @@
+//! Members that leave a consumer group or are removed from it, and the end of the group.
+
+use kafka_protocol::ResponseError;
+
+use super::request::{ConsumerHeartbeat, HeartbeatReply, LEAVE, LEAVE_FOR_A_WHILE, Refusal};
+use crate::ids::MemberId;
+use crate::records::ConsumerRecord;
+use crate::records::consumer::TargetEpoch;
+use crate::state::LeavingMember;
+use crate::state::change::Change;
+
+impl Change<'_> {
+    pub(super) fn leave_by_heartbeat(
+        &mut self,
+        request: &ConsumerHeartbeat,
+    ) -> Result<HeartbeatReply, Refusal> {
+        let member_id = self.find_member(&request.member_id, request.instance_id.as_deref())?;
+        if request.epoch == LEAVE {
+            self.dismiss(&[(member_id.clone(), "it left")]);
+        } else {
+            self.leave_for_a_while(&member_id);
+        }
+        Ok(HeartbeatReply {
+            member_id,
+            epoch: request.epoch,
+            heartbeat_interval_ms: 0,
+            assignment: None,
+        })
+    }
+
+    /// The member keeps its partitions until its session ends.
+    fn leave_for_a_while(&mut self, member_id: &MemberId) {
+        tracing::info!(
+            group = &*self.id,
+            member = &**member_id,
+            "static member is away"
+        );
+        let mut current = self.group.stored.current(member_id).clone();
+        current.epoch = LEAVE_FOR_A_WHILE;
+        current.pending_revocation.clear();
+        current.assigned.values_mut().for_each(|epoch| *epoch = 0);
+        self.put_current(member_id, current);
+    }
+
+    /// LeaveGroup, of a classic member or of an administrator.
+    pub(in crate::state) fn leave(
+        &mut self,
+        members: &[LeavingMember],
+    ) -> Vec<Result<(), ResponseError>> {
+        let mut found = Vec::new();
+        let find = |leaving: &LeavingMember| {
+            let instance_id = leaving.instance_id.as_deref();
+            let member_id = match self.static_member(instance_id) {
+                Some(member_id) if leaving.member_id.is_empty() => Ok(member_id),
+                _ => self.find_member(&leaving.member_id, instance_id),
+            };
+            found.push((member_id.map_err(|refusal| refusal.error)?, "LeaveGroup"));
+            Ok(())
+        };
+        let results = members.iter().map(find).collect();
+        found.sort_unstable();
+        found.dedup();
+        self.dismiss(&found);
+        results
+    }
+
+    /// Removes members, each for a reason. If only classic ones stay, the group becomes a classic one.
+    pub(super) fn dismiss(&mut self, members: &[(MemberId, &str)]) {
+        if members.is_empty() {
+            return;
+        }
+        for (member_id, reason) in members {
+            tracing::info!(
+                group = &*self.id,
+                member = &**member_id,
+                reason,
+                "removing member from the consumer group"
+            );
+        }
+        let member_ids: Vec<_> = members.iter().map(|(id, _)| id.clone()).collect();
+        if self.may_downgrade_without(&member_ids) {
+            self.downgrade(&member_ids, true);
+        } else {
+            self.remove_members(&member_ids);
+        }
+    }
+
+    pub(super) fn remove_members(&mut self, member_ids: &[MemberId]) {
+        for member_id in member_ids {
+            self.put_member_tombstones(member_id);
+        }
+        self.drop_unused_regexes();
+        self.raise_epoch();
+        if self.group.is_empty() {
+            // The next first member does not wait for the assignment interval.
+            self.put(ConsumerRecord::TargetMetadata(Some(TargetEpoch {
+                epoch: self.group.stored.epoch(),
+                timestamp_ms: 0,
+            })));
+        }
+    }
+
+    pub(in crate::state) fn delete_consumer_group(&mut self) {
+        for record in self.group.stored.tombstones() {
+            self.put(record);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Finding, replacing and updating a member, for requests of both protocols.
+
+use std::sync::Arc;
+
+use kafka_protocol::ResponseError;
+
+use super::group::preferred_assignor;
+use super::request::Refusal;
+use crate::ids::MemberId;
+use crate::records::ConsumerRecord;
+use crate::records::consumer::{CurrentAssignment, Subscription};
+use crate::state::change::Change;
+
+impl Change<'_> {
+    pub(super) fn static_member(&self, instance_id: Option<&str>) -> Option<MemberId> {
+        self.group.index.static_members.get(instance_id?).cloned()
+    }
+
+    pub(super) fn is_classic_member(&self, member_id: &str) -> bool {
+        let member = self.group.stored.members.get(member_id);
+        member.is_some_and(|member| member.classic.is_some())
+    }
+
+    /// Checks that a request comes from who is in the group.
+    pub(super) fn find_member(
+        &self,
+        member_id: &str,
+        instance_id: Option<&str>,
+    ) -> Result<MemberId, Refusal> {
+        let unknown = |message| Refusal::new(ResponseError::UnknownMemberId, message);
+        let Some(instance_id) = instance_id else {
+            let known = self.group.stored.members.get_key_value(member_id);
+            return known.map(|(known, _)| known.clone()).ok_or_else(|| {
+                let group = &self.id;
+                unknown(format!(
+                    "Member {member_id} is not a member of group {group}."
+                ))
+            });
+        };
+        match self.static_member(Some(instance_id)) {
+            None => Err(unknown(format!("Instance id {instance_id} is unknown."))),
+            Some(known) if *known == *member_id => Ok(known),
+            Some(known) => Err(Refusal::new(
+                ResponseError::FencedInstanceId,
+                format!(
+                    "Static member {member_id} with instance id {instance_id} was fenced by member {known}."
+                ),
+            )),
+        }
+    }
+
+    /// Checks `group.consumer.max.size`.
+    pub(super) fn require_room(
+        &self,
+        member_id: &str,
+        instance_id: Option<&str>,
+    ) -> Result<(), Refusal> {
+        let (members, max_size) = (&self.group.stored.members, self.cluster.config.max_size);
+        if members.len() < max_size
+            || members.contains_key(member_id)
+            || self.static_member(instance_id).is_some()
+        {
+            return Ok(());
+        }
+        Err(Refusal::new(
+            ResponseError::GroupMaxSizeReached,
+            format!("The consumer group has reached its maximum capacity of {max_size} members."),
+        ))
+    }
+
+    /// The new member takes over subscription, target and partitions, so no other member notices.
+    pub(super) fn replace_static_member(&mut self, old_id: &MemberId, new_id: &MemberId) {
+        if old_id != new_id && self.group.stored.members.contains_key(new_id) {
+            self.remove_members(std::slice::from_ref(new_id));
+        }
+        let stored = &self.group.stored;
+        let subscription = stored.members.get(old_id).cloned();
+        let target = stored.stored_target(old_id).cloned().unwrap_or_default();
+        let current = CurrentAssignment {
+            epoch: 0,
+            previous_epoch: 0,
+            ..stored.current(old_id).clone()
+        };
+        tracing::info!(
+            group = &*self.id,
+            old_member = &**old_id,
+            member = &**new_id,
+            "static member is back with a new member id"
+        );
+        self.put_member_tombstones(old_id);
+        self.put(ConsumerRecord::Member(new_id.clone(), subscription));
+        self.put(ConsumerRecord::Target(new_id.clone(), Some(target)));
+        self.put_current(new_id, current);
+    }
+
+    pub(super) fn put_member_tombstones(&mut self, member_id: &MemberId) {
+        self.put(ConsumerRecord::Current(member_id.clone(), None));
+        self.put(ConsumerRecord::Target(member_id.clone(), None));
+        self.put(ConsumerRecord::Member(member_id.clone(), None));
+    }
+
+    pub(super) fn put_current(&mut self, member_id: &MemberId, current: CurrentAssignment) {
+        let current = Some(Arc::new(current));
+        self.put(ConsumerRecord::Current(member_id.clone(), current));
+    }
+
+    /// Stores what a member says about itself, and raises the group epoch if that or the topics' metadata calls for a
+    /// new assignment. True if the member subscribes to something else now.
+    pub(super) fn subscribe(&mut self, member_id: &MemberId, new: Subscription) -> bool {
+        let old = self.group.stored.members.get(member_id);
+        if old.is_some_and(|old| **old == new) {
+            self.follow_metadata();
+            return false;
+        }
+        if old.is_none() {
+            tracing::info!(
+                group = &*self.id,
+                member = &**member_id,
+                "member joins the consumer group"
+            );
+        }
+        let old = old.cloned().unwrap_or_default();
+        let new = Arc::new(new);
+        let assignor = preferred_assignor(&self.group.index.assignors, &self.cluster.config);
+        self.put(ConsumerRecord::Member(member_id.clone(), Some(new.clone())));
+        let (has_new_topics, has_new_regex) = (old.topics != new.topics, old.regex != new.regex);
+        if has_new_regex {
+            self.drop_unused_regexes();
+        }
+        // A regular expression matches nothing until it is resolved, and that raises the epoch.
+        let is_resolved =
+            new.regex.is_empty() || self.group.stored.regexes.contains_key(&new.regex);
+        if has_new_topics
+            || (has_new_regex && is_resolved)
+            || assignor != preferred_assignor(&self.group.index.assignors, &self.cluster.config)
+        {
+            self.raise_epoch();
+        } else {
+            self.follow_metadata();
+        }
+        has_new_topics || has_new_regex
+    }
+}

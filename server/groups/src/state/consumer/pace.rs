@@ -1,0 +1,66 @@
+//! When a member is told to send its next heartbeat.
+//!
+//! A partition changes hands in three heartbeats of two members, so the interval is what a rebalance takes. Unless
+//! someone has set it, it is short right after a change of the group and grows back to the default.
+
+use highwater_config::settings::GroupTiming;
+
+const SHORTEST_INTERVAL_MS: i64 = 100;
+/// The interval is this part of the time since the last change: a wait ends at most that much late.
+const QUIET_TIME_DIVISOR: i64 = 4;
+
+/// `quiet_ms` is the time since the group last changed, if it has since it was loaded.
+pub(super) fn heartbeat_interval_ms(
+    timing: &GroupTiming,
+    members: usize,
+    quiet_ms: Option<i64>,
+    assignment_due_in_ms: Option<i64>,
+) -> i32 {
+    let longest_ms = timing.heartbeat_interval_ms;
+    let Some(quiet_ms) = quiet_ms.filter(|_| !timing.is_heartbeat_interval_set) else {
+        return longest_ms;
+    };
+    // A millisecond for each member: at most 1,000 heartbeats a second from one group.
+    let shortest_ms = SHORTEST_INTERVAL_MS.max(members as i64);
+    let wanted_ms = assignment_due_in_ms.unwrap_or(quiet_ms / QUIET_TIME_DIVISOR);
+    wanted_ms.max(shortest_ms).min(longest_ms.into()) as i32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DEFAULT: GroupTiming = GroupTiming {
+        session_timeout_ms: 45_000,
+        heartbeat_interval_ms: 5_000,
+        is_heartbeat_interval_set: false,
+        assignment_interval_ms: 1_000,
+    };
+
+    #[test]
+    fn the_interval_grows_back_to_the_default() {
+        let told = [Some(0), Some(2_000), Some(20_000), Some(1 << 40), None]
+            .map(|quiet_ms| heartbeat_interval_ms(&DEFAULT, 3, quiet_ms, None));
+        assert_eq!(told, [100, 500, 5_000, 5_000, 5_000]);
+    }
+
+    #[test]
+    fn members_come_back_when_the_next_assignment_is_due() {
+        assert_eq!(heartbeat_interval_ms(&DEFAULT, 3, Some(0), Some(700)), 700);
+    }
+
+    #[test]
+    fn large_groups_are_not_hurried() {
+        assert_eq!(heartbeat_interval_ms(&DEFAULT, 2_000, Some(0), None), 2_000);
+        assert_eq!(heartbeat_interval_ms(&DEFAULT, 9_000, Some(0), None), 5_000);
+    }
+
+    #[test]
+    fn an_interval_that_was_set_is_told_as_it_is() {
+        let set = GroupTiming {
+            is_heartbeat_interval_set: true,
+            ..DEFAULT
+        };
+        assert_eq!(heartbeat_interval_ms(&set, 3, Some(0), Some(700)), 5_000);
+    }
+}

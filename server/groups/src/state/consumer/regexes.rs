@@ -1,0 +1,169 @@
+//! Subscriptions by regular expression: when the topics are searched, and what follows from the result.
+
+use std::sync::Arc;
+
+use highwater_wire::re2::Pattern;
+
+use super::describe::named;
+use crate::ids::GroupId;
+use crate::records::ConsumerRecord;
+use crate::records::consumer::{ResolvedRegex, TopicNames};
+use crate::state::change::Change;
+use crate::state::{Action, Cluster, Effects, GroupShard, Now};
+
+/// The least time between two searches for one group, as in Apache Kafka.
+const MIN_SEARCH_INTERVAL_MS: i64 = 10_000;
+
+/// A group's searches since it was loaded.
+#[derive(Debug, Default)]
+pub(super) struct RegexSearches {
+    is_running: bool,
+    /// When the last one ended, on the monotonic clock.
+    ended_at_ms: Option<i64>,
+    /// The offset of the metadata that the stored results stand for.
+    metadata_offset: Option<i64>,
+}
+
+impl RegexSearches {
+    pub(super) fn outdate(&mut self) {
+        self.metadata_offset = None;
+    }
+}
+
+/// All regular expressions of a group, to be matched against all topics away from the shard's lock.
+#[derive(Debug)]
+pub struct RegexSearch {
+    group_id: GroupId,
+    regexes: Vec<Arc<str>>,
+    cluster: Arc<Cluster>,
+}
+
+/// The result of a [`RegexSearch`].
+#[derive(Debug)]
+pub struct RegexMatches {
+    group_id: GroupId,
+    topics: Vec<(Arc<str>, TopicNames)>,
+    metadata_offset: i64,
+}
+
+impl RegexSearch {
+    /// Takes time in proportion to the expressions times the names of all topics.
+    pub fn run(self) -> RegexMatches {
+        let image = &self.cluster.image;
+        let search = |regex: Arc<str>| {
+            let topics = match Pattern::new(&regex) {
+                Ok(pattern) => {
+                    let names = image.topics().map(|topic| &topic.name);
+                    names
+                        .filter(|name| pattern.matches(name))
+                        .cloned()
+                        .collect()
+                }
+                Err(error) => {
+                    tracing::warn!(
+                        group = &*self.group_id,
+                        regex = &*regex,
+                        %error,
+                        "a stored regular expression cannot be used and matches no topic"
+                    );
+                    TopicNames::new()
+                }
+            };
+            (regex, topics)
+        };
+        RegexMatches {
+            topics: self.regexes.into_iter().map(search).collect(),
+            metadata_offset: image.offset(),
+            group_id: self.group_id,
+        }
+    }
+}
+
+impl GroupShard {
+    /// Stores what a search has found, and raises the group's epoch if that differs from what was stored.
+    pub fn on_regexes_matched(&mut self, matches: RegexMatches, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        let mut change = self.change(&matches.group_id, now, &mut effects);
+        change.store_matches(matches.topics, matches.metadata_offset);
+        change.append(None);
+        effects
+    }
+}
+
+impl Change<'_> {
+    pub(super) fn search_regexes_if_due(&mut self) {
+        if self.is_search_due() {
+            self.group.searches.is_running = true;
+            self.effects.actions.push(Action::Search(RegexSearch {
+                group_id: self.id.clone(),
+                regexes: self.group.index.regexes.keys().cloned().collect(),
+                cluster: self.cluster.clone(),
+            }));
+        }
+    }
+
+    fn is_search_due(&self) -> bool {
+        let (subscribed, resolved) = (&self.group.index.regexes, &self.group.stored.regexes);
+        let searches = &self.group.searches;
+        if subscribed.is_empty() || searches.is_running {
+            return false;
+        }
+        let Some(ended_at_ms) = searches.ended_at_ms.filter(|_| !resolved.is_empty()) else {
+            return true;
+        };
+        let age_ms = self.now.monotonic_ms - ended_at_ms;
+        age_ms > MIN_SEARCH_INTERVAL_MS
+            && (subscribed.keys().any(|regex| !resolved.contains_key(regex))
+                || searches.metadata_offset < Some(self.cluster.topics_created_at)
+                || age_ms > self.cluster.config.regex_refresh_interval_ms)
+    }
+
+    fn store_matches(&mut self, matches: Vec<(Arc<str>, TopicNames)>, metadata_offset: i64) {
+        self.group.searches = RegexSearches {
+            is_running: false,
+            ended_at_ms: Some(self.now.monotonic_ms),
+            metadata_offset: Some(metadata_offset),
+        };
+        let (mut has_stored, mut has_other_topics) = (false, false);
+        for (regex, topics) in matches {
+            let old = self.group.stored.regexes.get(&regex);
+            let is_known = old.is_some_and(|old| old.topics == topics);
+            if is_known || !self.group.index.regexes.contains_key(&regex) {
+                continue;
+            }
+            has_other_topics |= old.is_some() || !topics.is_empty();
+            has_stored = true;
+            let resolved = ResolvedRegex {
+                topics,
+                metadata_offset,
+                timestamp_ms: self.now.wall_ms,
+            };
+            self.put(ConsumerRecord::Regex(regex, Some(Arc::new(resolved))));
+        }
+        if has_other_topics || (has_stored && self.has_unwanted_target()) {
+            self.raise_epoch();
+        } else if has_stored {
+            self.group.hashed_at = None;
+            self.follow_metadata();
+        }
+    }
+
+    /// A member that changed to an expression which matches nothing still has a target that others could use.
+    fn has_unwanted_target(&self) -> bool {
+        let (stored, image) = (&self.group.stored, &self.cluster.image);
+        stored.members.iter().any(|(member_id, member)| {
+            let topics = named(stored.target(member_id).iter(), image);
+            topics
+                .iter()
+                .any(|each| !stored.subscribes(member, &each.topic))
+        })
+    }
+
+    pub(super) fn drop_unused_regexes(&mut self) {
+        let resolved = self.group.stored.regexes.keys();
+        let unused = resolved.filter(|regex| !self.group.index.regexes.contains_key(*regex));
+        for regex in Vec::from_iter(unused.cloned()) {
+            self.put(ConsumerRecord::Regex(regex, None));
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! ConsumerGroupHeartbeat: the request, what makes it invalid in any group, and its answers.
+
+use std::sync::Arc;
+
+use highwater_config::settings::ConsumerGroupConfig;
+use kafka_protocol::ResponseError;
+use uuid::Uuid;
+
+use crate::ids::{GroupId, MemberId, Partitions};
+use crate::records::consumer::TopicNames;
+
+/// The member epoch of a member that joins, or starts over.
+pub(super) const JOIN: i32 = 0;
+/// The member epoch of a member that leaves.
+pub(super) const LEAVE: i32 = -1;
+/// The member epoch of a static member that will be back.
+pub(super) const LEAVE_FOR_A_WHILE: i32 = -2;
+
+/// A ConsumerGroupHeartbeat request. `None` means "as before".
+#[derive(Clone, Debug, Default)]
+pub struct ConsumerHeartbeat {
+    /// The group.
+    pub group_id: GroupId,
+    /// The member. In version 0, which lets the coordinator choose it, the caller has done so.
+    pub member_id: MemberId,
+    /// Version 0: only a member that stays or leaves for good must name its id.
+    pub may_omit_member_id: bool,
+    /// The member epoch; 0 to join, -1 to leave, -2 for a static member that will be back.
+    pub epoch: i32,
+    /// `group.instance.id` of a static member.
+    pub instance_id: Option<Arc<str>>,
+    /// `client.rack`.
+    pub rack_id: Option<Arc<str>>,
+    /// How long the member may take to give up partitions.
+    pub rebalance_timeout_ms: Option<i32>,
+    /// The topics subscribed to by name.
+    pub topics: Option<Arc<TopicNames>>,
+    /// The regular expression subscribed to; empty for none.
+    pub regex: Option<Arc<str>>,
+    /// Why `regex` is none, if it is none.
+    pub regex_error: Option<String>,
+    /// The assignor that the member asks for.
+    pub assignor: Option<Arc<str>>,
+    /// What the member owns. Only this acknowledges that it has given up a partition.
+    pub owned: Option<Partitions>,
+    /// Whether `owned` names a topic, even one without partitions.
+    pub owns_topics: bool,
+    /// The client's id.
+    pub client_id: Arc<str>,
+    /// The client's host as Java prints it.
+    pub client_host: Arc<str>,
+}
+
+/// The answer to a heartbeat that was accepted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeartbeatReply {
+    /// The member.
+    pub member_id: MemberId,
+    /// Its epoch from now on.
+    pub epoch: i32,
+    /// When it shall send the next heartbeat; 0 if it has left.
+    pub heartbeat_interval_ms: i32,
+    /// All that it shall own, by topic id. `None` is "no news", and an empty list "give up everything".
+    pub assignment: Option<Vec<(Uuid, Vec<i32>)>>,
+}
+
+/// An error with the text that the client is sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The error.
+    pub error: ResponseError,
+    /// Its cause, where the error does not tell.
+    pub message: Option<String>,
+}
+
+impl Refusal {
+    pub(in crate::state) fn new(error: ResponseError, message: impl Into<String>) -> Self {
+        Refusal {
+            error,
+            message: Some(message.into()),
+        }
+    }
+
+    pub(in crate::state) fn no_group(message: String) -> Self {
+        Refusal::new(ResponseError::GroupIdNotFound, message)
+    }
+}
+
+impl From<ResponseError> for Refusal {
+    fn from(error: ResponseError) -> Self {
+        Refusal {
+            error,
+            message: None,
+        }
+    }
+}
+
+impl ConsumerHeartbeat {
+    /// Kafka's checks of the request by itself, in its order.
+    pub fn validate(&self, config: &ConsumerGroupConfig) -> Result<(), Refusal> {
+        if let Some(flaw) = self.flaw() {
+            return Err(Refusal::new(ResponseError::InvalidRequest, flaw));
+        }
+        let offered = || config.assignors.iter().map(|assignor| assignor.name());
+        match self.assignor.as_deref() {
+            Some(asked) if !offered().any(|name| name == asked) => {
+                let mut names: Vec<_> = offered().collect();
+                names.sort_unstable_by(|a, b| b.cmp(a));
+                let names = names.join(", ");
+                Err(Refusal::new(
+                    ResponseError::UnsupportedAssignor,
+                    format!(
+                        "ServerAssignor {asked} is not supported. Supported assignors: {names}."
+                    ),
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn flaw(&self) -> Option<&'static str> {
+        // Java's `trim` takes control characters too.
+        let is_blank = |text: &str| text.bytes().all(|byte| byte <= b' ');
+        let joins = self.epoch == JOIN;
+        let needs_id = !self.may_omit_member_id || self.epoch > JOIN || self.epoch == LEAVE;
+        let flaws = [
+            (
+                needs_id && is_blank(&self.member_id),
+                "MemberId can't be empty.",
+            ),
+            (is_blank(&self.group_id), "GroupId can't be empty."),
+            (
+                self.instance_id.as_deref().is_some_and(is_blank),
+                "InstanceId can't be empty.",
+            ),
+            (
+                self.rack_id.as_deref().is_some_and(is_blank),
+                "RackId can't be empty.",
+            ),
+            (
+                joins && self.rebalance_timeout_ms.is_none(),
+                "RebalanceTimeoutMs must be provided in first request.",
+            ),
+            (
+                joins && (self.owned.is_none() || self.owns_topics),
+                "TopicPartitions must be empty when (re-)joining.",
+            ),
+            (
+                joins && self.topics.is_none() && self.regex.is_none(),
+                "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
+            ),
+            (
+                self.epoch == LEAVE_FOR_A_WHILE && self.instance_id.is_none(),
+                "InstanceId can't be null.",
+            ),
+            (self.epoch < LEAVE_FOR_A_WHILE, "MemberEpoch is invalid."),
+        ];
+        flaws
+            .into_iter()
+            .find_map(|(has, flaw)| has.then_some(flaw))
+    }
+
+    /// A client sends all fields when it does not know whether its last request arrived.
+    pub(super) fn is_full(&self) -> bool {
+        self.rebalance_timeout_ms.is_some()
+            && (self.topics.is_some() || self.regex.is_some())
+            && self.owned.is_some()
+    }
+}

@@ -1,0 +1,115 @@
+//! The group epoch, and the target assignment that follows it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use highwater_config::settings::GroupTiming;
+
+use super::assignors::{self, Subscriber, Topics};
+use super::group::preferred_assignor;
+use crate::records::ConsumerRecord;
+use crate::records::consumer::{GroupEpoch, TargetEpoch};
+use crate::state::change::Change;
+
+impl Change<'_> {
+    /// The hash of the subscribed topics as the metadata has them now.
+    pub(super) fn metadata_hash(&mut self) -> i64 {
+        let image = &self.cluster.image;
+        self.shard.topic_hashes.of_group(image, self.group.topics())
+    }
+
+    /// Whether a subscribed topic has come, gone, grown or moved to other racks since the last group epoch.
+    pub(super) fn has_new_metadata(&mut self) -> bool {
+        let offset = Some(self.cluster.image.offset());
+        if self.group.hashed_at != offset
+            && self.metadata_hash() == self.group.stored.metadata_hash()
+        {
+            self.group.hashed_at = offset;
+        }
+        self.group.hashed_at != offset
+    }
+
+    pub(super) fn follow_metadata(&mut self) {
+        if self.has_new_metadata() {
+            self.raise_epoch();
+        }
+    }
+
+    pub(super) fn raise_epoch(&mut self) {
+        let next = GroupEpoch {
+            epoch: self.group.stored.epoch().saturating_add(1),
+            metadata_hash: self.metadata_hash(),
+        };
+        self.group.hashed_at = Some(self.cluster.image.offset());
+        self.put(ConsumerRecord::Group(Some(next)));
+        if self.group.stored.has_partition_metadata() {
+            self.put(ConsumerRecord::PartitionMetadata(None));
+        }
+    }
+
+    /// In how long the next target assignment may be made, if the group needs one.
+    pub(super) fn assignment_due_in_ms(&self, timing: &GroupTiming) -> Option<i64> {
+        let stored = &self.group.stored;
+        let interval_ms = i64::from(timing.assignment_interval_ms);
+        let age_ms = match stored.assignment_timestamp_ms() {
+            0 => interval_ms,
+            timestamp_ms => self.now.wall_ms.saturating_sub(timestamp_ms),
+        };
+        // A timestamp from the future, of another clock, holds nothing up.
+        let is_recent = (0..interval_ms).contains(&age_ms);
+        let due_in_ms = if is_recent { interval_ms - age_ms } else { 0 };
+        (stored.assignment_epoch() < stored.epoch()).then_some(due_in_ms)
+    }
+
+    /// Makes a new target assignment if one is due. If one has to wait, tells for how long.
+    pub(super) fn update_target(&mut self, timing: &GroupTiming) -> Option<i64> {
+        let due_in_ms = self.assignment_due_in_ms(timing)?;
+        if due_in_ms > 0 {
+            return Some(due_in_ms);
+        }
+        for record in self.changed_targets() {
+            self.put(record);
+        }
+        let target = TargetEpoch {
+            epoch: self.group.stored.epoch(),
+            timestamp_ms: self.now.wall_ms,
+        };
+        self.put(ConsumerRecord::TargetMetadata(Some(target)));
+        tracing::info!(
+            group = &*self.id,
+            epoch = target.epoch,
+            members = self.group.stored.members.len(),
+            "consumer group has a new target assignment"
+        );
+        None
+    }
+
+    fn changed_targets(&self) -> Vec<ConsumerRecord> {
+        let (stored, image) = (&self.group.stored, &self.cluster.image);
+        // Most members subscribe to the same, which is looked up once.
+        let mut looked_up = HashMap::new();
+        let subscribers = stored.members.iter().map(|(member_id, member)| {
+            let topics = looked_up.entry((&member.topics, &member.regex));
+            let topics = topics.or_insert_with(|| {
+                let existing = stored
+                    .topics_of(member)
+                    .filter_map(|name| image.topic(name));
+                let sized = existing.map(|topic| (topic.id.0, topic.partitions.len() as i32));
+                Arc::new(Topics::from_iter(sized))
+            });
+            Subscriber {
+                instance_id: member.instance_id.as_deref(),
+                topics: topics.clone(),
+                previous: stored.target(member_id),
+            }
+        });
+        let subscribers: Vec<_> = subscribers.collect();
+        let assignor = preferred_assignor(&self.group.index.assignors, &self.cluster.config);
+        let targets = assignors::assign(assignor, &subscribers);
+        let targets = stored.members.keys().zip(targets);
+        targets
+            .filter(|(id, target)| stored.stored_target(id).is_none_or(|old| **old != *target))
+            .map(|(id, target)| ConsumerRecord::Target(id.clone(), Some(Arc::new(target))))
+            .collect()
+    }
+}

@@ -11,7 +11,7 @@ use compat_tests::process::poll;
 use super::frame::{both, both_recorded, file_of, ours, path};
 
 /// Produces records with these keys, one line each.
-fn produce(cluster: &Cluster, topic: &str, keys: &[&str]) {
+pub(crate) fn produce(cluster: &Cluster, topic: &str, keys: &[&str]) {
     let lines: String = keys
         .iter()
         .map(|key| format!("{key}\tvalue {key}\n"))

@@ -7,6 +7,7 @@
 mod cluster;
 mod configs;
 mod console;
+mod consumer_protocol;
 mod dump_log;
 mod elections;
 mod failures;

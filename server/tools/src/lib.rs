@@ -17,6 +17,7 @@ mod error;
 mod features;
 mod fixed;
 mod get_offsets;
+mod groups;
 mod java_order;
 mod json;
 mod leader_election;

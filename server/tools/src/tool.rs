@@ -11,7 +11,7 @@ use clap::Subcommand;
 use crate::error::ToolError;
 use crate::{
     broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
-    consumer_groups, consumer_perf_test, delete_records, dump_log, features, get_offsets,
+    consumer_groups, consumer_perf_test, delete_records, dump_log, features, get_offsets, groups,
     leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign, topics, transactions,
 };
 
@@ -89,6 +89,10 @@ pub enum Tool {
     /// List and describe transactions, and find and abort those that hang
     #[command(display_order = 121)]
     Transactions(transactions::TransactionsArguments),
+
+    /// List the groups of all types
+    #[command(display_order = 119)]
+    Groups(groups::GroupsArguments),
 }
 
 impl Tool {
@@ -140,6 +144,7 @@ impl Tool {
             Tool::Cluster(command) => cluster_tool::run(command, out).await,
             Tool::Features(arguments) => features::run(arguments, out).await,
             Tool::Transactions(arguments) => transactions::run(arguments, out).await,
+            Tool::Groups(arguments) => groups::run(arguments, out).await,
             Tool::DumpLog(arguments) => dump_log::run(&arguments, out),
         }
     }

@@ -9,16 +9,18 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use kafka_protocol::messages::MetadataRequest;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use super::assignment::Protocol;
 use super::config::{ConsumerConfig, Reset};
 use super::fetch;
 use super::fetch::Wanted;
-use super::group::{EVICTED, HeartbeatOutcome, Membership, REBALANCING};
+use super::group::{EVICTED, Membership, REBALANCING};
+use super::member::{Member, STALE_EPOCH};
 use super::position::{ListedOffsets, Position, no_offset};
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition, asked_topic};
 
 /// How often topics are looked for that were not there, or have more partitions.
-const METADATA_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a request to join may take longer than the other members may.
 const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
@@ -42,8 +44,10 @@ pub struct Consumer {
     pub(super) cluster: Cluster,
     pub(super) config: ConsumerConfig,
     pub(super) subscription: Subscription,
-    pub(super) membership: Option<Membership>,
+    pub(super) membership: Option<Protocol>,
     pub(super) has_joined: bool,
+    /// Since when a member in the consumer protocol waits for its first partitions.
+    pub(super) joining_since: Option<Instant>,
     pub(super) positions: BTreeMap<TopicPartition, Position>,
     pub(super) in_flight: FuturesUnordered<InFlight>,
     /// Leaders with a request on its way.
@@ -73,12 +77,16 @@ impl Consumer {
         let cluster = Cluster::new(bootstrap_servers, properties, client_id)?;
         let is_alone = matches!(subscription, Subscription::Partition(..));
         let membership = match config.group.as_deref().filter(|_| !is_alone) {
+            Some(group) if config.is_consumer_protocol => {
+                let cluster = Cluster::new(bootstrap_servers, properties, client_id)?;
+                Some(Protocol::Consumer(Member::new(cluster, group, &config)))
+            }
             Some(group) => {
                 let longest = config.max_poll_interval + JOIN_TIMEOUT_MARGIN;
                 let mut properties = properties.clone();
                 properties.set("request.timeout.ms", &longest.as_millis().to_string());
                 let cluster = Cluster::new(bootstrap_servers, &properties, client_id)?;
-                Some(Membership::new(cluster, group, &config))
+                Some(Protocol::Classic(Membership::new(cluster, group, &config)))
             }
             None => None,
         };
@@ -89,6 +97,7 @@ impl Consumer {
             subscription,
             membership,
             has_joined: false,
+            joining_since: None,
             positions: BTreeMap::new(),
             in_flight: FuturesUnordered::new(),
             busy: Vec::new(),
@@ -142,7 +151,7 @@ impl Consumer {
             None => self.prepare().await?,
         }
         self.begin_fetches();
-        let heartbeat = self.membership.as_ref().map(Membership::next_heartbeat);
+        let heartbeat = self.membership.as_ref().map(Protocol::next_heartbeat);
         let metadata = self.membership.is_none().then_some(self.next_metadata);
         let soon = self
             .positions
@@ -174,77 +183,6 @@ impl Consumer {
         self.assign().await?;
         self.maybe_commit().await?;
         self.look_up().await
-    }
-
-    /// Learns which partitions are to be read.
-    pub(super) async fn assign(&mut self) -> Result<(), KafkaError> {
-        if let Some(membership) = &mut self.membership {
-            let outcome = match self.has_joined {
-                true => membership.beat().await?,
-                false => HeartbeatOutcome::Evicted,
-            };
-            match outcome {
-                HeartbeatOutcome::Fine => return Ok(()),
-                HeartbeatOutcome::Rebalance => {
-                    // Who reads the partitions next begins where this one has ended.
-                    if self.config.auto_commit.is_some() {
-                        self.commit().await?;
-                    }
-                }
-                HeartbeatOutcome::Evicted => {}
-            }
-            return self.join().await;
-        }
-        if Instant::now() < self.next_metadata {
-            return Ok(());
-        }
-        self.next_metadata = Instant::now() + METADATA_INTERVAL;
-        let partitions = match &self.subscription {
-            Subscription::Partition(partition, _) => vec![partition.clone()],
-            Subscription::Topics(_) | Subscription::Pattern(_) => self.partitions().await?,
-        };
-        // A topic that comes later is read from its beginning, as nothing of it was there before.
-        let is_first = self.positions.is_empty();
-        for partition in partitions {
-            let fetch = (!is_first && self.config.reset == Reset::Latest).then_some(0);
-            self.positions.entry(partition).or_insert_with(|| Position {
-                fetch,
-                consumed: fetch,
-                ..Position::default()
-            });
-        }
-        Ok(())
-    }
-
-    pub(super) async fn join(&mut self) -> Result<(), KafkaError> {
-        let began = Instant::now();
-        let topics: Vec<String> = match &self.subscription {
-            Subscription::Topics(topics) => {
-                // Asking creates a topic that is not there, where the broker does that.
-                let topics = topics.clone();
-                self.partitions().await?;
-                topics
-            }
-            _ => {
-                let partitions = self.partitions().await?;
-                let mut topics: Vec<_> = partitions.into_iter().map(|found| found.topic).collect();
-                topics.dedup();
-                topics
-            }
-        };
-        let Some(membership) = &mut self.membership else {
-            return Ok(());
-        };
-        let partitions = membership.join(&topics).await?;
-        self.has_joined = true;
-        self.received.clear();
-        self.next_look_up = Instant::now();
-        self.positions = partitions
-            .into_iter()
-            .map(|partition| (partition, Position::default()))
-            .collect();
-        self.rebalance_time += began.elapsed();
-        Ok(())
     }
 
     /// The partitions of the topics that are subscribed to and are there.
@@ -308,7 +246,8 @@ impl Consumer {
             return Ok(());
         }
         match self.cluster.commit(&membership.committer(), &offsets).await {
-            Err(error) if error.code == REBALANCING || EVICTED.contains(&error.code) => Ok(()),
+            Err(error) if matches!(error.code, REBALANCING | STALE_EPOCH) => Ok(()),
+            Err(error) if EVICTED.contains(&error.code) => Ok(()),
             result => result,
         }
     }

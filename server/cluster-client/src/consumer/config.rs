@@ -17,6 +17,7 @@ const KNOWN: &[&str] = &[
     "fetch.min.bytes",
     "group.id",
     "group.protocol",
+    "group.remote.assignor",
     "heartbeat.interval.ms",
     "isolation.level",
     "max.partition.fetch.bytes",
@@ -42,7 +43,6 @@ const REFUSED: &[&str] = &[
     "enable.metrics.push",
     "exclude.internal.topics",
     "group.instance.id",
-    "group.remote.assignor",
     "interceptor.classes",
     "key.deserializer",
     "max.poll.records",
@@ -73,6 +73,10 @@ pub enum Reset {
 pub struct ConsumerConfig {
     /// The group that it is a member of; without one it reads all partitions and commits nothing.
     pub group: Option<String>,
+    /// Whether it is a member by the consumer protocol (KIP-848), and not by the classic one.
+    pub(crate) is_consumer_protocol: bool,
+    /// The assignor that it asks the coordinator for in that protocol.
+    pub(crate) remote_assignor: Option<String>,
     /// Whether records of transactions are read before they are committed.
     pub(crate) is_read_committed: bool,
     /// Where reading begins.
@@ -107,12 +111,26 @@ impl ConsumerConfig {
         let invalid = |key: &str, allowed: &str| {
             properties.invalid(key, &format!("String must be one of: {allowed}"))
         };
-        if let Some(protocol) = properties.get("group.protocol")
-            && !protocol.eq_ignore_ascii_case("classic")
-        {
+        let protocol = properties
+            .get("group.protocol")
+            .unwrap_or("classic")
+            .to_ascii_uppercase();
+        let of_the_other: &[&str] = match protocol.as_str() {
+            "CLASSIC" => &["group.remote.assignor"],
+            "CONSUMER" => &["heartbeat.interval.ms", "session.timeout.ms"],
+            _ => {
+                let reason = "String must be one of (case insensitive): CLASSIC, CONSUMER";
+                return Err(properties.invalid("group.protocol", reason));
+            }
+        };
+        let misplaced = of_the_other.iter().copied();
+        let misplaced: Vec<_> = misplaced
+            .filter(|key| properties.get(key).is_some())
+            .collect();
+        if !misplaced.is_empty() {
             return Err(KafkaError::config(format!(
-                "group.protocol={} is not supported; there is group.protocol=classic",
-                properties.shown("group.protocol")
+                "{} cannot be set when group.protocol={protocol}",
+                misplaced.join(", ")
             )));
         }
         let is_read_committed = match properties.get("isolation.level") {
@@ -137,6 +155,8 @@ impl ConsumerConfig {
         };
         Ok(ConsumerConfig {
             group: properties.get("group.id").map(str::to_owned),
+            is_consumer_protocol: protocol == "CONSUMER",
+            remote_assignor: properties.get("group.remote.assignor").map(str::to_owned),
             is_read_committed,
             reset,
             auto_commit,
@@ -177,12 +197,20 @@ mod tests {
             ("isolation.level", "x"),
             ("auto.offset.reset", "x"),
             ("enable.auto.commit", "x"),
-            ("group.protocol", "consumer"),
+            ("group.protocol", "share"),
+            ("group.remote.assignor", "range"),
             ("fetch.min.bytes", "x"),
             ("interceptor.classes", "x"),
         ] {
             let error = config(&[(key, value)]).expect_err(key);
             assert!(error.contains(key), "{error}");
         }
+        assert_eq!(
+            config(&[
+                ("group.protocol", "Consumer"),
+                ("session.timeout.ms", "6000")
+            ]),
+            Err("session.timeout.ms cannot be set when group.protocol=CONSUMER".to_owned())
+        );
     }
 }

@@ -1,11 +1,13 @@
 //! A consumer: reads topics from the leaders of their partitions, alone or as a member of a group.
 
+mod assignment;
 mod assignor;
 mod client;
 mod config;
 mod fetch;
 mod group;
 mod lookup;
+mod member;
 mod position;
 mod records;
 mod subscription;

@@ -5,8 +5,8 @@ use std::io;
 use std::io::Write;
 
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
+use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use kafka_protocol::messages::{ListConfigResourcesRequest, ListGroupsRequest};
 
 use super::alter::Failure;
 use super::entity::{Entity, EntityType};
@@ -77,7 +77,11 @@ async fn every(cluster: &Cluster, kind: EntityType) -> Result<Vec<String>, Kafka
         }
         EntityType::ClientMetrics => with_settings(cluster, ResourceType::ClientMetrics).await,
         EntityType::Groups => {
-            let mut groups = groups(cluster).await?;
+            let listed = crate::groups::list(cluster, &[], &[]).await?;
+            let mut groups: BTreeSet<_> = listed
+                .iter()
+                .map(|group| group.group_id.to_string())
+                .collect();
             groups.extend(with_settings(cluster, ResourceType::Group).await?);
             Ok(groups.into_iter().collect())
         }
@@ -96,19 +100,6 @@ async fn with_settings(cluster: &Cluster, kind: ResourceType) -> Result<Vec<Stri
     Ok(resources
         .map(|resource| resource.resource_name.to_string())
         .collect())
-}
-
-/// The groups that the brokers coordinate.
-async fn groups(cluster: &Cluster) -> Result<BTreeSet<String>, KafkaError> {
-    let mut groups = BTreeSet::new();
-    for node in cluster.nodes().await? {
-        let request = ListGroupsRequest::default();
-        let response = cluster.call_node("listGroups", node.id, &request).await?;
-        KafkaError::check(response.error_code, None)?;
-        let ids = response.groups.iter();
-        groups.extend(ids.map(|group| group.group_id.0.to_string()));
-    }
-    Ok(groups)
 }
 
 fn print(

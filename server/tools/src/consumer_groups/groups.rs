@@ -1,13 +1,10 @@
 //! The requests about whole groups.
 
-use std::collections::BTreeMap;
-
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
 use highwater_cluster_client::consumer::decode_assignment;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
-    ListGroupsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -54,12 +51,6 @@ pub(super) fn group_id(id: &str) -> GroupId {
     GroupId(StrBytes::from_string(id.to_owned()))
 }
 
-fn texts(list: &[String]) -> Vec<StrBytes> {
-    let list = list.iter();
-    list.map(|text| StrBytes::from_string(text.clone()))
-        .collect()
-}
-
 /// The groups of consumers in these states and of these types; no state and no type are all of them.
 pub(super) async fn list(
     cluster: &Cluster,
@@ -70,46 +61,21 @@ pub(super) async fn list(
         [] => ["Classic", "Consumer"].map(str::to_owned).to_vec(),
         types => types.to_vec(),
     };
-    let mut found = BTreeMap::new();
-    for node in cluster.nodes().await? {
-        let groups = cluster
-            .retry("listGroups", async || {
-                let client = cluster.client(node.id).await?;
-                let request = |version| {
-                    let mut request = ListGroupsRequest::default();
-                    if version >= 4 {
-                        request = request.with_states_filter(texts(states));
-                    }
-                    if version >= 5 {
-                        request = request.with_types_filter(texts(&wanted));
-                    }
-                    request
-                };
-                let (_, response) = client.call_within(0..=5, request).await?;
-                KafkaError::check(response.error_code, None)?;
-                Ok(response.groups)
-            })
-            .await?;
-        for group in groups {
-            let protocol = group.protocol_type.as_str();
-            let type_ = match group.group_type.as_str() {
-                "" => "Classic",
-                known => wanted
-                    .iter()
-                    .find(|type_| type_.eq_ignore_ascii_case(known))
-                    .map_or("", String::as_str),
-            };
-            if (protocol.is_empty() || protocol == "consumer") && !type_.is_empty() {
-                let listed = Listed {
-                    id: group.group_id.to_string(),
-                    type_: type_.to_owned(),
-                    state: group.group_state.to_string(),
-                };
-                found.insert(listed.id.clone(), listed);
-            }
-        }
-    }
-    Ok(found.into_values().collect())
+    let groups = crate::groups::list(cluster, states, &wanted).await?;
+    let listed = groups.into_iter().filter_map(|group| {
+        let type_ = match group.group_type.as_str() {
+            "" => "Classic",
+            known => wanted
+                .iter()
+                .find(|type_| type_.eq_ignore_ascii_case(known))?,
+        };
+        matches!(group.protocol_type.as_str(), "" | "consumer").then(|| Listed {
+            id: group.group_id.to_string(),
+            type_: type_.to_owned(),
+            state: group.group_state.to_string(),
+        })
+    });
+    Ok(listed.collect())
 }
 
 /// A coordinator that has just answered.

@@ -1,0 +1,141 @@
+//! `groups`: the groups of all types, as `kafka-groups.sh` (KIP-1043).
+
+use std::io::Write;
+
+use clap::Args;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use kafka_protocol::messages::ListGroupsRequest;
+use kafka_protocol::messages::list_groups_response::ListedGroup;
+use kafka_protocol::protocol::StrBytes;
+
+use crate::cluster_options::ClusterOptions;
+use crate::error::ToolError;
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
+
+/// The types of groups, as they are printed.
+const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];
+
+/// The options of `groups`.
+#[derive(Debug, Args)]
+pub struct GroupsArguments {
+    #[command(flatten)]
+    cluster: ClusterOptions,
+
+    /// List the groups
+    #[arg(long)]
+    list: bool,
+
+    /// Only groups of this type: classic, consumer, share or streams
+    #[arg(long, value_name = "TYPE")]
+    group_type: Option<String>,
+
+    /// Only groups with this protocol type
+    #[arg(long)]
+    protocol: Option<String>,
+
+    /// Only groups of consumers, of either type
+    #[arg(long, conflicts_with_all = ["group_type", "protocol", "share", "streams"])]
+    consumer: bool,
+
+    /// Only share groups
+    #[arg(long, conflicts_with_all = ["group_type", "protocol", "streams"])]
+    share: bool,
+
+    /// Only Streams groups
+    #[arg(long, conflicts_with_all = ["group_type", "protocol"])]
+    streams: bool,
+}
+
+/// Runs the tool.
+pub(super) async fn run(arguments: GroupsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+    if !arguments.list {
+        return ToolError::refuse("Command must include exactly one action: --list.");
+    }
+    let wanted_type = match &arguments.group_type {
+        Some(name) => Some(
+            type_name(name)
+                .ok_or_else(|| ToolError::failed("--group-type must be a valid group type."))?,
+        ),
+        None if arguments.share => Some("Share"),
+        None => arguments.streams.then_some("Streams"),
+    };
+    let mut groups = match list(&arguments.cluster.cluster()?, &[], &[]).await {
+        Ok(groups) => groups,
+        Err(error) => {
+            writeln!(
+                out,
+                "Error while executing groups command : {}",
+                error.message
+            )?;
+            return Err(ToolError::Exit(1));
+        }
+    };
+    hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
+    let rows = groups.iter().map(|group| {
+        let type_ = match group.group_type.as_str() {
+            "" => "",
+            name => type_name(name).unwrap_or("Unknown"),
+        };
+        [group.group_id.as_str(), type_, &group.protocol_type]
+    });
+    let rows: Vec<_> = rows
+        .filter(|[_, type_, protocol]| {
+            wanted_type.is_none_or(|wanted| wanted == *type_)
+                && arguments
+                    .protocol
+                    .as_ref()
+                    .is_none_or(|wanted| wanted == protocol)
+                && (!arguments.consumer || matches!(*protocol, "consumer" | ""))
+        })
+        .collect();
+    let widths = rows.iter().flatten().map(|cell| cell.chars().count());
+    let width = widths.fold(20, usize::max);
+    writeln!(
+        out,
+        "{:width$} {:width$} {:width$}",
+        "GROUP", "TYPE", "PROTOCOL"
+    )?;
+    for [group, type_, protocol] in rows {
+        writeln!(out, "{group:width$} {type_:width$} {protocol:width$} ")?;
+    }
+    Ok(())
+}
+
+fn type_name(name: &str) -> Option<&'static str> {
+    TYPES
+        .into_iter()
+        .find(|known| known.eq_ignore_ascii_case(name))
+}
+
+/// The groups of all brokers by id. Brokers that know these filters apply them; an empty one lets all pass.
+pub(crate) async fn list(
+    cluster: &Cluster,
+    states: &[String],
+    types: &[String],
+) -> Result<Vec<ListedGroup>, KafkaError> {
+    let texts = |list: &[String]| list.iter().cloned().map(StrBytes::from_string).collect();
+    let request = |version| {
+        let mut request = ListGroupsRequest::default();
+        if version >= 4 {
+            request = request.with_states_filter(texts(states));
+        }
+        if version >= 5 {
+            request = request.with_types_filter(texts(types));
+        }
+        request
+    };
+    let mut groups = Vec::new();
+    for node in cluster.nodes().await? {
+        let listed = cluster.retry("listGroups", async || {
+            let client = cluster.client(node.id).await?;
+            let (_, response) = client.call_within(0..=5, request).await?;
+            KafkaError::check(response.error_code, None)?;
+            Ok(response.groups)
+        });
+        groups.extend(listed.await?);
+    }
+    // Two brokers may list a group while its coordinator moves.
+    groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
+    groups.dedup_by(|one, other| one.group_id == other.group_id);
+    Ok(groups)
+}

@@ -2,6 +2,8 @@
 
 #[path = "cli/arguments.rs"]
 mod arguments;
+#[path = "cli/consumer_groups.rs"]
+mod consumer_groups;
 #[path = "cli/directories.rs"]
 mod directories;
 #[path = "cli/process.rs"]

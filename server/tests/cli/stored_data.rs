@@ -124,7 +124,7 @@ fn wait_until_in_sync(broker: SocketAddr) {
     }
 }
 
-fn wait_for_transaction_version(broker: SocketAddr, level: &str) {
+fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
     let deadline = Instant::now() + Duration::from_secs(120);
     loop {
         let output = run(&[
@@ -134,9 +134,7 @@ fn wait_for_transaction_version(broker: SocketAddr, level: &str) {
             "describe",
         ]);
         let text = String::from_utf8_lossy(&output.stdout);
-        let mut words = text
-            .split_whitespace()
-            .skip_while(|word| *word != "transaction.version");
+        let mut words = text.split_whitespace().skip_while(|word| *word != feature);
         if words.nth(6) == Some(level) {
             return;
         }
@@ -200,6 +198,36 @@ fn assert_served(broker: SocketAddr, expected: &Expected) {
     assert_eq!(committed, expected.committed);
 }
 
+/// A member in the consumer protocol goes on where the classic group has committed, and commits nothing itself.
+fn assert_consumer_protocol_resumes(broker: SocketAddr) {
+    let properties = [
+        "group.protocol=consumer",
+        "enable.auto.commit=false",
+        "auto.offset.reset=earliest",
+    ];
+    let properties = properties
+        .map(|entry| format!("--command-property {entry}"))
+        .join(" ");
+    let columns =
+        "--formatter-property print.partition=true --formatter-property print.offset=true";
+    // All of partition 1, and partition 2 from its committed offset on.
+    let count = 91 + (1909 - 1234);
+    let consumed = tool(
+        broker,
+        &format!(
+            "console-consumer --topic plain --group readers --max-messages {count} --timeout-ms 60000 {properties} {columns}"
+        ),
+    );
+    for (partition, offset) in [(1, 0), (2, 1234)] {
+        let start = format!("Partition:{partition}\t");
+        let first = consumed.lines().find_map(|line| line.strip_prefix(&start));
+        let first = first.and_then(|rest| rest.split('\t').next());
+        assert_eq!(first, Some(format!("Offset:{offset}").as_str()));
+    }
+    let listed = tool(broker, "groups --list --group-type consumer");
+    assert!(listed.contains("readers"), "{listed}");
+}
+
 #[test]
 fn a_killed_broker_of_2edcb69_opens_whole() {
     let dir = unpack("one-2edcb69.tar.gz");
@@ -216,17 +244,18 @@ fn a_killed_broker_of_2edcb69_opens_whole() {
     };
     let (_reserved, address) = reserve_port();
     // The second start reads what the first has made of the files.
-    for transaction_version in ["2", "0"] {
+    for (transaction_version, group_version) in [("2", "1"), ("0", "0")] {
         let broker = start(
             highwater(&["start"]),
             &log_dir,
             &[&format!("listeners=PLAINTEXT://{address}")],
         );
         assert_served(address, &expected);
-        // The feature is new to this folder. Turned off by the operator, it stays off.
-        wait_for_transaction_version(address, transaction_version);
-        let disable =
-            format!("features --bootstrap-server {address} disable --feature transaction.version");
+        // The features are new to this folder. Turned off by the operator, they stay off.
+        wait_for_level(address, "transaction.version", transaction_version);
+        wait_for_level(address, "group.version", group_version);
+        let features = "--feature transaction.version --feature group.version";
+        let disable = format!("features --bootstrap-server {address} disable {features}");
         assert!(run(&Vec::from_iter(disable.split(' '))).status.success());
         broker.stop();
         assert!(segments(&log_dir) == expected.segments);
@@ -274,7 +303,9 @@ fn a_stopped_cluster_of_2edcb69_opens_whole() {
                 .map(|thread| thread.join().expect("ready"))
         });
         assert_served(*address, &expected);
-        wait_for_transaction_version(*address, "2");
+        wait_for_level(*address, "transaction.version", "2");
+        wait_for_level(*address, "group.version", "1");
+        assert_consumer_protocol_resumes(*address);
         drop(running);
         for log_dir in &log_dirs {
             assert!(segments(log_dir) == expected.segments, "{log_dir:?}");

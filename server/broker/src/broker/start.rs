@@ -152,8 +152,13 @@ impl RunningBroker {
             config,
         );
         local.open(&broker);
-        let follow_config =
-            config_subscriber(id, &broker.replicas, &broker.config, server.settings());
+        let follow_config = config_subscriber(
+            id,
+            &broker.replicas,
+            &broker.groups,
+            &broker.config,
+            server.settings(),
+        );
         // From the image that the configuration above was taken from, so that no change is missed. Before all others: the
         // default of min.insync.replicas is to be known before a smaller ISR is.
         broker

@@ -139,11 +139,13 @@ pub(super) fn group_coordinator(
     let codec = u8::try_from(config.offsets_topic_compression_codec).unwrap_or_default();
     let compression = Compression::from_id(codec).unwrap_or(Compression::None);
     let log = ReplicatedOffsetsLog::new(Arc::clone(replicas), compression);
-    GroupCoordinator::new(
+    let groups = GroupCoordinator::new(
         config.groups(),
         Arc::new(log),
         config.offsets_topic_num_partitions,
-    )
+    );
+    groups.set_consumer_config(config.consumer_groups());
+    groups
 }
 
 /// The listeners of one kind as a registration reports them.
@@ -199,10 +201,12 @@ pub(super) fn apply_dynamic_config(
 pub(super) fn config_subscriber(
     id: BrokerId,
     replicas: &Arc<ReplicaManager>,
+    groups: &Arc<GroupCoordinator>,
     config: &Arc<DynamicConfig>,
     network: NetworkSettings,
 ) -> MetadataSubscriber {
     let (replicas, config) = (Arc::clone(replicas), Arc::clone(config));
+    let groups = Arc::clone(groups);
     let own = [ConfigResource::default_broker(), ConfigResource::broker(id)];
     Box::new(move |image, delta| {
         if !own
@@ -219,6 +223,9 @@ pub(super) fn config_subscriber(
         replicas.logs().reconfigure(now.log_manager());
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
+        }
+        if now.consumer_groups != before.consumer_groups {
+            groups.set_consumer_config(now.consumer_groups());
         }
         network.replace(now.network());
         network.set_listeners(now.network_listeners());

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use highwater_client::{Client, ClientError};
+use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::{
-    DescribeGroupsRequest, GroupId, ListGroupsRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
+    OffsetFetchRequest,
 };
 use serde_json::{Value, json};
 
@@ -23,10 +25,15 @@ const MAX_ENDS: usize = 1000;
 /// OffsetFetch for several groups at once, by the names of topics.
 const OFFSET_FETCH_VERSIONS: std::ops::RangeInclusive<i16> = 8..=9;
 
+/// The types of groups that are shown, as ListGroups names them.
+const CLASSIC: &str = "classic";
+const CONSUMER: &str = "consumer";
+
 /// One group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct GroupRow {
     group_id: String,
+    type_: &'static str,
     state: String,
     protocol: String,
     members: usize,
@@ -38,37 +45,68 @@ pub(super) struct GroupRow {
 /// Asks a broker for the groups that it coordinates.
 pub(super) async fn of_coordinator(client: &Client) -> Result<Vec<GroupRow>, ClientError> {
     let listed = client.call(&ListGroupsRequest::default()).await?;
-    let mut ids: Vec<GroupId> = listed
-        .groups
-        .into_iter()
-        .map(|group| group.group_id)
-        .collect();
-    ids.sort();
-    ids.truncate(MAX_GROUPS);
-    if ids.is_empty() {
+    let mut listed = listed.groups;
+    listed.retain(|group| matches!(group.group_type.as_str(), "" | CLASSIC | CONSUMER));
+    listed.sort_by(|one, other| one.group_id.cmp(&other.group_id));
+    listed.truncate(MAX_GROUPS);
+    if listed.is_empty() {
         return Ok(Vec::new());
     }
-    let describe = DescribeGroupsRequest::default().with_groups(ids.clone());
-    let described = client.call(&describe).await?;
+    let ids = |is_consumer: bool| -> Vec<GroupId> {
+        let groups = listed
+            .iter()
+            .filter(|group| (group.group_type.as_str() == CONSUMER) == is_consumer);
+        groups.map(|group| group.group_id.clone()).collect()
+    };
+    let (classic, consumer) = (ids(false), ids(true));
+    let mut rows = Vec::new();
+    if !classic.is_empty() {
+        let request = DescribeGroupsRequest::default().with_groups(classic);
+        rows.extend(
+            client
+                .call(&request)
+                .await?
+                .groups
+                .iter()
+                .map(GroupRow::of_classic),
+        );
+    }
+    if !consumer.is_empty() {
+        let request = ConsumerGroupDescribeRequest::default().with_group_ids(consumer);
+        rows.extend(
+            client
+                .call(&request)
+                .await?
+                .groups
+                .iter()
+                .map(GroupRow::of_consumer),
+        );
+    }
     let (_, fetched) = client
         .call_within(OFFSET_FETCH_VERSIONS, |_| {
-            let groups = ids.into_iter().map(|group_id| {
+            let groups = listed.into_iter().map(|group| {
                 OffsetFetchRequestGroup::default()
-                    .with_group_id(group_id)
+                    .with_group_id(group.group_id)
                     .with_topics(None)
             });
             OffsetFetchRequest::default().with_groups(groups.collect())
         })
         .await?;
-    Ok(described
-        .groups
-        .iter()
-        .map(|group| {
-            let mut offsets = fetched.groups.iter();
-            let offsets = offsets.find(|offsets| offsets.group_id == group.group_id);
-            GroupRow::new(group, offsets)
-        })
-        .collect())
+    for row in &mut rows {
+        let mut fetched = fetched.groups.iter();
+        if let Some(offsets) = fetched.find(|offsets| offsets.group_id.as_str() == row.group_id) {
+            row.set_committed(offsets);
+        }
+    }
+    Ok(rows)
+}
+
+/// The state of a group, or why it is not known.
+fn state(error_code: i16, state: &str) -> String {
+    match error_code {
+        0 => state.to_owned(),
+        code => error_name(code),
+    }
 }
 
 /// The groups that are shown of all, by name.
@@ -84,27 +122,37 @@ pub(super) fn committed_partitions(groups: &[GroupRow]) -> BTreeSet<(Arc<str>, i
 }
 
 impl GroupRow {
-    fn new(group: &DescribedGroup, offsets: Option<&OffsetFetchResponseGroup>) -> Self {
-        let mut committed = BTreeMap::new();
-        for topic in offsets.iter().flat_map(|offsets| &offsets.topics) {
+    fn of_classic(group: &DescribedGroup) -> Self {
+        GroupRow {
+            group_id: group.group_id.to_string(),
+            type_: CLASSIC,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.protocol_data.to_string(),
+            members: group.members.len(),
+            ..GroupRow::default()
+        }
+    }
+
+    fn of_consumer(group: &DescribedConsumerGroup) -> Self {
+        GroupRow {
+            group_id: group.group_id.to_string(),
+            type_: CONSUMER,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.assignor_name.to_string(),
+            members: group.members.len(),
+            ..GroupRow::default()
+        }
+    }
+
+    fn set_committed(&mut self, offsets: &OffsetFetchResponseGroup) {
+        for topic in &offsets.topics {
             let name: Arc<str> = topic.name.0.as_str().into();
             for partition in &topic.partitions {
                 if partition.error_code == 0 && partition.committed_offset >= 0 {
                     let key = (Arc::clone(&name), partition.partition_index);
-                    committed.insert(key, partition.committed_offset);
+                    self.committed.insert(key, partition.committed_offset);
                 }
             }
-        }
-        GroupRow {
-            group_id: group.group_id.0.to_string(),
-            state: match group.error_code {
-                0 => group.group_state.to_string(),
-                code => error_name(code),
-            },
-            protocol: group.protocol_data.to_string(),
-            members: group.members.len(),
-            committed,
-            ends: BTreeMap::new(),
         }
     }
 
@@ -149,6 +197,7 @@ impl GroupRow {
             .collect();
         let row = json!({
             "group": self.group_id,
+            "type": self.type_,
             "state": self.state,
             "protocol": self.protocol,
             "members": self.members,

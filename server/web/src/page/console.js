@@ -100,6 +100,7 @@ function groupRow(row) {
   const more = row.partition_count - row.partitions.length;
   return h('tr', null,
     rowHead(row.group),
+    cell('Type', row.type),
     cell('State', badge(row.state === 'Stable' ? 'good' : '', row.state === 'Stable' ? '✓' : '', row.state)),
     cell('Members', h('span', {class: 'number'}, numberText(row.members))),
     cell('Lag', h('span', {class: 'number'}, row.partition_count ? numberText(row.lag) : 'none committed')),

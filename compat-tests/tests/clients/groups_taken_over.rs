@@ -7,7 +7,7 @@ use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, GroupScript, group_id, s, topic_name};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupHeartbeatRequest};
 
-use crate::support::LIMIT;
+use crate::support::{LIMIT, until_seen};
 
 const IN_APACHE_KAFKA: &str = "
     topic t 4
@@ -240,12 +240,7 @@ fn describe_share_and_streams_groups(broker: &Broker) -> String {
         STREAMS_GROUP_DESCRIBE,
         &[b"\x02\x08streams\0\0"],
     );
-    let both = format!("{share:?}\n{streams:?}");
-    assert!(
-        both.contains("sharer") && both.contains("streamer"),
-        "{both}"
-    );
-    both
+    format!("{share:?}\n{streams:?}")
 }
 
 #[test]
@@ -278,6 +273,10 @@ fn pass_through(middle: BrokerKind) {
     run(&mut script, IN_APACHE_KAFKA);
     join_share_and_streams_groups(&kafka);
     let others = describe_share_and_streams_groups(&kafka);
+    assert!(
+        others.contains("sharer") && others.contains("streamer"),
+        "{others}"
+    );
     let described = description(&mut script);
     kafka.stop().unwrap();
 
@@ -293,7 +292,12 @@ fn pass_through(middle: BrokerKind) {
 
     kafka.start_again().unwrap();
     go_on(&mut script, &kafka, &described, UNCHANGED_IN_APACHE_KAFKA);
-    assert_eq!(describe_share_and_streams_groups(&kafka), others);
+    // Highwater has turned off the features that it does not serve.
+    run(
+        &mut script,
+        "feature share.version 2 => ok\nfeature streams.version 1 => ok",
+    );
+    until_seen(|| describe_share_and_streams_groups(&kafka), others);
     run(&mut script, BACK_IN_APACHE_KAFKA);
 }
 

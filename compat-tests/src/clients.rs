@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
 use crate::apache_kafka;
 use crate::cache::{client_sources, copy_folder, digest, get_or_install, run};
@@ -90,20 +90,37 @@ impl Client {
                     .env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
                 command
             }
-            Self::Java => {
-                let classes = java_classes()?;
-                let mut command = apache_kafka::java(256, &[&classes])?;
-                // Configuring all of Log4j takes a third of a short run.
-                command.args([
-                    "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
-                    "-Dlog4j2.simplelogLevel=WARN",
-                    "Client",
-                ]);
-                command
-            }
+            Self::Java => java("Client")?,
             Self::Rdkafka => Command::new(rust(&sources)?),
         })
     }
+
+    /// The command that runs its program of many members; the caller adds the bootstrap servers.
+    pub(crate) fn members_command(self) -> Result<Command> {
+        let sources = client_sources(self.name());
+        match self {
+            Self::ConfluentKafka => {
+                let mut command = Command::new(python(self.name(), &sources)?);
+                command.arg(sources.join("members.py"));
+                Ok(command)
+            }
+            Self::FranzGo => franz_go_program("members"),
+            Self::Java => java("Members"),
+            _ => bail!("{} has no program of many members", self.name()),
+        }
+    }
+}
+
+fn java(main_class: &str) -> Result<Command> {
+    let classes = java_classes()?;
+    let mut command = apache_kafka::java(256, &[&classes])?;
+    // Configuring all of Log4j takes a third of a short run.
+    command.args([
+        "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+        "-Dlog4j2.simplelogLevel=WARN",
+        main_class,
+    ]);
+    Ok(command)
 }
 
 fn keyed(name: &str, files: &[PathBuf]) -> Result<String> {
@@ -141,9 +158,13 @@ fn go(name: &str, sources: &Path) -> Result<PathBuf> {
 
 /// The franz-go program for runs of transactions under faults.
 pub(crate) fn transactions_under_faults() -> Result<Command> {
-    let sources = client_sources("franz-go").join("faults");
+    franz_go_program("faults")
+}
+
+fn franz_go_program(folder: &str) -> Result<Command> {
+    let sources = client_sources("franz-go").join(folder);
     let files = ["main.go", "../go.mod", "../go.sum"].map(|file| sources.join(file));
-    build_go("franz-go-faults", &sources, &files).map(Command::new)
+    build_go(&format!("franz-go-{folder}"), &sources, &files).map(Command::new)
 }
 
 fn build_go(name: &str, sources: &Path, files: &[PathBuf]) -> Result<PathBuf> {
@@ -190,6 +211,7 @@ pub fn java_classes() -> Result<PathBuf> {
     let sources = client_sources("java");
     let files = [
         "Client.java",
+        "Members.java",
         "NumberSource.java",
         "Streams.java",
         "Tools.java",

@@ -14,6 +14,7 @@ pub mod cluster;
 pub mod each_broker;
 pub mod faults;
 pub mod golden;
+pub mod groups;
 pub mod highwater;
 pub mod java_tools;
 pub mod node;

@@ -12,6 +12,7 @@ mod elections;
 mod failure_scripts;
 mod faults;
 mod following;
+mod group_coordinator;
 mod harness;
 mod isr_proposals;
 mod librdkafka;

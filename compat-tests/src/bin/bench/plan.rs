@@ -9,6 +9,7 @@ use crate::goal::{Goal, at_least, at_most};
 use crate::load::produce::ProduceLoad;
 use crate::report::Figure;
 use crate::settings::Settings;
+use crate::workloads::groups::{self, Interval};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{clusters, fetch, idle, many_clients, open_loop, produce, restarts, size};
 
@@ -76,6 +77,7 @@ pub(crate) fn all() -> Vec<Workload> {
     let parts = [
         one_broker(),
         transactions(Shared),
+        groups(),
         three_brokers(),
         transactions(SharedCluster),
         recoveries(),
@@ -126,6 +128,21 @@ fn one_broker() -> Vec<Workload> {
             .seconds(5.0)
             .goal(at_most("broker CPU", 0.3, Kafka))
             .goal(at_most("memory", 100.0, Unit)),
+    ]
+}
+
+/// Commits come last: they leave work for the log cleaner.
+fn groups() -> Vec<Workload> {
+    let settle = |name, interval| with(name, Shared, groups::settle, interval);
+    vec![
+        settle("group-settle", Interval::Unset).goal(at_most("settled", 0.3, Kafka)),
+        settle("group-settle-interval-set", Interval::Set).rounds(2),
+        workload("group-heartbeats", Shared, groups::heartbeats)
+            .rounds(1)
+            .goal(at_most("broker CPU", 0.2, Kafka)),
+        workload("group-commits", Shared, groups::commits)
+            .rounds(1)
+            .seconds(3.0),
     ]
 }
 

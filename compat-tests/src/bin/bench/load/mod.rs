@@ -3,6 +3,7 @@
 pub(crate) mod consumer;
 mod coordinator;
 pub(crate) mod fetch;
+pub(crate) mod member;
 pub(crate) mod paced;
 pub(crate) mod produce;
 mod samples;

@@ -2,6 +2,7 @@
 
 pub(crate) mod clusters;
 pub(crate) mod fetch;
+pub(crate) mod groups;
 pub(crate) mod idle;
 pub(crate) mod many_clients;
 pub(crate) mod open_loop;

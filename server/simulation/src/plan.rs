@@ -64,6 +64,10 @@ impl Plan {
         self.seed.is_multiple_of(3)
     }
 
+    pub(crate) fn has_consumer_protocol(&self) -> bool {
+        self.seed % 3 == 1
+    }
+
     pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
         self.nodes
             .iter()

@@ -38,6 +38,7 @@ fn no_seed_breaks_an_invariant() {
     for done in [
         "produce",
         "commit offset",
+        "consumer heartbeat",
         "commit transaction",
         "fence producer",
         "late request",

@@ -1,9 +1,10 @@
-//! One consumer group: its committed offsets and the assignment of each generation.
+//! One consumer group: its committed offsets, the assignment of each generation, and who owns what.
 
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, MayHaveLost};
 use super::freshness::Freshness;
+use super::ownership::Ownership;
 use super::register::Register;
 use crate::verdict::{Verdict, Violation, ensure};
 
@@ -32,6 +33,7 @@ pub(crate) struct GroupHistory {
     /// A group without offsets may expire and count its generations from 1 again.
     first_commit: Option<Answer>,
     freshness: Freshness,
+    pub(crate) ownership: Ownership,
 }
 
 impl GroupHistory {
@@ -80,6 +82,28 @@ impl GroupHistory {
                 ),
             }),
         }
+    }
+
+    /// A heartbeat of the member was accepted.
+    pub(crate) fn on_member_confirmed(
+        &self,
+        member: &str,
+        answer: Answer,
+        lost: MayHaveLost<'_>,
+    ) -> Verdict {
+        self.ownership
+            .check_sole_owner(member, answer, &self.freshness, lost)
+    }
+
+    /// The coordinator says that the member's epoch is higher than any that it has given.
+    pub(crate) fn on_epoch_unknown(
+        &self,
+        member: &str,
+        answer: Answer,
+        lost: MayHaveLost<'_>,
+    ) -> Verdict {
+        self.ownership
+            .check_epoch_may_be_unknown(member, answer, &self.freshness, lost)
     }
 
     pub(crate) fn on_proposed(

@@ -8,6 +8,7 @@ mod answer;
 mod cluster;
 mod freshness;
 mod group;
+mod ownership;
 mod partition;
 mod register;
 mod transactions;

@@ -173,7 +173,7 @@ impl Client {
         Ok((response, self.answer(broker, asked_ms)))
     }
 
-    fn answer(&self, broker: i32, asked_ms: u64) -> Answer {
+    pub(super) fn answer(&self, broker: i32, asked_ms: u64) -> Answer {
         Answer {
             broker,
             leader_epoch: None,

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kafka_protocol::ResponseError::{IllegalGeneration, RebalanceInProgress, UnknownMemberId};
+use kafka_protocol::ResponseError::{
+    FencedInstanceId, IllegalGeneration, RebalanceInProgress, StaleMemberEpoch, UnknownMemberId,
+};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -76,7 +78,10 @@ pub(super) async fn send(
                 .group
                 .lock()
                 .on_committed(&partition, &commit, answer),
-            Err(Failure::Error(IllegalGeneration | RebalanceInProgress | UnknownMemberId)) => {
+            Err(Failure::Error(
+                IllegalGeneration | RebalanceInProgress | UnknownMemberId | StaleMemberEpoch
+                | FencedInstanceId,
+            )) => {
                 context.group.lock().on_commit_refused(&partition, &commit);
             }
             Err(_) => {}

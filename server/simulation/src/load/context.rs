@@ -15,12 +15,15 @@ use crate::exposure::Exposure;
 use crate::history::{
     ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory, TransactionHistory,
 };
+use crate::plan::Plan;
 use crate::story;
 use crate::verdict::Verdict;
 
 pub(super) struct Context {
     pub(super) brokers: Vec<i32>,
     pub(super) topics: Vec<Arc<Topic>>,
+    /// Whether the members of the group speak the consumer protocol, beside the classic one.
+    pub(super) has_consumer_protocol: bool,
     pub(super) exposure: Exposure,
     pub(super) cluster: Mutex<ClusterHistory>,
     pub(super) group: Mutex<GroupHistory>,
@@ -33,10 +36,11 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(brokers: Vec<i32>, topics: Vec<Arc<Topic>>, exposure: Exposure) -> Self {
+    pub(super) fn new(plan: &Plan, topics: Vec<Arc<Topic>>, exposure: Exposure) -> Self {
         Context {
-            brokers,
+            brokers: plan.brokers().collect(),
             topics,
+            has_consumer_protocol: plan.has_consumer_protocol(),
             exposure,
             cluster: Mutex::default(),
             group: Mutex::default(),

@@ -45,7 +45,7 @@ impl Load {
     pub(crate) async fn start(plan: &Plan, exposure: Exposure) -> Load {
         let mut rng = simulation_machine::rng();
         let context = Arc::new(Context::new(
-            plan.brokers().collect(),
+            plan,
             topics::draw(&mut rng, plan.has_transactions()),
             exposure,
         ));
@@ -62,6 +62,8 @@ impl Load {
             }
             clients.spawn(Reader::new(&context, "reader").run());
             (1, 1, 1)
+        } else if plan.has_consumer_protocol() {
+            (2, 1, rng.u32(2..=3))
         } else {
             (rng.u32(2..=3), rng.u32(1..=2), rng.u32(1..=2))
         };

@@ -5,7 +5,10 @@
 
 use highwater_config::settings::GroupTiming;
 
-const SHORTEST_INTERVAL_MS: i64 = 100;
+/// Java's client spins while a heartbeat is unanswered for longer than the interval, so it stays well above a round trip.
+const SHORTEST_INTERVAL_MS: i64 = 250;
+/// At most 250 heartbeats a second from one group.
+const INTERVAL_PER_MEMBER_MS: i64 = 4;
 /// The interval is this part of the time since the last change: a wait ends at most that much late.
 const QUIET_TIME_DIVISOR: i64 = 4;
 
@@ -20,8 +23,7 @@ pub(super) fn heartbeat_interval_ms(
     let Some(quiet_ms) = quiet_ms.filter(|_| !timing.is_heartbeat_interval_set) else {
         return longest_ms;
     };
-    // A millisecond for each member: at most 1,000 heartbeats a second from one group.
-    let shortest_ms = SHORTEST_INTERVAL_MS.max(members as i64);
+    let shortest_ms = SHORTEST_INTERVAL_MS.max(members as i64 * INTERVAL_PER_MEMBER_MS);
     let wanted_ms = assignment_due_in_ms.unwrap_or(quiet_ms / QUIET_TIME_DIVISOR);
     wanted_ms.max(shortest_ms).min(longest_ms.into()) as i32
 }
@@ -41,7 +43,7 @@ mod tests {
     fn the_interval_grows_back_to_the_default() {
         let told = [Some(0), Some(2_000), Some(20_000), Some(1 << 40), None]
             .map(|quiet_ms| heartbeat_interval_ms(&DEFAULT, 3, quiet_ms, None));
-        assert_eq!(told, [100, 500, 5_000, 5_000, 5_000]);
+        assert_eq!(told, [250, 500, 5_000, 5_000, 5_000]);
     }
 
     #[test]
@@ -51,8 +53,8 @@ mod tests {
 
     #[test]
     fn large_groups_are_not_hurried() {
-        assert_eq!(heartbeat_interval_ms(&DEFAULT, 2_000, Some(0), None), 2_000);
-        assert_eq!(heartbeat_interval_ms(&DEFAULT, 9_000, Some(0), None), 5_000);
+        assert_eq!(heartbeat_interval_ms(&DEFAULT, 500, Some(0), None), 2_000);
+        assert_eq!(heartbeat_interval_ms(&DEFAULT, 2_000, Some(0), None), 5_000);
     }
 
     #[test]

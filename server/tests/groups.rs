@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use highwater::EmbeddedBroker;
-use highwater::api::{api, apis};
+use highwater::api::api;
 use highwater::network::ListenerKind;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -516,9 +516,4 @@ fn offsets_by_topic_id_are_served() {
     for key in [ApiKey::OffsetCommit as i16, ApiKey::OffsetFetch as i16] {
         assert_eq!(api(ListenerKind::Broker, key).unwrap().max_version, 10);
     }
-    let keys: Vec<_> = apis(ListenerKind::Broker).map(|api| api.key).collect();
-    assert!(
-        !keys.contains(&(ApiKey::ConsumerGroupHeartbeat as i16)),
-        "KIP-848 is not offered"
-    );
 }

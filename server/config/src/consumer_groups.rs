@@ -86,22 +86,43 @@ fn bounded(
     }
 }
 
+fn built_in_assignor(name: &str) -> Option<ServerAssignor> {
+    match name {
+        "uniform" | "org.apache.kafka.coordinator.group.assignor.UniformAssignor" => {
+            Some(ServerAssignor::Uniform)
+        }
+        "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => {
+            Some(ServerAssignor::Range)
+        }
+        _ => None,
+    }
+}
+
+/// Apache Kafka may have it, so it does not stop a start.
+fn is_other_class(name: &str) -> bool {
+    name.contains('.') && built_in_assignor(name).is_none()
+}
+
+/// What to say at start about assignors that are left out.
+pub(crate) fn assignor_warnings(entries: &Entries) -> impl Iterator<Item = String> {
+    let names = entries.get(ASSIGNORS).into_iter();
+    let names = names.flat_map(|list| list.split(',')).map(str::trim);
+    names.filter(|name| is_other_class(name)).map(|name| {
+        format!("{ASSIGNORS}: {name} is left out, because Java classes cannot be loaded")
+    })
+}
+
 fn assignors(names: &[String]) -> Result<Vec<ServerAssignor>, ConfigError> {
     let refuse = |reason: &str| Err(ConfigError::invalid(ASSIGNORS, &names.join(","), reason));
+    if names.is_empty() {
+        return refuse("at least one of uniform, range is expected");
+    }
     let mut assignors = Vec::new();
-    for name in names {
-        let assignor = match name.as_str() {
-            "uniform" | "org.apache.kafka.coordinator.group.assignor.UniformAssignor" => {
-                ServerAssignor::Uniform
-            }
-            "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => {
-                ServerAssignor::Range
-            }
-            _ => {
-                return refuse(&format!(
-                    "uniform or range is expected in place of '{name}'; Java classes cannot be loaded"
-                ));
-            }
+    for name in names.iter().filter(|name| !is_other_class(name)) {
+        let Some(assignor) = built_in_assignor(name) else {
+            return refuse(&format!(
+                "uniform or range is expected in place of '{name}'"
+            ));
         };
         if assignors.contains(&assignor) {
             return refuse(&format!("{} is there twice", assignor.name()));
@@ -109,7 +130,7 @@ fn assignors(names: &[String]) -> Result<Vec<ServerAssignor>, ConfigError> {
         assignors.push(assignor);
     }
     if assignors.is_empty() {
-        return refuse("at least one of uniform, range is expected");
+        return Ok(ConsumerGroupConfig::default().assignors);
     }
     Ok(assignors)
 }
@@ -180,6 +201,23 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn an_assignor_class_is_left_out_with_a_warning() {
+        let assignors =
+            |list| config(&format!("{ASSIGNORS}={list}")).map(|config| config.assignors);
+        assert_eq!(
+            assignors("com.example.Mine,range"),
+            Ok(vec![ServerAssignor::Range])
+        );
+        assert_eq!(assignors("com.example.Mine"), assignors("uniform,range"));
+        let given = StaticConfig::from_entries([(ASSIGNORS, "range, com.example.Mine")]);
+        let notices = given.expect("entries").notices();
+        assert!(
+            matches!(&notices[..], [only] if only.to_string().contains("com.example.Mine is left out")),
+            "{notices:?}"
+        );
+    }
+
+    #[test]
     fn keys_that_contradict_each_other_are_named() {
         for (entries, reason) in [
             (
@@ -187,8 +225,8 @@ pub(crate) mod tests {
                 "'classic' protocol",
             ),
             (
-                "group.consumer.assignors=uniform,com.example.Mine",
-                "in place of 'com.example.Mine'",
+                "group.consumer.assignors=uniform,rnage",
+                "in place of 'rnage'",
             ),
             ("group.consumer.assignors=", "at least one"),
             (

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::consumer_groups::assignor_warnings;
 use crate::container::in_container;
 use crate::error::ConfigError;
 use crate::given::Given;
@@ -165,6 +166,7 @@ impl StaticConfig {
             .iter()
             .filter_map(|(name, text)| notice(name, text))
             .chain(self.given.warnings().map(ConfigNotice::Suspicious))
+            .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .collect()
     }
 }

@@ -102,6 +102,7 @@ impl Member {
             .with_protocol_type(Some(self.protocol_name()))
             .with_protocol_name(Some(self.protocol_name()));
         let mut partitions = self.subscribed().await;
+        self.known_at_sync = partitions.len();
         if joined.leader == self.id {
             request.assignments = self.assign(joined, &mut partitions);
         }

@@ -66,6 +66,8 @@ pub(super) struct Member {
     /// False while it has to join.
     is_active: bool,
     reads: BTreeSet<PartitionId>,
+    /// How many partitions a classic member knew of when it got its own.
+    known_at_sync: usize,
     heartbeats: Heartbeats,
 }
 
@@ -87,6 +89,7 @@ impl Member {
             generation: -1,
             is_active: false,
             reads: BTreeSet::new(),
+            known_at_sync: 0,
             heartbeats: Heartbeats::default(),
         };
         member.start_over();
@@ -150,8 +153,8 @@ impl Member {
                 .iter()
                 .all(|each| self.reads.contains(&each.id()))
             {
-                // A classic leader assigns what it knows, so it has to do that again.
-                if self.protocol != Protocol::Consumer {
+                // Only for new partitions: each classic rebalance begins the sessions of dead static members again.
+                if self.protocol != Protocol::Consumer && partitions.len() != self.known_at_sync {
                     self.stop_reading();
                 }
                 return Ok(false);

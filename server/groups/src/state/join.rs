@@ -51,47 +51,62 @@ impl GroupShard {
     /// A member joins. The answer comes under `token`, for most requests when the join phase ends.
     pub fn join(&mut self, request: JoinRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
-        let is_new_member = request.member_id.is_empty();
-        if self.unserved.get(&request.group_id) == Some(&GroupType::Share) {
-            let error = ResponseError::InconsistentGroupProtocol;
-            effects.join(token, JoinReply::error(error, ""));
-            return effects;
-        }
-        let consumer_group = self.consumers.get(&request.group_id);
-        if consumer_group.is_some_and(|group| !group.is_empty()) {
-            let mut change = self.change(&request.group_id, now, &mut effects);
-            match change.classic_join(&request) {
-                Ok(reply) => change.append(Some((token, GroupReply::Join(reply)))),
-                Err(error) => change.refuse(token, GroupReply::Join(JoinReply::error(error, ""))),
-            }
-            return effects;
-        }
-        if consumer_group.is_some() || !self.groups.contains_key(&request.group_id) {
-            if !is_new_member {
-                let error = ResponseError::UnknownMemberId;
-                effects.join(token, JoinReply::error(error, &request.member_id));
-                return effects;
-            }
-            let group = Group::new(request.group_id.clone(), now.wall_ms);
-            if consumer_group.is_some()
-                && !group.supports_protocols(&request.protocol_type, &request.protocols)
-            {
+        let group_id = request.group_id.clone();
+        match self.consumers.get(&group_id).map(|group| group.is_empty()) {
+            _ if self.unserved.get(&group_id) == Some(&GroupType::Share) => {
                 let error = ResponseError::InconsistentGroupProtocol;
                 effects.join(token, JoinReply::error(error, ""));
-                return effects;
             }
-            let mut change = self.change(&request.group_id, now, &mut effects);
-            if change.group.stored.exists() {
-                change.delete_consumer_group();
+            Some(false) => {
+                let mut change = self.change(&group_id, now, &mut effects);
+                match change.classic_join(&request) {
+                    Ok(reply) => change.append(Some((token, GroupReply::Join(reply)))),
+                    Err(error) => {
+                        change.refuse(token, GroupReply::Join(JoinReply::error(error, "")))
+                    }
+                }
             }
-            change.create_classic_group(group);
-            change.append(None);
+            None if self.groups.contains_key(&group_id) => {
+                self.with_group(&group_id, now, &mut effects, |group, step| {
+                    group.join(step, request, token);
+                });
+            }
+            Some(true) | None => self.join_new_group(request, token, now, &mut effects),
         }
+        effects
+    }
+
+    /// Makes a classic group, in the place of a consumer group without members if there is one.
+    fn join_new_group(
+        &mut self,
+        request: JoinRequest,
+        token: ReplyToken,
+        now: Now,
+        effects: &mut Effects,
+    ) {
         let group_id = request.group_id.clone();
-        self.with_group(&group_id, now, &mut effects, |group, step| {
+        let group = Group::new(group_id.clone(), now.wall_ms);
+        let replaces = self.consumers.contains_key(&group_id);
+        if !request.member_id.is_empty() {
+            let error = ResponseError::UnknownMemberId;
+            return effects.join(token, JoinReply::error(error, &request.member_id));
+        }
+        if replaces && !group.supports_protocols(&request.protocol_type, &request.protocols) {
+            let error = ResponseError::InconsistentGroupProtocol;
+            return effects.join(token, JoinReply::error(error, ""));
+        }
+        let mut change = self.change(&group_id, now, effects);
+        if replaces {
+            change.delete_consumer_group();
+        }
+        change.create_classic_group(group);
+        let created = change.end();
+        self.with_group(&group_id, now, effects, |group, step| {
             group.join(step, request, token);
         });
-        effects
+        // A member id in a group that is undone would send its client round and round without a pause.
+        let reply = effects.replies.pop_if(|(answered, _)| *answered == token);
+        effects.append_changes(vec![created], reply);
     }
 }
 

@@ -33,6 +33,18 @@ fn a_refused_append_is_undone_and_the_one_before_it_stays() {
 }
 
 #[test]
+fn a_classic_group_that_cannot_be_stored_gives_out_no_member_id() {
+    let mut h = Harness::with_topic(1);
+    h.append_error = Some(CoordinatorNotAvailable);
+    let token = h.join(JoinRequest {
+        requires_known_member_id: true,
+        ..newcomer("g", "c")
+    });
+    assert_eq!(h.join_error(token), Some(CoordinatorNotAvailable));
+    assert_eq!((h.shard.list().count(), h.shard.timers.len()), (0, 1));
+}
+
+#[test]
 fn a_removal_that_was_refused_is_tried_again() {
     let mut h = Harness::with_topic(1);
     h.told(joining("a")).unwrap();

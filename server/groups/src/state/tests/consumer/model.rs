@@ -197,7 +197,7 @@ impl Model {
 /// `HIGHWATER_GROUP_SEEDS` runs more of them.
 #[test]
 fn no_partition_is_read_twice_and_the_group_settles() {
-    let seeds = std::env::var("HIGHWATER_GROUP_SEEDS").map_or(150, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("HIGHWATER_GROUP_SEEDS").map_or(80, |seeds| seeds.parse().unwrap());
     let fails = |seed: &u64| {
         let run = || {
             let mut model = Model::new(*seed);

@@ -52,6 +52,8 @@ pub struct Group {
     programs: Programs,
     /// Those that have neither left nor crashed.
     members: BTreeMap<String, Member>,
+    /// Those that have joined since the group last settled.
+    newcomers: Vec<String>,
     history: History,
     /// Steps and changes of owners, for the report of a failure.
     story: Vec<String>,
@@ -78,6 +80,7 @@ impl Group {
             partitions: BTreeSet::new(),
             programs: must(Programs::new()),
             members: BTreeMap::new(),
+            newcomers: Vec::new(),
             history: History::default(),
             story: Vec::new(),
         }
@@ -125,9 +128,26 @@ impl Group {
             hangs: false,
         };
         self.members.insert(name.to_owned(), member);
+        self.newcomers.push(name.to_owned());
+        if self.newcomers.len() > 1 {
+            self.excuse_newcomers_of_librdkafka();
+        }
         let protocol = format!("{protocol:?}").to_lowercase();
         let settings = format!("protocol={protocol} {} {settings}", self.settings);
         self.tell(name, "join", &settings);
+    }
+
+    /// Until the group settles. If another member's join moves one of their first partitions, the coordinator may take
+    /// it as released before they have it (`clients/confluent-kafka/FINDINGS.md`).
+    fn excuse_newcomers_of_librdkafka(&mut self) {
+        for (name, member) in &self.members {
+            if member.program.client == Client::ConfluentKafka
+                && member.protocol == Protocol::Consumer
+                && self.newcomers.contains(name)
+            {
+                self.history.member(name).may_disown = true;
+            }
+        }
     }
 
     /// Closes a member's consumer and waits for that.
@@ -242,7 +262,7 @@ impl Group {
     /// group of just these. Gives the group epoch, or `None` for a classic group, which it must be when all are classic.
     #[track_caller]
     pub fn settle(&mut self) -> Option<i32> {
-        self.wait(|group| {
+        let epoch = self.wait(|group| {
             let awake = group.awake().into_iter();
             let owned: BTreeMap<_, _> = awake
                 .map(|name| (name.clone(), group.owned(&name)))
@@ -261,7 +281,11 @@ impl Group {
             } else {
                 group.check_classic(owned.len()).map(|()| None)
             }
-        })
+        });
+        for name in std::mem::take(&mut self.newcomers) {
+            self.history.member(&name).may_disown = false;
+        }
+        epoch
     }
 
     fn stable_epoch(&self, owned: &BTreeMap<String, BTreeSet<Partition>>) -> Result<i32> {

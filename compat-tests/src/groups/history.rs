@@ -12,7 +12,9 @@ pub(super) struct Member {
     /// With the highest commit that was acknowledged when it got each.
     owned: BTreeMap<Partition, i64>,
     /// It may lose its partitions without knowing: it hangs, or has crashed.
-    is_excused: bool,
+    may_hang: bool,
+    /// It may tell the coordinator that it has nothing while it takes up its first partitions.
+    pub(super) may_disown: bool,
     pub(super) has_left: bool,
     pub(super) commits: usize,
     /// How often it got or released a partition.
@@ -20,6 +22,10 @@ pub(super) struct Member {
 }
 
 impl Member {
+    fn is_excused(&self) -> bool {
+        self.may_hang || self.may_disown
+    }
+
     pub(super) fn owned(&self) -> BTreeSet<Partition> {
         self.owned.keys().cloned().collect()
     }
@@ -40,7 +46,7 @@ impl History {
     }
 
     pub(super) fn excuse(&mut self, name: &str) {
-        self.member(name).is_excused = true;
+        self.member(name).may_hang = true;
     }
 
     /// Takes the next line. It is an error if that gives a partition a second owner, or shows a member that failed,
@@ -79,9 +85,9 @@ impl History {
     }
 
     fn assign(&mut self, name: &str, partition: Partition) -> Result<()> {
-        if !self.member(name).is_excused {
+        if !self.member(name).is_excused() {
             for (other, member) in &self.members {
-                let is_owner = !member.is_excused && member.owned.contains_key(&partition);
+                let is_owner = !member.is_excused() && member.owned.contains_key(&partition);
                 ensure!(other == name || !is_owner, "{other} still owns it");
             }
         }
@@ -94,7 +100,7 @@ impl History {
 
     fn read(&mut self, name: &str, partition: Partition, offset: i64, value: &str) -> Result<()> {
         let member = self.member(name);
-        if !member.is_excused {
+        if !member.is_excused() {
             let committed = member
                 .owned
                 .get(&partition)

@@ -13,7 +13,10 @@ use crate::clients::Client;
 
 /// One of the processes of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Program(usize);
+pub struct Program {
+    number: usize,
+    pub(super) client: Client,
+}
 
 /// They are killed when this is dropped.
 #[derive(Debug)]
@@ -52,11 +55,14 @@ impl Programs {
             .stderr(self.log.as_file().try_clone()?)
             .spawn()?;
         self.children.push(Some(child));
-        Ok(Program(self.children.len() - 1))
+        let number = self.children.len() - 1;
+        Ok(Program { number, client })
     }
 
     fn child(&mut self, program: Program) -> Result<&mut Child> {
-        self.children[program.0].as_mut().context("it was killed")
+        self.children[program.number]
+            .as_mut()
+            .context("it was killed")
     }
 
     pub(super) fn tell(&mut self, program: Program, step: &str) -> Result<()> {
@@ -71,7 +77,7 @@ impl Programs {
     pub(super) fn kill(&mut self, program: Program) -> Result<()> {
         self.child(program)?.kill()?;
         self.child(program)?.wait()?;
-        self.children[program.0] = None;
+        self.children[program.number] = None;
         Ok(())
     }
 

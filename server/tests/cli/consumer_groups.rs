@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use highwater::EmbeddedBroker;
 
 use super::process::{Running, highwater, reserve_port, tool};
+use super::running::get;
 
 const PATIENCE: Duration = Duration::from_secs(120);
 const NEW: &str = "--command-property group.protocol=consumer";
@@ -118,7 +119,7 @@ fn a_console_consumer_that_was_put_out_joins_again() {
 }
 
 #[test]
-fn the_console_shows_groups_of_both_types() {
+fn console_and_metrics_show_groups_of_both_types() {
     let (_reserved, http) = reserve_port();
     let (_also_reserved, address) = reserve_port();
     let dir = tempfile::tempdir().unwrap();
@@ -157,5 +158,16 @@ fn the_console_shows_groups_of_both_types() {
                 row["type"] == *type_ && row["protocol"] == *assignor && row["state"] == "Stable";
             !(is_described && row["members"] == 1 && row["lag"] == 0)
         });
+    }
+    let metrics = get(&http.to_string(), "/metrics");
+    for line in [
+        r#"group_count{protocol="classic"} 1"#,
+        r#"group_count{protocol="consumer"} 1"#,
+        r#"consumer_group_count{state="stable"} 1"#,
+        r#"consumer_group_count{state="empty"} 0"#,
+        "consumer_group_rebalance_count_total 1",
+    ] {
+        let line = format!("kafka_server_group_coordinator_metrics_{line}");
+        assert!(metrics.lines().any(|found| found == line), "{line} is missing: {metrics}");
     }
 }

@@ -50,7 +50,7 @@ fn api_versions(address: &str) -> (i32, i16) {
     (i32::from_be_bytes([a, b, c, d]), i16::from_be_bytes([e, f]))
 }
 
-fn get(address: &str, path: &str) -> String {
+pub(super) fn get(address: &str, path: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("connected");
     write!(stream, "GET {path} HTTP/1.1\r\nHost: test\r\n\r\n").expect("sent");
     let mut response = String::new();

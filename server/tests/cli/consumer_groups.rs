@@ -168,6 +168,9 @@ fn console_and_metrics_show_groups_of_both_types() {
         "consumer_group_rebalance_count_total 1",
     ] {
         let line = format!("kafka_server_group_coordinator_metrics_{line}");
-        assert!(metrics.lines().any(|found| found == line), "{line} is missing: {metrics}");
+        assert!(
+            metrics.lines().any(|found| found == line),
+            "{line} is missing: {metrics}"
+        );
     }
 }

@@ -66,7 +66,12 @@ impl Change<'_> {
 
         let current = self.group.stored.current(&member_id);
         let tells_assignment = request.is_full() || progress.has_new_partitions;
-        let changed_at_ms = self.group.changed_at_ms;
+        // Its acknowledgement comes at once. A heartbeat before that could name too little, and release what it is
+        // just taking up.
+        let is_taking_up = tells_assignment
+            && !current.assigned.is_empty()
+            && owned.is_none_or(|owned| !owned.iter().eq(current.assigned.keys()));
+        let changed_at_ms = self.group.changed_at_ms.filter(|_| !is_taking_up);
         let quiet_ms = changed_at_ms.map(|at_ms| self.now.monotonic_ms - at_ms);
         let members = self.group.stored.members.len();
         Ok(HeartbeatReply {

@@ -5,14 +5,14 @@
 
 use highwater_config::settings::GroupTiming;
 
-/// Java's client spins while a heartbeat is unanswered for longer than the interval, so it stays well above a round trip.
-const SHORTEST_INTERVAL_MS: i64 = 250;
+/// Well above a round trip: librdkafka gives a heartbeat up after one interval, and Java's client spins from then on.
+const SHORTEST_INTERVAL_MS: i64 = 500;
 /// At most 250 heartbeats a second from one group.
 const INTERVAL_PER_MEMBER_MS: i64 = 4;
 /// The interval is this part of the time since the last change: a wait ends at most that much late.
 const QUIET_TIME_DIVISOR: i64 = 4;
 
-/// `quiet_ms` is the time since the group last changed, if it has since it was loaded.
+/// `quiet_ms` is the time since the group last changed, or `None` if the member need not hurry.
 pub(super) fn heartbeat_interval_ms(
     timing: &GroupTiming,
     members: usize,
@@ -41,9 +41,9 @@ mod tests {
 
     #[test]
     fn the_interval_grows_back_to_the_default() {
-        let told = [Some(0), Some(2_000), Some(20_000), Some(1 << 40), None]
+        let told = [Some(0), Some(4_000), Some(20_000), Some(1 << 40), None]
             .map(|quiet_ms| heartbeat_interval_ms(&DEFAULT, 3, quiet_ms, None));
-        assert_eq!(told, [250, 500, 5_000, 5_000, 5_000]);
+        assert_eq!(told, [500, 1_000, 5_000, 5_000, 5_000]);
     }
 
     #[test]

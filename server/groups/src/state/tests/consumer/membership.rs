@@ -28,6 +28,26 @@ fn a_partition_changes_hands_only_after_its_owner_has_given_it_up() {
 }
 
 #[test]
+fn a_member_is_hurried_only_while_it_has_no_partitions_to_take_up() {
+    let mut h = Harness::with_topic(2);
+    let requests = [
+        joining("a"),
+        owning("a", 2, &[0, 1]),
+        joining("b"),
+        owning("a", 2, &[0]),
+        beat("b", 3),
+    ];
+    let intervals = requests.map(|request| {
+        let token = h.send(&request);
+        match &h.replies[&token] {
+            GroupReply::Heartbeat(Ok(reply)) => reply.heartbeat_interval_ms,
+            other => panic!("{other:?}"),
+        }
+    });
+    assert_eq!(intervals, [5_000, 500, 500, 500, 5_000]);
+}
+
+#[test]
 fn heartbeats_without_news_write_nothing() {
     let mut h = Harness::with_topic(2);
     h.told(joining("a")).unwrap();

@@ -4,40 +4,12 @@ use tokio::time::Instant;
 
 use super::client::{Consumer, METADATA_INTERVAL};
 use super::config::Reset;
-use super::group::{HeartbeatOutcome, Membership};
+use super::group::HeartbeatOutcome;
 use super::member::{Change, Member};
 use super::position::Position;
+use super::protocol::Protocol;
 use super::subscription::Subscription;
-use crate::admin::{Committer, KafkaError};
-
-/// A consumer's place in its group.
-pub(super) enum Protocol {
-    Classic(Membership),
-    Consumer(Member),
-}
-
-impl Protocol {
-    pub(super) fn next_heartbeat(&self) -> Instant {
-        match self {
-            Protocol::Classic(member) => member.next_heartbeat(),
-            Protocol::Consumer(member) => member.next_heartbeat(),
-        }
-    }
-
-    pub(super) fn committer(&self) -> Committer {
-        match self {
-            Protocol::Classic(member) => member.committer(),
-            Protocol::Consumer(member) => member.committer(),
-        }
-    }
-
-    pub(super) async fn leave(&self) -> Result<(), KafkaError> {
-        match self {
-            Protocol::Classic(member) => member.leave().await,
-            Protocol::Consumer(member) => member.leave().await,
-        }
-    }
-}
+use crate::admin::KafkaError;
 
 impl Consumer {
     /// Learns which partitions are to be read.

@@ -9,13 +9,13 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use kafka_protocol::messages::MetadataRequest;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::assignment::Protocol;
 use super::config::{ConsumerConfig, Reset};
 use super::fetch;
 use super::fetch::Wanted;
 use super::group::{EVICTED, Membership, REBALANCING};
 use super::member::{Member, STALE_EPOCH};
 use super::position::{ListedOffsets, Position, no_offset};
+use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition, asked_topic};
 

@@ -9,6 +9,7 @@ mod group;
 mod lookup;
 mod member;
 mod position;
+mod protocol;
 mod records;
 mod subscription;
 #[cfg(test)]

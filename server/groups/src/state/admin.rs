@@ -6,9 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 
-use super::change::Changed;
 use super::consumer::{ConsumerGroupDescription, PROTOCOL_TYPE, Refusal, StoredGroup};
-use super::effects::Effects;
+use super::effects::{Changed, Effects};
 use super::group::{Group, GroupState};
 use super::offsets::tombstone;
 use super::pending::partitions_of;

@@ -11,7 +11,7 @@ use kafka_protocol::ResponseError;
 
 use super::cluster::Cluster;
 use super::consumer::ConsumerGroup;
-use super::effects::{Action, AfterAppend, Effects};
+use super::effects::{Action, AfterAppend, Changed, Effects};
 use super::group::Group;
 use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
@@ -29,14 +29,6 @@ pub(super) struct Change<'a> {
     pub(super) id: GroupId,
     /// Out of the shard while it changes; without any record if there is no such consumer group.
     pub(super) group: Box<ConsumerGroup>,
-    records: Vec<GroupRecord>,
-    undo: Vec<ConsumerRecord>,
-}
-
-/// What a change has done to one group.
-#[derive(Debug)]
-pub struct Changed {
-    id: GroupId,
     records: Vec<GroupRecord>,
     undo: Vec<ConsumerRecord>,
 }

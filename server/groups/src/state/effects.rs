@@ -6,14 +6,13 @@ use bytes::Bytes;
 use highwater_config::settings::GroupConfig;
 use kafka_protocol::ResponseError;
 
-use super::change::Changed;
 use super::consumer::RegexSearch;
 use super::member::Member;
 use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
 use crate::ids::{GroupId, MemberId};
-use crate::records::GroupRecord;
+use crate::records::{ConsumerRecord, GroupRecord};
 
 /// What must be known to finish, or to undo, the return of a static member.
 #[derive(Clone, Debug)]
@@ -24,6 +23,15 @@ pub struct StaticRejoin {
     pub(super) old: Member,
     pub(super) old_leader: MemberId,
     pub(super) supports_skipping_assignment: bool,
+}
+
+/// What a change has done to one group.
+#[derive(Debug)]
+pub struct Changed {
+    pub(super) id: GroupId,
+    pub(super) records: Vec<GroupRecord>,
+    /// The records that take them back.
+    pub(super) undo: Vec<ConsumerRecord>,
 }
 
 /// What an operation wants done.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use highwater_config::settings::{ConsumerGroupConfig, ServerAssignor};
 
-use super::regexes::RegexSearches;
+use super::search::RegexSearches;
 use super::stored::StoredGroup;
 use crate::ids::{MemberId, TopicIdPartition};
 use crate::records::ConsumerRecord;

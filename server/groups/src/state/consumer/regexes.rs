@@ -2,82 +2,15 @@
 
 use std::sync::Arc;
 
-use highwater_wire::re2::Pattern;
-
 use super::describe::named;
-use crate::ids::GroupId;
+use super::search::{RegexMatches, RegexSearch, RegexSearches};
 use crate::records::ConsumerRecord;
 use crate::records::consumer::{ResolvedRegex, TopicNames};
 use crate::state::change::Change;
-use crate::state::{Action, Cluster, Effects, GroupShard, Now};
+use crate::state::{Action, Effects, GroupShard, Now};
 
 /// The least time between two searches for one group, as in Apache Kafka.
 const MIN_SEARCH_INTERVAL_MS: i64 = 10_000;
-
-/// A group's searches since it was loaded.
-#[derive(Debug, Default)]
-pub(super) struct RegexSearches {
-    is_running: bool,
-    /// When the last one ended, on the monotonic clock.
-    ended_at_ms: Option<i64>,
-    /// The offset of the metadata that the stored results stand for.
-    metadata_offset: Option<i64>,
-}
-
-impl RegexSearches {
-    pub(super) fn outdate(&mut self) {
-        self.metadata_offset = None;
-    }
-}
-
-/// All regular expressions of a group, to be matched against all topics away from the shard's lock.
-#[derive(Debug)]
-pub struct RegexSearch {
-    group_id: GroupId,
-    regexes: Vec<Arc<str>>,
-    cluster: Arc<Cluster>,
-}
-
-/// The result of a [`RegexSearch`].
-#[derive(Debug)]
-pub struct RegexMatches {
-    group_id: GroupId,
-    topics: Vec<(Arc<str>, TopicNames)>,
-    metadata_offset: i64,
-}
-
-impl RegexSearch {
-    /// Takes time in proportion to the expressions times the names of all topics.
-    pub fn run(self) -> RegexMatches {
-        let image = &self.cluster.image;
-        let search = |regex: Arc<str>| {
-            let topics = match Pattern::new(&regex) {
-                Ok(pattern) => {
-                    let names = image.topics().map(|topic| &topic.name);
-                    names
-                        .filter(|name| pattern.matches(name))
-                        .cloned()
-                        .collect()
-                }
-                Err(error) => {
-                    tracing::warn!(
-                        group = &*self.group_id,
-                        regex = &*regex,
-                        %error,
-                        "a stored regular expression cannot be used and matches no topic"
-                    );
-                    TopicNames::new()
-                }
-            };
-            (regex, topics)
-        };
-        RegexMatches {
-            topics: self.regexes.into_iter().map(search).collect(),
-            metadata_offset: image.offset(),
-            group_id: self.group_id,
-        }
-    }
-}
 
 impl GroupShard {
     /// Stores what a search has found, and raises the group's epoch if that differs from what was stored.

@@ -3,37 +3,29 @@
 //! They are not stored, and a refused append does not take them back. So a member's deadlines stay until its removal is
 //! committed, and a removal that was refused is tried again.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use crate::ids::{GroupId, MemberId};
-use crate::records::consumer::MemberState;
-use crate::state::change::Change;
-use crate::state::timers::TimerQueue;
-use crate::state::{Effects, GroupShard, Now, TimerKey};
-
-use super::request::LEAVE_FOR_A_WHILE;
-
-/// The pause before a removal is tried again.
-const RETRY_MS: i64 = 500;
+use crate::state::timers::{TimerKey, TimerQueue};
 
 #[derive(Debug, Default)]
-pub(in crate::state) struct Sessions(HashMap<(GroupId, MemberId), Deadlines>);
+pub(in crate::state) struct Sessions(pub(super) HashMap<(GroupId, MemberId), Deadlines>);
 
 #[derive(Clone, Copy, Debug)]
-struct Deadlines {
-    session_ms: i64,
+pub(super) struct Deadlines {
+    pub(super) session_ms: i64,
     /// For giving up partitions; for a classic member, for its next JoinGroup or SyncGroup.
-    rebalance_ms: Option<i64>,
+    pub(super) rebalance_ms: Option<i64>,
     /// At or before both. A heartbeat only moves the deadlines; the timer follows when it fires.
-    timer_ms: Option<i64>,
+    pub(super) timer_ms: Option<i64>,
 }
 
 impl Deadlines {
-    fn first_ms(&self) -> i64 {
+    pub(super) fn first_ms(&self) -> i64 {
         self.session_ms.min(self.rebalance_ms.unwrap_or(i64::MAX))
     }
 
-    fn arm(&mut self, at_ms: i64, key: &(GroupId, MemberId), timers: &mut TimerQueue) {
+    pub(super) fn arm(&mut self, at_ms: i64, key: &(GroupId, MemberId), timers: &mut TimerQueue) {
         if self.timer_ms.is_some_and(|timer_ms| timer_ms <= at_ms) {
             return;
         }
@@ -62,88 +54,5 @@ impl Sessions {
     #[cfg(test)]
     pub(in crate::state) fn len(&self) -> usize {
         self.0.len()
-    }
-}
-
-impl Change<'_> {
-    /// Begins a member's session again. `rebalance` gets its rebalance deadline and the time, and gives the new one.
-    pub(super) fn keep_alive(
-        &mut self,
-        member_id: &MemberId,
-        session_timeout_ms: i32,
-        rebalance: impl FnOnce(Option<i64>, i64) -> Option<i64>,
-    ) {
-        let now_ms = self.now.monotonic_ms;
-        let key = (self.id.clone(), member_id.clone());
-        let deadlines = self.shard.sessions.0.entry(key.clone());
-        let deadlines = deadlines.or_insert(Deadlines {
-            session_ms: now_ms,
-            rebalance_ms: None,
-            timer_ms: None,
-        });
-        deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
-        deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);
-        deadlines.arm(deadlines.first_ms(), &key, &mut self.shard.timers);
-    }
-
-    /// After loading and after an upgrade, every member gets its full time.
-    pub(in crate::state) fn start_sessions(&mut self) {
-        let timing = self.cluster.timing(&self.id);
-        for (member_id, member) in self.group.stored.members.clone() {
-            let classic = member.classic.as_ref();
-            let session_ms = classic.map_or(timing.session_timeout_ms, |c| c.session_timeout_ms);
-            let is_revoking = self.is_revoking(&member_id);
-            self.keep_alive(&member_id, session_ms, |_, now_ms| {
-                is_revoking.then_some(now_ms + i64::from(member.rebalance_timeout_ms))
-            });
-        }
-    }
-
-    fn is_revoking(&self, member_id: &str) -> bool {
-        let current = self.group.stored.current(member_id);
-        current.state == MemberState::UnrevokedPartitions && current.epoch != LEAVE_FOR_A_WHILE
-    }
-
-    /// Sets the timer that fired again, and says why the member has to go, if it has to.
-    fn on_member_timer(&mut self, member_id: &MemberId) -> Option<&'static str> {
-        let key = (self.id.clone(), member_id.clone());
-        let may_be_late = self.is_classic_member(member_id) || self.is_revoking(member_id);
-        let deadlines = self.shard.sessions.0.get_mut(&key)?;
-        deadlines.timer_ms = None;
-        deadlines.rebalance_ms = deadlines.rebalance_ms.filter(|_| may_be_late);
-        let now_ms = self.now.monotonic_ms;
-        if deadlines.first_ms() > now_ms {
-            deadlines.arm(deadlines.first_ms(), &key, &mut self.shard.timers);
-            return None;
-        }
-        // Without the member, its removal waits for its commit, which ends the session.
-        self.group.stored.members.get(member_id)?;
-        deadlines.arm(now_ms + RETRY_MS, &key, &mut self.shard.timers);
-        Some(if deadlines.session_ms <= now_ms {
-            "its session timed out"
-        } else {
-            "it did not follow a rebalance in time"
-        })
-    }
-}
-
-impl GroupShard {
-    /// Removes the members whose time is over, with one batch for each group: a refusal undoes only its own batch.
-    pub(in crate::state) fn on_member_timers(
-        &mut self,
-        fired: BTreeMap<GroupId, Vec<MemberId>>,
-        now: Now,
-        effects: &mut Effects,
-    ) {
-        for (group_id, member_ids) in fired {
-            let mut change = self.change(&group_id, now, effects);
-            let overdue = member_ids.into_iter().filter_map(|member_id| {
-                let reason = change.on_member_timer(&member_id)?;
-                Some((member_id, reason))
-            });
-            let overdue: Vec<_> = overdue.collect();
-            change.dismiss(&overdue);
-            change.append(None);
-        }
     }
 }

@@ -360,12 +360,13 @@ impl<'a> Parser<'a> {
                 let class = classes::unicode(name).ok_or(Re2Error::InvalidRange)?;
                 (class, has_caret != (letter == 'P'))
             }
-            (Some('\\'), Some(letter)) if let Some(class) = classes::perl(letter) => {
+            (first, letter) => {
+                let escaped = letter.filter(|_| first == Some('\\'));
+                let Some((class, letter)) = escaped.and_then(classes::perl).zip(escaped) else {
+                    self.rest = before;
+                    return Ok(None);
+                };
                 (class, letter.is_ascii_uppercase())
-            }
-            _ => {
-                self.rest = before;
-                return Ok(None);
             }
         };
         Ok(Some(classes::finish(class, ignores_case, is_negated)))

@@ -25,6 +25,8 @@ pub(crate) struct Active<S: StateMachine> {
     next_token: ReplyToken,
     /// In the order of the log.
     uncommitted: VecDeque<(Option<Commit>, AfterCommit<S>)>,
+    /// Of the last append, if it was refused. Clients try again many times a second, and one warning is enough.
+    refusal: Option<ResponseError>,
 }
 
 enum AfterCommit<S: StateMachine> {
@@ -50,6 +52,7 @@ impl<S: StateMachine> Active<S> {
             waiting: HashMap::new(),
             next_token: 0,
             uncommitted: VecDeque::from([(loaded, AfterCommit::Reply(Vec::new()))]),
+            refusal: None,
         }
     }
 
@@ -118,6 +121,7 @@ impl<S: StateMachine> Active<S> {
                 .append(partition, self.leader_epoch, &append, now.wall_ms)
             {
                 Ok(appended) => {
+                    self.refusal = None;
                     let base_offset = appended.base_offset;
                     let then = AfterCommit::Report {
                         append,
@@ -126,7 +130,9 @@ impl<S: StateMachine> Active<S> {
                     self.uncommitted.push_back((appended.commit, then));
                 }
                 Err(error) => {
-                    log_refusal(topic, partition, error);
+                    if self.refusal.replace(error) != Some(error) {
+                        log_refusal(topic, partition, error);
+                    }
                     let effects = self.state.on_appended(append, Err(error), now);
                     self.carry_out(effects, now, actions);
                 }

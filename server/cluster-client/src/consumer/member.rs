@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use highwater_host::random;
 use highwater_storage::TopicId;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::consumer_group_heartbeat_response::Assignment;
 use kafka_protocol::messages::{
@@ -126,6 +127,12 @@ impl Member {
                 self.next_heartbeat = Instant::now() + self.retry_backoff;
                 Ok(None)
             }
+            Err(error) if error.is_unsupported() => Err(KafkaError::new(
+                ResponseError::UnsupportedVersion.code(),
+                Some(
+                    "The cluster does not serve the consumer group protocol. Set group.protocol=classic, or raise the feature group.version to 1.",
+                ),
+            )),
             result => result,
         }
     }

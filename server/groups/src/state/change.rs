@@ -31,6 +31,7 @@ pub(super) struct Change<'a> {
     pub(super) group: Box<ConsumerGroup>,
     records: Vec<GroupRecord>,
     undo: Vec<ConsumerRecord>,
+    notes: Vec<String>,
 }
 
 impl Change<'_> {
@@ -39,6 +40,11 @@ impl Change<'_> {
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
         let group = self.id.clone();
         self.records.push(GroupRecord::Consumer { group, record });
+    }
+
+    /// A line for the log, written only if the change is committed.
+    pub(super) fn note(&mut self, note: String) {
+        self.notes.push(note);
     }
 
     /// Offsets are read as far as they are committed, so they go then.
@@ -77,6 +83,7 @@ impl Change<'_> {
             id: self.id,
             records: self.records,
             undo: self.undo,
+            notes: self.notes,
         };
         then(self.shard, self.effects, changed)
     }
@@ -131,11 +138,15 @@ impl GroupShard {
             group,
             records: Vec::new(),
             undo: Vec::new(),
+            notes: Vec::new(),
         }
     }
 
     /// Readers see the change from now on.
     pub(super) fn on_change_committed(&mut self, changed: Changed, effects: &mut Effects) {
+        for note in changed.notes {
+            tracing::info!(group = &*changed.id, "{note}");
+        }
         self.end_sessions_of_absent(&changed.id, &changed.undo);
         for record in changed.records {
             match record {
@@ -165,7 +176,9 @@ impl GroupShard {
         now: Now,
         effects: &mut Effects,
     ) {
-        let Changed { id, records, undo } = changed;
+        let Changed {
+            id, records, undo, ..
+        } = changed;
         let group = self.consumers.entry(id.clone()).or_default();
         group.take_back(undo.clone());
         if !group.stored.exists() {

@@ -32,6 +32,8 @@ pub struct Changed {
     pub(super) records: Vec<GroupRecord>,
     /// The records that take them back.
     pub(super) undo: Vec<ConsumerRecord>,
+    /// For the log.
+    pub(super) notes: Vec<String>,
 }
 
 /// What an operation wants done.

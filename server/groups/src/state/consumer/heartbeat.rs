@@ -22,7 +22,10 @@ impl GroupShard {
         let mut change = self.change(&request.group_id, now, &mut effects);
         match change.heartbeat(request) {
             Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
-            Err(refusal) => change.refuse(token, GroupReply::Heartbeat(Err(refusal))),
+            Err(refusal) => {
+                request.log_refused_join(&refusal);
+                change.refuse(token, GroupReply::Heartbeat(Err(refusal)));
+            }
         }
         effects
     }

@@ -30,11 +30,7 @@ impl Change<'_> {
 
     /// The member keeps its partitions until its session ends.
     fn leave_for_a_while(&mut self, member_id: &MemberId) {
-        tracing::info!(
-            group = &*self.id,
-            member = &**member_id,
-            "static member is away"
-        );
+        self.note(format!("static member {member_id:?} is away"));
         let mut current = self.group.stored.current(member_id).clone();
         current.epoch = LEAVE_FOR_A_WHILE;
         current.pending_revocation.clear();
@@ -54,7 +50,10 @@ impl Change<'_> {
                 Some(member_id) if leaving.member_id.is_empty() => Ok(member_id),
                 _ => self.find_member(&leaving.member_id, instance_id),
             };
-            found.push((member_id.map_err(|refusal| refusal.error)?, "LeaveGroup"));
+            found.push((
+                member_id.map_err(|refusal| refusal.error)?,
+                "LeaveGroup named it",
+            ));
             Ok(())
         };
         let results = members.iter().map(find).collect();
@@ -70,12 +69,7 @@ impl Change<'_> {
             return;
         }
         for (member_id, reason) in members {
-            tracing::info!(
-                group = &*self.id,
-                member = &**member_id,
-                reason,
-                "removing member from the consumer group"
-            );
+            self.note(format!("member {member_id:?} is removed: {reason}"));
         }
         let member_ids: Vec<_> = members.iter().map(|(id, _)| id.clone()).collect();
         if self.may_downgrade_without(&member_ids) {

@@ -81,12 +81,7 @@ impl Change<'_> {
             previous_epoch: 0,
             ..stored.current(old_id).clone()
         };
-        tracing::info!(
-            group = &*self.id,
-            old_member = &**old_id,
-            member = &**new_id,
-            "static member is back with a new member id"
-        );
+        self.note(format!("static member {old_id:?} is back as {new_id:?}"));
         self.put_member_tombstones(old_id);
         self.put(ConsumerRecord::Member(new_id.clone(), subscription));
         self.put(ConsumerRecord::Target(new_id.clone(), Some(target)));
@@ -112,14 +107,10 @@ impl Change<'_> {
             self.follow_metadata();
             return false;
         }
-        if old.is_none() {
-            tracing::info!(
-                group = &*self.id,
-                member = &**member_id,
-                "member joins the consumer group"
-            );
+        let (is_new, old) = (old.is_none(), old.cloned().unwrap_or_default());
+        if is_new {
+            self.note(format!("member {member_id:?} joins the consumer group"));
         }
-        let old = old.cloned().unwrap_or_default();
         let new = Arc::new(new);
         let assignor = preferred_assignor(&self.group.index.assignors, &self.cluster.config);
         self.put(ConsumerRecord::Member(member_id.clone(), Some(new.clone())));

@@ -55,12 +55,9 @@ impl Change<'_> {
                 "Cannot upgrade classic group {id} to consumer group because {reason}"
             ))
         })?;
-        tracing::info!(
-            group = &*self.id,
-            generation,
-            members = members.len(),
-            "classic group becomes a consumer group"
-        );
+        self.note(format!(
+            "classic group becomes a consumer group in epoch {generation}"
+        ));
         self.remove_classic_group();
         self.put_upgraded(&members, generation);
         if !is_stable {
@@ -153,12 +150,10 @@ impl Change<'_> {
         if rebalances {
             group.mark_as_unbalanced();
         }
-        tracing::info!(
-            group = &*self.id,
-            generation = group.generation,
-            members = group.members.len(),
-            "consumer group becomes a classic group"
-        );
+        let generation = group.generation;
+        self.note(format!(
+            "consumer group becomes a classic group in generation {generation}"
+        ));
         let protocol_name = group.protocol_name.clone();
         self.delete_consumer_group();
         self.create_classic_group(group);

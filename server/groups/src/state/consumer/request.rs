@@ -118,6 +118,18 @@ impl ConsumerHeartbeat {
         }
     }
 
+    /// librdkafka shows its user the error without the reason.
+    pub(crate) fn log_refused_join(&self, refusal: &Refusal) {
+        if self.epoch == JOIN {
+            tracing::info!(
+                group = &*self.group_id,
+                client = &*self.client_id,
+                reason = refusal.message.as_deref(),
+                "a member cannot join the consumer group"
+            );
+        }
+    }
+
     fn flaw(&self) -> Option<&'static str> {
         // Java's `trim` takes control characters too.
         let is_blank = |text: &str| text.bytes().all(|byte| byte <= b' ');

@@ -75,12 +75,10 @@ impl Change<'_> {
             timestamp_ms: self.now.wall_ms,
         };
         self.put(ConsumerRecord::TargetMetadata(Some(target)));
-        tracing::info!(
-            group = &*self.id,
-            epoch = target.epoch,
-            members = self.group.stored.members.len(),
-            "consumer group has a new target assignment"
-        );
+        let (epoch, members) = (target.epoch, self.group.stored.members.len());
+        self.note(format!(
+            "new target assignment for {members} members in epoch {epoch}"
+        ));
         None
     }
 

@@ -63,7 +63,7 @@ impl GroupCoordinator {
             return Err(ResponseError::InvalidGroupId.into());
         }
         self.shard(group_id)?
-            .read(|groups| groups.describe_consumer_group(group_id))?
+            .read_committed(|groups| groups.describe_consumer_group(group_id))?
     }
 
     /// How many new epochs of consumer groups were committed since the start.

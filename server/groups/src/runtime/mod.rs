@@ -332,7 +332,7 @@ impl GroupCoordinator {
         member_epoch: i32,
         look: impl FnOnce(Option<&TopicOffsets>, &BTreeSet<(&str, i32)>) -> R,
     ) -> Result<R, ResponseError> {
-        self.shard(group_id)?.read(|groups| {
+        self.shard(group_id)?.read_committed(|groups| {
             groups.validate_offset_fetch(group_id, member_id, member_epoch)?;
             let offsets = groups.group(group_id).map(Group::offsets);
             Ok(look(offsets, &groups.unstable_partitions(group_id)))

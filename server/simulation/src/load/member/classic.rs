@@ -165,11 +165,17 @@ impl Member {
             .with_member_id(self.id.clone())
             .with_group_instance_id(self.instance_id.clone())
             .with_generation_id(self.generation);
-        let (_, answer) = self
+        let asked_ms = now_ms();
+        let outcome = self
             .call("heartbeat", &request, |response| response.error_code)
-            .await?;
-        self.judge_confirmed(answer);
-        Ok(())
+            .await;
+        // Who is asked to join again is still a member, and keeps its partitions until it does.
+        if let Ok(_) | Err(Failure::Error(ResponseError::RebalanceInProgress)) = outcome
+            && let Some(coordinator) = self.coordinator
+        {
+            self.judge_confirmed(self.consumer.client.answer(coordinator, asked_ms));
+        }
+        outcome.map(drop)
     }
 
     pub(super) async fn leave_group(&mut self) -> Outcome<()> {

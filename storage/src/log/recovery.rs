@@ -58,8 +58,12 @@ impl Start {
                 return None;
             }
             times.retain(|entry| entry.offset <= last.offset);
-            // The time index must know the largest timestamp of the batches that are skipped.
-            if times.is_empty() || segment.time_index.is_full() {
+            // The time index must know the largest timestamp of the batches that are skipped. Damage among them is for
+            // readers to find: a walk over it would cost the batches after it.
+            let max = times.last()?;
+            if segment.time_index.is_full()
+                || segment.refutes_max_timestamp(max, &last).unwrap_or(false)
+            {
                 return None;
             }
             Some(Self {

@@ -1,7 +1,7 @@
 //! A segment's largest timestamp, which retention and lookups by time depend on.
 
-use crate::errors::StorageError;
-use crate::index::TimeEntry;
+use crate::errors::{ReadError, StorageError};
+use crate::index::{OffsetEntry, TimeEntry};
 
 use super::Segment;
 
@@ -50,6 +50,31 @@ impl Segment {
             }
         };
         Ok(max)
+    }
+
+    /// Whether the batches show that `max` is not the largest timestamp before the batch of `until`. An index that was
+    /// built again is not synced, so a power cut can tear it even below the recovery point.
+    ///
+    /// As in [`Self::has_larger_timestamp`], an entry that lies far back is only compared with its own batch.
+    pub(crate) fn refutes_max_timestamp(
+        &self,
+        max: &TimeEntry,
+        until: &OffsetEntry,
+    ) -> Result<bool, ReadError> {
+        let size = self.size();
+        let named = self.find(max.offset, size)?.filter(|found| {
+            found.header.base_offset <= max.offset && found.header.max_timestamp == max.timestamp
+        });
+        let Some(named) = named else {
+            return Ok(true);
+        };
+        if until.position.saturating_sub(named.position) > ALWAYS_CHECKED_BYTES {
+            return Ok(false);
+        }
+        let found = self.find_from(&*self.map(size)?, named.position, size, |header| {
+            header.max_timestamp > max.timestamp || header.last_offset() >= until.offset
+        })?;
+        Ok(found.is_some_and(|found| found.position < until.position))
     }
 
     /// Whether a batch after the time index's `last` entry has a larger timestamp. Entries are lost on a full disk,

@@ -423,6 +423,35 @@ fn a_time_index_that_lost_its_unflushed_entry_hides_no_timestamp() {
     assert_eq!(found.expect("readable").map(|found| found.offset), Some(3));
 }
 
+/// An index that recovery has built again is not synced, so the next power cut can damage it below the recovery point.
+#[test]
+fn a_time_index_that_is_torn_below_the_recovery_point_hides_no_timestamp() {
+    for (is_zeroed, was_clean) in [(true, false), (false, false), (true, true), (false, true)] {
+        let fixture = Fixture::new(small_segments());
+        let log = fixture.open();
+        // Offsets 2, 4 and 6 get index entries.
+        for time in [0, 1, 2, 9, 4, 5, 6] {
+            append(&log, &batch(time, 1)).expect("appended");
+        }
+        log.flush().expect("flushed");
+        log.close_files_for_test();
+        let path = files(&fixture.dir(), ".timeindex").remove(0);
+        let mut first_entry = std::fs::read(&path).expect("read")[..12].to_vec();
+        if is_zeroed {
+            first_entry.fill(0);
+        }
+        std::fs::write(path, first_entry).expect("written");
+        let found = fixture
+            .open_with(was_clean, 7)
+            .offset_for_timestamp(NOW_MS + 9, 7);
+        assert_eq!(
+            found.expect("readable").map(|found| found.offset),
+            Some(3),
+            "{is_zeroed} {was_clean}"
+        );
+    }
+}
+
 #[test]
 fn damage_below_the_recovery_point_hides_no_later_producer_and_no_abort() {
     let fixture = Fixture::new(LogConfig {

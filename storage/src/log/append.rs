@@ -77,7 +77,7 @@ impl Log {
         };
         let checked = self.check_producer(&mut writer.producers, &header, batch.bytes(), origin);
         if let Ok(Some(original)) = checked {
-            return Ok(self.duplicate_info(&original));
+            return Ok(self.duplicate_info(&original, &config));
         }
         // A transaction that has ended is reported before a wrong sequence.
         if check != TxnCheck::None {
@@ -307,7 +307,7 @@ impl Log {
         Ok(())
     }
 
-    fn duplicate_info(&self, original: &BatchMetadata) -> AppendInfo {
+    fn duplicate_info(&self, original: &BatchMetadata, config: &LogConfig) -> AppendInfo {
         AppendInfo {
             base_offset: original.first_offset(),
             last_offset: original.last_offset,
@@ -315,6 +315,8 @@ impl Log {
             duplicate: true,
             max_timestamp: original.timestamp,
             offset_of_max_timestamp: original.last_offset,
+            // The original's flush may still be going on, or could not be tried.
+            is_flush_due: self.unflushed_offsets() >= config.flush_messages,
             ..self.empty_info()
         }
     }

@@ -78,6 +78,24 @@ impl Log {
         Ok(())
     }
 
+    /// How many offsets are not known to be on disk.
+    pub(super) fn unflushed_offsets(&self) -> i64 {
+        self.log_end_offset() - self.recovery_point()
+    }
+
+    /// What a killed process has left in the page cache counts for `flush.messages` and `flush.ms` as if it had just
+    /// been appended: it will be read, and acknowledged to a producer that tries again.
+    pub(super) fn flush_recovered_if_due(&self, now_ms: i64) -> Result<(), StorageError> {
+        let unflushed = self.unflushed_offsets();
+        if unflushed >= self.config.load().flush_messages {
+            return self.flush();
+        }
+        let mut writer = self.writer.lock();
+        writer.unflushed_records = unflushed;
+        writer.unflushed_since_ms = (unflushed > 0).then_some(now_ms);
+        Ok(())
+    }
+
     /// Records without their topic's id could be taken for those of a later topic with the same name.
     fn sync_topic_id(&self) -> Result<(), StorageError> {
         if self.is_topic_id_synced.load(Ordering::Acquire) || self.topic_id().is_none() {

@@ -121,12 +121,14 @@ impl OpenLog {
                 index_builder: IndexBuilder::new(),
             };
         }
+        let now_ms = self.now_ms;
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         // A checkpoint of 0 would make the next recovery take old gaps for new ones. Below a mark there are none.
-        if is_recovery_point_unknown
-            && mark.is_none()
-            && let Err(error) = log.flush_below(log.active_segment()?.base_offset())
-        {
+        let flushed = match is_recovery_point_unknown && mark.is_none() {
+            true => log.flush_below(log.active_segment()?.base_offset()),
+            false => Ok(()),
+        };
+        if let Err(error) = flushed.and_then(|()| log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }
         Ok(log)

@@ -391,6 +391,50 @@ fn flush_after_messages_moves_the_recovery_point() {
 }
 
 #[test]
+fn what_a_killed_process_left_unflushed_counts_towards_the_next_flush() {
+    let recovered = |flush_messages, flush_ms| {
+        let mut fixture = Fixture::new(LogConfig::default());
+        append(&fixture.open(), &batch(0, 3)).expect("appended");
+        (fixture.config.flush_messages, fixture.config.flush_ms) = (flush_messages, flush_ms);
+        (fixture.open_after_crash(0), fixture)
+    };
+    let (log, _fixture) = recovered(1, i64::MAX);
+    assert_eq!(log.recovery_point(), 3);
+
+    let (log, _fixture) = recovered(4, i64::MAX);
+    assert_eq!(log.recovery_point(), 0);
+    append(&log, &batch(3, 1)).expect("appended");
+    assert_eq!(log.recovery_point(), 4);
+
+    let (log, _fixture) = recovered(i64::MAX, 100);
+    log.sweep(NOW_MS + 99).expect("swept");
+    assert_eq!(log.recovery_point(), 0);
+    log.sweep(NOW_MS + 100).expect("swept");
+    assert_eq!(log.recovery_point(), 3);
+}
+
+#[test]
+fn a_duplicate_waits_for_the_flush_of_its_original() {
+    let fixture = Fixture::new(LogConfig {
+        flush_messages: 1,
+        ..LogConfig::default()
+    });
+    let log = fixture.open();
+    let mut builder = RecordBatchBuilder::new().producer(1, 0, 0);
+    builder.append(NOW_MS, None, None);
+    let records = builder.build().expect("a batch");
+    let send = || {
+        let info = log.append_as_leader(&records, LeaderEpoch(0), AppendOrigin::Client, NOW_MS);
+        info.map(|info| (info.duplicate, info.is_flush_due))
+            .expect("appended")
+    };
+    assert_eq!(send(), (false, true));
+    assert_eq!(send(), (true, true));
+    log.flush().expect("flushed");
+    assert_eq!(send(), (true, false));
+}
+
+#[test]
 fn rolled_segments_are_flushed_by_the_sweep_and_idle_files_closed() {
     let fixture = Fixture::new(small_segments());
     let log = fixture.open();

@@ -23,9 +23,21 @@ pub(crate) fn write_atomically(
     text: &[u8],
     durability: Durability,
 ) -> Result<(), StorageError> {
+    write_noting_rename(dir, name, text, durability, &mut false)
+}
+
+/// As [`write_atomically`]. If it fails with `is_renamed` set, the file has `text`, but a power cut may bring back
+/// the old one.
+pub(super) fn write_noting_rename(
+    dir: &Path,
+    name: &str,
+    text: &[u8],
+    durability: Durability,
+    is_renamed: &mut bool,
+) -> Result<(), StorageError> {
     let path = dir.join(name);
     let temporary = dir.join(format!("{name}.tmp"));
-    let write = || -> io::Result<()> {
+    let mut write = || -> io::Result<()> {
         let file = fs::create(&temporary)?;
         fs::write_all(&file, text)?;
         if durability == Durability::Synced {
@@ -33,13 +45,14 @@ pub(crate) fn write_atomically(
         }
         drop(file);
         fs::rename(&temporary, &path)?;
+        *is_renamed = true;
         if durability == Durability::Synced {
             fs::sync_dir(dir)?;
         }
         Ok(())
     };
     write().map_err(|error| {
-        // The old file is still good; the half-written one would only take space.
+        // A half-written file would only take space.
         let _ = fs::remove_file(&temporary);
         StorageError::io("write", &path, error)
     })

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::file::{Durability, counted_lines, read_text, write_atomically};
+use super::file::{Durability, counted_lines, read_text, write_noting_rename};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -37,6 +37,9 @@ struct Offsets {
     has_file: bool,
     in_file: Arc<BTreeMap<TopicPartition, i64>>,
     being_written: Option<Arc<BTreeMap<TopicPartition, i64>>>,
+    /// The highest offsets of the writes that have failed after their rename, since the last one that succeeded. The
+    /// file may be any of those.
+    in_doubt: Option<BTreeMap<TopicPartition, i64>>,
 }
 
 impl OffsetCheckpoint {
@@ -60,7 +63,7 @@ impl OffsetCheckpoint {
             offsets: Mutex::new(Offsets {
                 has_file: offsets.is_some(),
                 in_file: Arc::new(offsets.unwrap_or_default()),
-                being_written: None,
+                ..Offsets::default()
             }),
         })
     }
@@ -73,9 +76,14 @@ impl OffsetCheckpoint {
     /// The highest offset that the file may have for the partition once a write that is under way has ended.
     fn highest(&self, topic_partition: &TopicPartition) -> Option<i64> {
         let offsets = self.offsets.lock();
-        let both = offsets.being_written.iter().chain([&offsets.in_file]);
-        both.filter_map(|offsets| offsets.get(topic_partition).copied())
-            .max()
+        [
+            Some(&*offsets.in_file),
+            offsets.being_written.as_deref(),
+            offsets.in_doubt.as_ref(),
+        ]
+        .into_iter()
+        .filter_map(|offsets| offsets?.get(topic_partition).copied())
+        .max()
     }
 
     /// Whether there is a valid file, with or without offsets.
@@ -90,7 +98,7 @@ impl OffsetCheckpoint {
         }
         let _writing = self.writing.lock();
         if !self.exists() {
-            write(&self.dir, self.name, &BTreeMap::new())?;
+            write(&self.dir, self.name, &BTreeMap::new(), &mut false)?;
             self.offsets.lock().has_file = true;
         }
         Ok(())
@@ -160,7 +168,8 @@ impl OffsetCheckpoint {
         highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
-    /// Changes what the file holds, durably, if that is a change. After an error it holds what it did.
+    /// Changes what the file holds, durably, if that is a change. After an error it counts as unchanged, and the
+    /// next call writes it if it may not be.
     /// Values that `change` reads are not older than those that another thread has written.
     pub(crate) fn change(
         &self,
@@ -170,15 +179,27 @@ impl OffsetCheckpoint {
         let mut offsets = self.offsets.lock();
         let mut changed = BTreeMap::clone(&offsets.in_file);
         change(&mut changed);
-        if *offsets.in_file == changed {
+        if *offsets.in_file == changed && offsets.in_doubt.is_none() {
             return Ok(());
         }
         let changed = Arc::new(changed);
         offsets.being_written = Some(Arc::clone(&changed));
+        let mut is_renamed = false;
         // Whoever creates a partition looks at the offsets, and must not wait for the disk.
-        let written = MutexGuard::unlocked(&mut offsets, || write(&self.dir, self.name, &changed));
+        let written = MutexGuard::unlocked(&mut offsets, || {
+            write(&self.dir, self.name, &changed, &mut is_renamed)
+        });
         offsets.being_written = None;
-        written.map(|()| (offsets.has_file, offsets.in_file) = (true, changed))
+        if written.is_ok() {
+            (offsets.has_file, offsets.in_file, offsets.in_doubt) = (true, changed, None);
+        } else if is_renamed {
+            let in_doubt = offsets.in_doubt.get_or_insert_default();
+            for (partition, offset) in changed.iter() {
+                let highest = in_doubt.entry(partition.clone()).or_default();
+                *highest = *offset.max(highest);
+            }
+        }
+        written
     }
 }
 
@@ -204,6 +225,7 @@ fn write(
     dir: &Path,
     name: &str,
     offsets: &BTreeMap<TopicPartition, i64>,
+    is_renamed: &mut bool,
 ) -> Result<(), StorageError> {
     let mut text = String::with_capacity(16 + 40 * offsets.len());
     // Writing to a string cannot fail.
@@ -211,7 +233,7 @@ fn write(
     for (TopicPartition { topic, partition }, offset) in offsets {
         let _ = writeln!(text, "{topic} {partition} {offset}");
     }
-    write_atomically(dir, name, text.as_bytes(), Durability::Synced)
+    write_noting_rename(dir, name, text.as_bytes(), Durability::Synced, is_renamed)
 }
 
 fn parse_line(line: &str) -> Option<(TopicPartition, i64)> {
@@ -249,6 +271,36 @@ mod tests {
         again.lower(&b, 7).expect("written");
         again.remove(&a).expect("written");
         assert_eq!(text(), "0\n1\na.b-c 12 7\n");
+    }
+
+    #[test]
+    fn an_offset_whose_write_failed_after_the_rename_is_still_lowered_and_removed() {
+        struct NoDirectorySync;
+        impl highwater_host::Host for NoDirectorySync {
+            fn sync_all(&self, _: &std::fs::File) -> std::io::Result<()> {
+                Err(rustix::io::Errno::IO.into())
+            }
+        }
+        let dir = tempfile::tempdir().expect("a directory");
+        let tp = TopicPartition::new("a", 0);
+        let checkpoint = OffsetCheckpoint::open(dir.path(), "x").expect("read");
+        let in_file = || {
+            let again = OffsetCheckpoint::open(dir.path(), "x").expect("read");
+            again.get(&tp)
+        };
+        let fail_to_set = || {
+            let _host = highwater_host::enter(Arc::new(NoDirectorySync));
+            checkpoint.set(&tp, 9).expect_err("not synced");
+            assert_eq!(in_file(), Some(9));
+        };
+        fail_to_set();
+        checkpoint.remove(&tp).expect("written");
+        assert_eq!(in_file(), None);
+
+        checkpoint.set(&tp, 2).expect("written");
+        fail_to_set();
+        checkpoint.lower(&tp, 5).expect("written");
+        assert_eq!(in_file(), Some(2));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::connection::Connection;
 use super::handler::DynHandler;
 use super::listener::Listener;
 use super::registry::Shared;
-use crate::RequestContext;
+use crate::{RequestContext, Session};
 
 /// How long the acceptor waits after an error that would come again at once.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -76,6 +76,7 @@ fn open(
         client_id: None,
         listener: Arc::clone(listener),
         peer,
+        session: Arc::new(Session::anonymous()),
         connection_id: open.id(),
         metrics: Arc::clone(&shared.metrics),
         not_controller: None,

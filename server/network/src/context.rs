@@ -8,7 +8,7 @@ use highwater_wire::reply::{ResponseBody, ResponseWriter, response_header_versio
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
 
-use crate::{Listener, NetworkMetrics};
+use crate::{Listener, NetworkMetrics, Session};
 
 /// Who asks, over which listener, in which version.
 #[derive(Clone, Debug)]
@@ -25,6 +25,8 @@ pub struct RequestContext {
     pub listener: Arc<Listener>,
     /// The client's address.
     pub peer: SocketAddr,
+    /// Who the client is.
+    pub session: Arc<Session>,
     /// A number of the connection, unique in this process.
     pub connection_id: u64,
     /// The counters of this node.

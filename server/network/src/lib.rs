@@ -13,6 +13,7 @@ mod metrics;
 mod registry;
 mod response_queue;
 mod server;
+mod session;
 mod stop_flag;
 
 #[cfg(test)]
@@ -24,4 +25,5 @@ pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
 pub use registry::NetworkSettings;
 pub use server::{NetworkConfig, SocketServer};
+pub use session::{ANONYMOUS, Proof, Session};
 pub use stop_flag::StopFlag;

@@ -5,7 +5,10 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::{Buf, Bytes};
 use highwater_client::decode_response;
-use highwater_network::{Listener, ListenerKind, NetworkMetrics, RequestContext, RequestHandler};
+use highwater_network::{
+    ANONYMOUS, Listener, ListenerKind, NetworkMetrics, Proof, RequestContext, RequestHandler,
+    Session,
+};
 use highwater_wire::{Dispatched, Reply};
 use kafka_protocol::messages::RequestHeader;
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
@@ -58,6 +61,7 @@ impl LocalController {
                 peer: nowhere,
                 connection_id: 0,
                 metrics,
+                session: Arc::new(Session::new(ANONYMOUS, Proof::OwnNode)),
                 not_controller: None,
             },
         }

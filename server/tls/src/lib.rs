@@ -1,0 +1,3 @@
+//! Key stores, certificates and TLS streams.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use highwater_storage::types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
+use super::acls::Acl;
 pub use super::apply_error::ApplyError;
 use super::delta::ClusterDelta;
 use super::image::{
@@ -89,7 +90,35 @@ impl ClusterImage {
                 Arc::make_mut(&mut self.controllers).remove(&record.controller_id);
             }
             MetadataRecord::ClearElr(record) => self.apply_clear_elr(record, delta),
-            MetadataRecord::Inert(record) => self.apply_inert(record),
+            MetadataRecord::AccessControlEntry(record) => {
+                self.acls.insert(record.id, Acl::from_record(record));
+                delta.acls_changed = true;
+            }
+            MetadataRecord::RemoveAccessControlEntry(record) => {
+                self.acls.remove(record.id);
+                delta.acls_changed = true;
+            }
+            MetadataRecord::ClientQuota(record) => {
+                self.client_quotas.apply(record);
+                delta.client_quotas_changed = true;
+            }
+            MetadataRecord::UserScramCredential(record) => {
+                self.scram_credentials.insert(record);
+                delta.credentials_changed = true;
+            }
+            MetadataRecord::RemoveUserScramCredential(record) => {
+                self.scram_credentials.remove(record);
+                delta.credentials_changed = true;
+            }
+            MetadataRecord::DelegationToken(record) => {
+                let id = record.token_id.clone();
+                self.delegation_tokens.insert_mut(id, record.clone());
+                delta.credentials_changed = true;
+            }
+            MetadataRecord::RemoveDelegationToken(record) => {
+                self.delegation_tokens.remove_mut(&record.token_id);
+                delta.credentials_changed = true;
+            }
             MetadataRecord::NoOp(_)
             | MetadataRecord::BeginTransaction(_)
             | MetadataRecord::EndTransaction(_)

@@ -119,9 +119,9 @@ pub trait Field: Sized {
     fn decode(version: i16, reader: &mut Reader<'_>) -> Result<Self, RecordError>;
 }
 
-macro_rules! integer_field {
-    ($($integer:ty),*) => {$(
-        impl Field for $integer {
+macro_rules! number_field {
+    ($($number:ty),*) => {$(
+        impl Field for $number {
             fn encode(&self, _version: i16, out: &mut Vec<u8>) {
                 out.extend_from_slice(&self.to_be_bytes());
             }
@@ -131,7 +131,7 @@ macro_rules! integer_field {
         }
     )*};
 }
-integer_field!(i8, i16, u16, i32, i64);
+number_field!(i8, u8, i16, u16, i32, i64, f64);
 
 impl Field for bool {
     fn encode(&self, _version: i16, out: &mut Vec<u8>) {

@@ -23,6 +23,12 @@ pub struct ClusterDelta {
     pub changed_brokers: BTreeSet<BrokerId>,
     /// Whether a finalized feature level changed.
     pub features_changed: bool,
+    /// Whether an ACL was created or deleted.
+    pub acls_changed: bool,
+    /// Whether a client quota changed.
+    pub client_quotas_changed: bool,
+    /// Whether a SCRAM credential or a delegation token changed.
+    pub credentials_changed: bool,
 }
 
 impl ClusterDelta {
@@ -50,6 +56,9 @@ impl ClusterDelta {
         self.changed_configs.extend(later.changed_configs);
         self.changed_brokers.extend(later.changed_brokers);
         self.features_changed |= later.features_changed;
+        self.acls_changed |= later.acls_changed;
+        self.client_quotas_changed |= later.client_quotas_changed;
+        self.credentials_changed |= later.credentials_changed;
     }
 
     /// What changed from `before` to `after`, when the records in between are not at hand: `after` came as a snapshot.
@@ -90,6 +99,10 @@ impl ClusterDelta {
             delta.changed_brokers.extend(brokers.map(|(id, _)| *id));
         }
         delta.features_changed = before.features() != after.features();
+        delta.acls_changed = before.acls != after.acls;
+        delta.client_quotas_changed = before.client_quotas != after.client_quotas;
+        delta.credentials_changed = before.scram_credentials != after.scram_credentials
+            || before.delegation_tokens != after.delegation_tokens;
         delta
     }
 }

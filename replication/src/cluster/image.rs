@@ -11,8 +11,11 @@ use highwater_storage::types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoc
 use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
 use uuid::Uuid;
 
-use super::inert::{InertKey, InertKind, InertRecord};
-use super::records::{Endpoint, FeatureRange};
+use super::acls::Acls;
+use super::inert::InertKind;
+use super::quotas::ClientQuotas;
+use super::records::{DelegationTokenRecord, Endpoint, FeatureRange, UserScramCredentialRecord};
+use super::scram::{ScramCredentials, ScramMechanism};
 
 /// The feature whose level says which metadata records may be used.
 pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
@@ -215,8 +218,10 @@ pub struct ClusterImage {
     pub(super) next_producer_id: i64,
     pub(super) producer_ids_record_seen: bool,
     pub(super) partition_count: usize,
-    /// What is kept and not acted on.
-    pub(super) inert: Arc<BTreeMap<InertKey, InertRecord>>,
+    pub(super) acls: Acls,
+    pub(super) client_quotas: ClientQuotas,
+    pub(super) scram_credentials: ScramCredentials,
+    pub(super) delegation_tokens: RedBlackTreeMapSync<String, DelegationTokenRecord>,
 }
 
 impl ClusterImage {
@@ -236,7 +241,10 @@ impl ClusterImage {
             next_producer_id: 0,
             producer_ids_record_seen: false,
             partition_count: 0,
-            inert: Arc::default(),
+            acls: Acls::default(),
+            client_quotas: ClientQuotas::default(),
+            scram_credentials: ScramCredentials::default(),
+            delegation_tokens: RedBlackTreeMapSync::new_sync(),
         }
     }
 
@@ -360,6 +368,58 @@ impl ClusterImage {
             .get(unify_collision_chars(name).as_str())?
             .first()
     }
+
+    /// Who may do what.
+    pub fn acls(&self) -> &Acls {
+        &self.acls
+    }
+
+    /// How much of a broker its clients may use.
+    pub fn client_quotas(&self) -> &ClientQuotas {
+        &self.client_quotas
+    }
+
+    /// What a user's login by `mechanism` is checked against.
+    pub fn scram_credential(
+        &self,
+        user: &str,
+        mechanism: ScramMechanism,
+    ) -> Option<&UserScramCredentialRecord> {
+        self.scram_credentials.0.get(user)?.get(&mechanism.code())
+    }
+
+    /// All SCRAM credentials, by user and mechanism.
+    pub fn scram_credentials(&self) -> impl Iterator<Item = &UserScramCredentialRecord> {
+        self.scram_credentials.iter()
+    }
+
+    /// The delegation token with this id. An expired one stays until the controller sweeps.
+    pub fn delegation_token(&self, id: &str) -> Option<&DelegationTokenRecord> {
+        self.delegation_tokens.get(id)
+    }
+
+    /// All delegation tokens, by id.
+    pub fn delegation_tokens(&self) -> impl Iterator<Item = &DelegationTokenRecord> {
+        self.delegation_tokens.values()
+    }
+
+    /// Which of these four kinds the image has.
+    pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
+        let kinds = [
+            (InertKind::AccessControlEntry, self.acls.is_empty()),
+            (InertKind::ClientQuota, self.client_quotas.is_empty()),
+            (
+                InertKind::UserScramCredential,
+                self.scram_credentials.0.is_empty(),
+            ),
+            (
+                InertKind::DelegationToken,
+                self.delegation_tokens.is_empty(),
+            ),
+        ];
+        let present = kinds.into_iter().filter(|(_, is_empty)| !is_empty);
+        present.map(|(kind, _)| kind).collect()
+    }
 }
 
 /// The name under which names that differ in `.` and `_` only are the same: metric names cannot tell them apart.
@@ -370,24 +430,4 @@ pub(super) fn unify_collision_chars(name: &str) -> String {
 /// Whether a name may collide with another.
 pub(super) fn has_collision_chars(name: &str) -> bool {
     name.contains(['.', '_'])
-}
-
-impl ClusterImage {
-    /// The kinds of records that are kept and not acted on.
-    pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
-        let is_there = |kind: &InertKind| {
-            let first = InertKey::first_of(*kind);
-            let next = self.inert.range(first..).next();
-            next.is_some_and(|(key, _)| key.kind() == *kind)
-        };
-        InertKind::ALL.into_iter().filter(is_there).collect()
-    }
-
-    pub(super) fn apply_inert(&mut self, record: &InertRecord) {
-        let inert = std::sync::Arc::make_mut(&mut self.inert);
-        match record.removes {
-            true => inert.remove(&record.key),
-            false => inert.insert(record.key.clone(), record.clone()),
-        };
-    }
 }

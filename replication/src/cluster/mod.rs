@@ -4,6 +4,7 @@
 //! A request is judged against the latest image and becomes records; the records go to the metadata log; replaying
 //! them makes the next image. Only records change anything.
 
+pub mod acls;
 pub mod alter_partition;
 pub mod apply;
 mod apply_error;
@@ -32,12 +33,14 @@ mod observers;
 mod partition_change;
 mod placement;
 pub mod producer_ids;
+pub mod quotas;
 mod racks;
 pub mod reassign;
 mod record_struct;
 pub mod records;
 pub mod registration;
 pub mod replay;
+pub mod scram;
 mod to_records;
 pub mod topic_name;
 pub mod topic_rules;

@@ -1,15 +1,16 @@
 //! The records of the metadata log, byte for byte as KRaft writes them.
 //!
 //! On the log each is framed as: frame version 1, type, version (all unsigned variable-length integers), then the
-//! flexible body. ACLs, quotas, SCRAM credentials and delegation tokens are [kept](super::inert) as they are. Reading any
-//! other type is an error: state of which nothing is known must not be skipped.
+//! flexible body. Reading an unknown type is an error: state of which nothing is known must not be skipped.
+
+mod security;
 
 use uuid::Uuid;
 
 pub use super::codec::RecordError;
 use super::codec::{Field, Reader, write_tagged_fields, write_unsigned_varint};
-use super::inert::InertRecord;
 use super::record_struct::record_struct;
+pub use security::*;
 
 /// The only frame version that Kafka defines.
 const FRAME_VERSION: u32 = 1;
@@ -303,8 +304,6 @@ macro_rules! metadata_records {
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord {
             $( $(#[$doc])* $variant($struct), )*
-            /// Kept and not acted on.
-            Inert(InertRecord),
         }
 
         impl MetadataRecord {
@@ -312,7 +311,6 @@ macro_rules! metadata_records {
             pub fn api_key(&self) -> i16 {
                 match self {
                     $( Self::$variant(_) => $api_key, )*
-                    Self::Inert(record) => record.api_key(),
                 }
             }
 
@@ -324,7 +322,6 @@ macro_rules! metadata_records {
                         let version: fn(&$struct) -> i16 = $write;
                         version(record)
                     } )*
-                    Self::Inert(record) => record.version(),
                 }
             }
 
@@ -336,7 +333,6 @@ macro_rules! metadata_records {
                 write_unsigned_varint(version as u32, &mut out);
                 match self {
                     $( Self::$variant(record) => record.encode(version, &mut out), )*
-                    Self::Inert(record) => record.encode(&mut out),
                 }
                 out
             }
@@ -359,7 +355,7 @@ macro_rules! metadata_records {
                             Self::$variant($struct::decode(version as i16, &mut reader)?)
                         }
                     )*
-                    other => Self::Inert(InertRecord::decode(other, version, &mut reader)?),
+                    other => return Err(RecordError::UnknownType(other)),
                 };
                 match reader.remaining_bytes() {
                     0 => Ok((record, version as i16)),
@@ -397,20 +393,34 @@ metadata_records! {
     UnfenceBroker(UnfenceBrokerRecord) = 8, up to 0, write |_| 0;
     /// A topic was deleted.
     RemoveTopic(RemoveTopicRecord) = 9, up to 0, write |_| 0;
+    /// A delegation token was created or got another expiry.
+    DelegationToken(DelegationTokenRecord) = 10, up to 0, write |_| 0;
+    /// A SCRAM credential was set.
+    UserScramCredential(UserScramCredentialRecord) = 11, up to 0, write |_| 0;
     /// A feature level changed.
     FeatureLevel(FeatureLevelRecord) = 12, up to 0, write |_| 0;
+    /// A client quota changed.
+    ClientQuota(ClientQuotaRecord) = 14, up to 0, write |_| 0;
     /// A block of producer ids was handed out.
     ProducerIds(ProducerIdsRecord) = 15, up to 0, write |_| 0;
     /// A broker's registration changed.
     BrokerRegistrationChange(BrokerRegistrationChangeRecord) = 17, up to 3, write broker_registration_change_version;
+    /// An ACL was created.
+    AccessControlEntry(AccessControlEntryRecord) = 18, up to 0, write |_| 0;
+    /// An ACL was deleted.
+    RemoveAccessControlEntry(RemoveAccessControlEntryRecord) = 19, up to 0, write |_| 0;
     /// Nothing changed.
     NoOp(NoOpRecord) = 20, up to 0, write |_| 0;
+    /// A SCRAM credential was deleted.
+    RemoveUserScramCredential(RemoveUserScramCredentialRecord) = 22, up to 0, write |_| 0;
     /// A transaction begins.
     BeginTransaction(BeginTransactionRecord) = 23, up to 0, write |_| 0;
     /// A transaction takes effect.
     EndTransaction(EndTransactionRecord) = 24, up to 0, write |_| 0;
     /// A transaction is dropped.
     AbortTransaction(AbortTransactionRecord) = 25, up to 0, write |_| 0;
+    /// A delegation token was deleted.
+    RemoveDelegationToken(RemoveDelegationTokenRecord) = 26, up to 0, write |_| 0;
     /// A controller registered.
     RegisterController(RegisterControllerRecord) = 27, up to 0, write |_| 0;
     /// Eligible leader replicas were forgotten.

@@ -76,8 +76,10 @@ impl ClusterImage {
                 .into(),
             );
         }
-        let inert = self.inert.values().cloned();
-        records.extend(inert.map(MetadataRecord::Inert));
+        records.extend(self.acls.iter().map(|(id, acl)| acl.to_record(id).into()));
+        records.extend(self.client_quotas.to_records().map(Into::into));
+        records.extend(self.scram_credentials().cloned().map(Into::into));
+        records.extend(self.delegation_tokens().cloned().map(Into::into));
         records
     }
 }

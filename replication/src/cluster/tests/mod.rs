@@ -13,7 +13,6 @@ mod directories;
 mod elections;
 mod feature_migration;
 mod features;
-mod inert;
 mod liveness;
 mod lone_broker;
 mod model;
@@ -21,6 +20,7 @@ mod observers;
 mod placement;
 mod reassign;
 mod registration;
+mod security_records;
 mod unclean_recovery;
 
 use highwater_storage::types::{BrokerId, TopicId};

@@ -10,6 +10,7 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
+use highwater_metadata::InertNotices;
 use highwater_network::{BindError, Listener, ListenerKind, NetworkMetrics, SocketServer};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
@@ -228,6 +229,7 @@ impl RunningBroker {
         let mut subscribers =
             broker_subscribers(id, &broker.replicas, &broker.groups, &broker.transactions);
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
+        subscribers.push(InertNotices::subscriber(&image));
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         let mut background = Background::start(&broker.replicas, current);

@@ -10,7 +10,7 @@ use highwater_host::clock::now_ms;
 use highwater_host::random;
 use highwater_metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
-    metadata_topic_partition, refuse_inert,
+    metadata_topic_partition,
 };
 use highwater_network::{Listener, ListenerKind, NetworkSettings};
 use highwater_replication::cluster::log_ends::log_ends_feature;
@@ -71,11 +71,11 @@ pub(super) fn recover_metadata(
         false => MetadataReplica::open_or_rewind(log, cluster_id),
     };
     let opened = opened.and_then(|mut replica| {
-        if config.quorum.roles.controller {
-            refuse_inert(replica.image(), replica.dir())?;
-            if replica.image().offset() < 0 && logs.find_records()?.is_some() {
-                replica.mark_lost();
-            }
+        if config.quorum.roles.controller
+            && replica.image().offset() < 0
+            && logs.find_records()?.is_some()
+        {
+            replica.mark_lost();
         }
         Ok(replica)
     });

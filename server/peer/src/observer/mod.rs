@@ -22,7 +22,7 @@ use highwater_controller::{QuorumView, VOTERS_TAG, VoterSet};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
 use highwater_metadata::{
-    InertNotices, MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
+    MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
 };
 use highwater_replication::cluster::ClusterDelta;
 use kafka_protocol::ResponseError;
@@ -123,7 +123,6 @@ struct Observer {
     high_watermark: i64,
     client_config: Arc<ClientConfig>,
     client: Option<(Address, Arc<Client>)>,
-    inert: InertNotices,
 }
 
 impl Observer {
@@ -142,8 +141,6 @@ impl Observer {
             ..ClientConfig::named(StrBytes::from_string(client_id))
         };
         let uncommitted = nothing_beyond(&replica);
-        let mut inert = InertNotices::default();
-        inert.on_image(replica.image());
         let quorum = Quorum::new(
             settings.voters.clone(),
             settings.bootstrap_servers.clone(),
@@ -164,7 +161,6 @@ impl Observer {
             high_watermark: -1,
             client_config: Arc::new(client_config),
             client: None,
-            inert,
         }
     }
 
@@ -388,7 +384,6 @@ impl Observer {
     }
 
     fn publish(&mut self, delta: &ClusterDelta) {
-        self.inert.on_image(self.replica.image());
         self.publisher.publish(self.replica.image(), delta);
     }
 

@@ -1,6 +1,10 @@
-//! What is kept and not acted on.
+//! ACLs, quotas, credentials and tokens from bytes as Apache Kafka writes them, and as releases that did not act on them
+//! passed them on.
 
+use super::super::acls::{self, Operation};
 use super::super::inert::InertKind;
+use super::super::quotas::{PRODUCER_BYTE_RATE, QuotaEntity, USER};
+use super::super::scram::ScramMechanism;
 use super::*;
 
 fn text(text: &str) -> Vec<u8> {
@@ -68,7 +72,7 @@ fn kept(written: &[Vec<u8>]) -> (ClusterImage, Vec<Vec<u8>>) {
 }
 
 #[test]
-fn what_cannot_be_acted_on_is_kept_as_it_was_written() {
+fn they_are_in_effect_and_a_snapshot_has_them_as_they_were_written() {
     let written = [
         acl(7),
         acl(8),
@@ -87,6 +91,74 @@ fn what_cannot_be_acted_on_is_kept_as_it_was_written() {
         DelegationToken,
     ];
     assert!(image.inert_kinds().into_iter().eq(kinds));
+    let (host, topic) = ([10, 0, 0, 1].into(), acls::ResourceType::Topic);
+    let reads = |who| image.acls().decide(who, host, Operation::Read, topic, "t");
+    assert!(reads("User:a").is_allowed(false) && !reads("User:b").is_allowed(true));
+    let user = QuotaEntity::of([(USER, Some("a"))]);
+    assert_eq!(
+        image.client_quotas().get(&user, PRODUCER_BYTE_RATE),
+        Some(1000.0)
+    );
+    let credential = image
+        .scram_credential("a", ScramMechanism::Sha512)
+        .expect("it is there");
+    assert_eq!(
+        (credential.iterations, &credential.salt.0[..]),
+        (8192, &[0xaa, 0xbb][..])
+    );
+    assert!(
+        !format!("{image:?}").contains("170, 187"),
+        "secrets are hidden"
+    );
+    let token = image.delegation_token("one").expect("it is there");
+    assert_eq!(
+        (token.expiration_timestamp, &*token.renewers[0]),
+        (5, "User:c")
+    );
+}
+
+#[test]
+fn an_acl_with_a_code_of_a_later_kafka_is_kept_and_allows_nothing() {
+    let mut later = acl(7);
+    let operation = later.len() - 3;
+    later[operation] = 99;
+    let (image, snapshot) = kept(std::slice::from_ref(&later));
+    assert_eq!(snapshot, [later]);
+    let (host, topic) = ([10, 0, 0, 1].into(), acls::ResourceType::Topic);
+    let decision = image
+        .acls()
+        .decide("User:a", host, Operation::Read, topic, "t");
+    assert!(!decision.is_allowed(true));
+}
+
+#[test]
+fn a_delta_says_which_kind_changed_and_other_quotas_stay_the_same() {
+    let (before, _) = kept(&[quota("a", 1.0, false)]);
+    for (bytes, changed) in [
+        (acl(7), [true, false, false]),
+        (quota("a", 2.0, false), [false, true, false]),
+        (scram("a", 1, 4096), [false, false, true]),
+        (token("x", 1), [false, false, true]),
+    ] {
+        let record = MetadataRecord::decode(&bytes).expect("a record");
+        let (after, delta) = before.apply(&[record], 9, 1).expect("it fits");
+        assert_eq!(
+            [
+                delta.acls_changed,
+                delta.client_quotas_changed,
+                delta.credentials_changed
+            ],
+            changed
+        );
+        assert_eq!(
+            crate::cluster::ClusterDelta::between(&before, &after),
+            delta
+        );
+        assert_eq!(
+            after.client_quotas().is_same(before.client_quotas()),
+            !changed[1]
+        );
+    }
 }
 
 #[test]
@@ -136,8 +208,7 @@ fn what_is_cut_off_or_of_a_later_version_is_an_error() {
         scram("a", 1, 1),
         token("x", 1),
     ] {
-        // Past the subject nothing is looked at.
-        for cut in 3..6 {
+        for cut in 3..whole.len() {
             assert!(MetadataRecord::decode(&whole[..cut]).is_err(), "{cut}");
         }
         let mut later = whole.clone();

@@ -1,3 +1,28 @@
 //! JAAS entries and the SASL mechanisms, as server and as client.
+//!
+//! A [`ServerMechanism`] and a [`ClientLogin`] are made once from Kafka's settings, and begin an exchange of tokens for
+//! each login. Neither knows the requests that carry the tokens.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod client;
+mod credentials;
+mod error;
+mod gs2;
+mod jaas;
+mod mechanism;
+mod plain;
+pub mod scram;
+mod server;
+mod settings;
+mod step;
+
+pub use client::{ClientExchange, ClientLogin};
+pub use credentials::{Credentials, NoCredentials, Token, token_hmac};
+pub use error::{LoginError, SaslError};
+pub use jaas::{JaasEntry, JaasFile};
+pub use mechanism::Mechanism;
+pub use scram::ScramCredential;
+pub use server::{ServerExchange, ServerMechanism};
+pub use settings::{KEYS, Settings};
+pub use step::Step;

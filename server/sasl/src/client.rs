@@ -1,0 +1,129 @@
+//! The client's side of a login, whatever the mechanism.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::error::{LoginError, SaslError};
+use crate::jaas::{self, JaasEntry};
+use crate::mechanism::Mechanism;
+use crate::plain;
+use crate::scram::client::{Begun, Proven, ScramClient};
+use crate::settings::{self, CLIENT_HANDLER, LOGIN_CLASS, LOGIN_HANDLER, Settings};
+
+/// How a client logs in. Clones share what is derived or fetched for it.
+#[derive(Clone)]
+pub struct ClientLogin {
+    mechanism: Mechanism,
+    kind: Kind,
+}
+
+#[derive(Clone)]
+enum Kind {
+    Plain(Arc<[u8]>),
+    Scram(Arc<ScramClient>),
+}
+
+impl ClientLogin {
+    /// Reads the settings, and `jaas_section` unless they have `sasl.jaas.config`.
+    ///
+    /// # Errors
+    /// A setting is missing, wrong, or names a class whose work is not built in.
+    pub fn new(
+        mechanism: Mechanism,
+        settings: &Settings,
+        jaas_section: Option<&[JaasEntry]>,
+    ) -> Result<Self, SaslError> {
+        let entries = jaas::entries(mechanism, settings, jaas_section)?;
+        let kind = match mechanism {
+            Mechanism::OAuthBearer => {
+                return Err(SaslError::new(
+                    "sasl.mechanism",
+                    "OAUTHBEARER is not supported",
+                ));
+            }
+            _ => Self::by_password(mechanism, settings, &entries)?,
+        };
+        Ok(Self { mechanism, kind })
+    }
+
+    fn by_password(
+        mechanism: Mechanism,
+        settings: &Settings,
+        entries: &[JaasEntry],
+    ) -> Result<Kind, SaslError> {
+        settings::class(settings, CLIENT_HANDLER, &["SaslClientCallbackHandler"])?;
+        settings::class(settings, LOGIN_CLASS, &["DefaultLogin"])?;
+        let handler = "AbstractLogin$DefaultLoginCallbackHandler";
+        settings::class(settings, LOGIN_HANDLER, &[handler])?;
+        // Java takes name and password from any module, so files with the other mechanism's exist.
+        let (entry, user, password) = (entries.iter().filter(|entry| entry.is_for(mechanism)))
+            .chain(entries)
+            .find_map(|entry| Some((entry, entry.option("username")?, entry.option("password")?)))
+            .ok_or_else(|| jaas::missing(mechanism, "username=\"NAME\" password=\"PASSWORD\""))?;
+        let by_token =
+            (entry.option("tokenauth")).is_some_and(|on| on.eq_ignore_ascii_case("true"));
+        Ok(match mechanism.scram() {
+            Some(hash) => Kind::Scram(Arc::new(ScramClient::new(hash, user, password, by_token))),
+            None => Kind::Plain(plain::message(user, password).into()),
+        })
+    }
+
+    /// The mechanism to name in SaslHandshake.
+    pub fn mechanism(&self) -> Mechanism {
+        self.mechanism
+    }
+
+    /// Begins a login, and returns the first token to send.
+    ///
+    /// # Errors
+    /// The provider of tokens gives none.
+    pub async fn begin(&self) -> Result<(ClientExchange, Vec<u8>), LoginError> {
+        let (state, token) = match &self.kind {
+            Kind::Plain(message) => (State::Over, message.to_vec()),
+            Kind::Scram(scram) => {
+                let (begun, token) = scram.begin();
+                (State::Begun(scram.clone(), begun), token)
+            }
+        };
+        Ok((ClientExchange(state), token))
+    }
+}
+
+impl fmt::Debug for ClientLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ClientLogin({})", self.mechanism)
+    }
+}
+
+/// One login of a client.
+pub struct ClientExchange(State);
+
+enum State {
+    Begun(Arc<ScramClient>, Begun),
+    Proven(Proven),
+    Over,
+}
+
+impl ClientExchange {
+    /// Takes the server's answer. Returns the next token to send, or `None` if the client is logged in.
+    ///
+    /// # Errors
+    /// The answer is not what the mechanism prescribes, or the server does not know the password.
+    pub async fn step(&mut self, answer: &[u8]) -> Result<Option<Vec<u8>>, LoginError> {
+        match std::mem::replace(&mut self.0, State::Over) {
+            State::Begun(scram, begun) => {
+                let (proven, token) = scram.prove(begun, answer).await?;
+                self.0 = State::Proven(proven);
+                Ok(Some(token))
+            }
+            State::Proven(proven) => proven.check(answer).map(|()| None),
+            State::Over => Ok(None),
+        }
+    }
+}
+
+impl fmt::Debug for ClientExchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ClientExchange")
+    }
+}

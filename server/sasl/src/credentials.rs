@@ -1,0 +1,57 @@
+//! What the cluster's metadata knows about those who log in.
+
+use std::fmt;
+
+use ring::hmac;
+
+use crate::mechanism::Mechanism;
+use crate::scram::ScramCredential;
+
+/// SCRAM credentials and delegation tokens as they are now.
+pub trait Credentials: Send + Sync {
+    /// The credential of the user with this name ("alice").
+    fn scram(&self, user: &str, mechanism: Mechanism) -> Option<ScramCredential>;
+
+    /// The delegation token with this id, also if it has expired.
+    fn token(&self, id: &str) -> Option<Token>;
+}
+
+/// The [`Credentials`] of a node that has no metadata.
+#[derive(Debug, Clone, Copy)]
+pub struct NoCredentials;
+
+impl Credentials for NoCredentials {
+    fn scram(&self, _: &str, _: Mechanism) -> Option<ScramCredential> {
+        None
+    }
+
+    fn token(&self, _: &str) -> Option<Token> {
+        None
+    }
+}
+
+/// A delegation token (KIP-48).
+#[derive(Clone)]
+pub struct Token {
+    /// The principal as whom its holder acts ("User:alice").
+    pub owner: String,
+    /// Its [`token_hmac`].
+    pub hmac: Vec<u8>,
+    /// When it ends, in milliseconds since 1970.
+    pub expires_at_ms: i64,
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Token")
+            .field("owner", &self.owner)
+            .field("expires_at_ms", &self.expires_at_ms)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The secret of the delegation token `id` under `delegation.token.secret.key`. In base64 it is the token's password.
+pub fn token_hmac(secret: impl AsRef<[u8]>, id: &str) -> Vec<u8> {
+    let key = hmac::Key::new(hmac::HMAC_SHA512, secret.as_ref());
+    hmac::sign(&key, id.as_bytes()).as_ref().to_vec()
+}

@@ -1,0 +1,10 @@
+//! SCRAM (RFC 5802) without channel binding.
+
+pub(crate) mod client;
+mod keys;
+mod messages;
+pub(crate) mod server;
+
+pub use keys::{
+    Algorithm, MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, random_salt, salted_password,
+};

@@ -1,3 +1,26 @@
 //! Key stores, certificates and TLS streams.
+//!
+//! [`ServerTls`] and [`ClientTls`] are made of Kafka's `ssl.*` settings and turn a connection into a [`TlsStream`].
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod certificate;
+mod client;
+mod date;
+mod der;
+mod error;
+mod identity;
+mod name;
+mod options;
+mod principal;
+mod server;
+mod stores;
+mod stream;
+mod trust;
+mod verifier;
+
+pub use client::{ClientTls, check_handshake};
+pub use error::{HandshakeError, TlsError};
+pub use options::Settings;
+pub use server::ServerTls;
+pub use stream::TlsStream;

@@ -1,0 +1,136 @@
+//! The side that connects.
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use highwater_host::clock;
+use highwater_host::net::Stream;
+use rustls::ClientConfig;
+use rustls::client::{Resumption, UnbufferedClientConnection};
+use rustls::pki_types::ServerName;
+
+use crate::error::{HandshakeError, TlsError};
+use crate::identity::Identity;
+use crate::options::{Offer, Settings, choice};
+use crate::server::ServerTls;
+use crate::stores::{self, Files};
+use crate::stream::{Session, Side, TlsStream};
+use crate::trust::Trust;
+use crate::verifier::{Demand, Verifier};
+
+const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
+
+/// The TLS of a client, as its files were when it was made.
+pub struct ClientTls {
+    offer: Offer,
+    identity: Option<Identity>,
+    trust: Arc<Trust>,
+    has_trust_store: bool,
+    checks_host: bool,
+    files: Files,
+}
+
+impl fmt::Debug for ClientTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientTls").finish_non_exhaustive()
+    }
+}
+
+impl ClientTls {
+    /// Checks the settings and reads the stores. Without a trust store it trusts what the system does. Blocks.
+    pub fn new(settings: &Settings) -> Result<Self, TlsError> {
+        let offer = Offer::new(settings, true)?;
+        let algorithm = choice(settings, IDENTIFICATION, &["https"])?;
+        let mut files = Files::default();
+        let identity = Identity::load(settings, &mut files)?;
+        let own_trust = stores::trust_store(settings, &mut files)?;
+        let has_trust_store = own_trust.is_some();
+        let trusted = own_trust.map_or_else(|| stores::system_trust_store(&mut files), Ok)?;
+        Ok(Self {
+            trust: Arc::new(Trust::new(trusted, &offer.provider)),
+            checks_host: algorithm.is_some() || !settings.contains_key(IDENTIFICATION),
+            offer,
+            identity,
+            has_trust_store,
+            files,
+        })
+    }
+
+    /// Whether a store's file holds something else by now, or cannot be read. Blocks.
+    pub fn files_changed(&self) -> bool {
+        self.files.changed()
+    }
+
+    /// As [`ServerTls::warnings`], without that about alternative names.
+    pub fn warnings(&self) -> Vec<String> {
+        let validity = self
+            .identity
+            .as_ref()
+            .and_then(|it| it.validity_warning(clock::now_ms()));
+        self.offer
+            .warnings
+            .iter()
+            .cloned()
+            .chain(validity)
+            .collect()
+    }
+
+    /// Shakes hands with the server that was reached as `host`, for as long as it takes.
+    pub async fn connect(&self, host: &str, stream: Stream) -> Result<TlsStream, HandshakeError> {
+        let (session, verifier) = self.begin(Some(host.trim_matches(['[', ']'])))?;
+        let stream = TlsStream::handshake(stream, session).await;
+        stream.map_err(|error| verifier.explain(error))
+    }
+
+    fn begin(&self, host: Option<&str>) -> Result<(Box<Session>, Arc<Verifier>), HandshakeError> {
+        let demand = match host.filter(|_| self.checks_host) {
+            // Public authorities do not vouch for a CN.
+            Some(host) => Demand::Host {
+                name: host.to_owned(),
+                common_name_counts: self.has_trust_store,
+            },
+            None => Demand::Nothing,
+        };
+        let verifier = Verifier::new(&self.trust, demand);
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&self.offer.provider))
+            .with_protocol_versions(&self.offer.versions)?
+            .dangerous()
+            .with_custom_certificate_verifier(verifier.clone());
+        let mut config = match &self.identity {
+            Some(identity) => builder.with_client_cert_resolver(identity.resolver()),
+            None => builder.with_no_client_auth(),
+        };
+        config.resumption = Resumption::disabled();
+        // Only for SNI, which is not sent for an address.
+        let name = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
+        let name = name.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+        let connection = UnbufferedClientConnection::new(Arc::new(config), name)?;
+        Ok((Session::new(Side::Client(connection)), verifier))
+    }
+}
+
+/// Lets the two shake hands in memory, without a check of the host name.
+pub fn check_handshake(server: &ServerTls, client: &ClientTls) -> Result<(), HandshakeError> {
+    let (mut accepting, of_client) = server.begin()?;
+    let (mut connecting, of_server) = client.begin(None)?;
+    while accepting.state().is_handshaking() || connecting.state().is_handshaking() {
+        connecting
+            .advance_handshake()
+            .map_err(|error| of_server.explain(error.into()))?;
+        let sent = connecting.hand_over(&mut accepting);
+        accepting
+            .advance_handshake()
+            .map_err(|error| match &of_client {
+                Some(verifier) => verifier.explain(error.into()),
+                None => error.into(),
+            })?;
+        let is_done = !accepting.state().is_handshaking() && !connecting.state().is_handshaking();
+        if sent + accepting.hand_over(&mut connecting) == 0 && !is_done {
+            return Err(HandshakeError::Refused(
+                "the handshake does not end".to_owned(),
+            ));
+        }
+    }
+    server.client_name(&accepting).map(drop)
+}

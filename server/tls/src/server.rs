@@ -1,0 +1,207 @@
+//! The side that accepts.
+
+use std::fmt;
+use std::sync::Arc;
+
+use highwater_host::clock;
+use highwater_host::net::Stream;
+use rustls::ServerConfig;
+use rustls::server::{NoServerSessionStorage, UnbufferedServerConnection};
+
+use crate::certificate::Certificate;
+use crate::error::{HandshakeError, TlsError};
+use crate::identity::Identity;
+use crate::options::{Offer, SUITES, Settings, choice, value};
+use crate::principal::{self, MappingRules};
+use crate::stores::{self, Files, KEY_STORE, TRUST_STORE};
+use crate::stream::{Session, Side, TlsStream};
+use crate::trust::Trust;
+use crate::verifier::{Demand, Verifier};
+
+/// The TLS of one listener, as its files were when it was made.
+pub struct ServerTls {
+    offer: Offer,
+    identity: Identity,
+    trust: Option<Arc<Trust>>,
+    /// Whether a client's certificate is required, if it is asked for.
+    client_auth: Option<bool>,
+    rules: MappingRules,
+    allows_dn_changes: bool,
+    allows_san_changes: bool,
+    files: Files,
+}
+
+impl fmt::Debug for ServerTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ServerTls({})", self.identity.certificate().label())
+    }
+}
+
+impl ServerTls {
+    /// Checks the settings and reads the stores. Blocks.
+    pub fn new(settings: &Settings) -> Result<Self, TlsError> {
+        let offer = Offer::new(settings, false)?;
+        let mut files = Files::default();
+        let identity = Identity::load(settings, &mut files)?.ok_or_else(|| {
+            TlsError::new(
+                KEY_STORE.location,
+                "is not set, and a listener with TLS needs a key and a certificate",
+            )
+        })?;
+        let algorithm = identity.signing_key().algorithm();
+        if !offer
+            .provider
+            .cipher_suites
+            .iter()
+            .any(|it| it.usable_for_signature_algorithm(algorithm))
+        {
+            return Err(TlsError::new(
+                SUITES,
+                format!("has no suite for the key store's {algorithm:?} key"),
+            ));
+        }
+        let trust = stores::trust_store(settings, &mut files)?;
+        let client_auth = choice(
+            settings,
+            "ssl.client.auth",
+            &["required", "requested", "none"],
+        )?;
+        let client_auth = client_auth
+            .filter(|&it| it != "none")
+            .map(|it| it == "required");
+        if client_auth.is_some() && trust.is_none() {
+            return Err(TlsError::new(
+                TRUST_STORE.location,
+                "is needed with ssl.client.auth, or any certificate of a public authority would log in",
+            ));
+        }
+        let flag = |key| Ok(choice(settings, key, &["true", "false"])? == Some("true"));
+        Ok(Self {
+            trust: trust.map(|certificates| Arc::new(Trust::new(certificates, &offer.provider))),
+            rules: MappingRules::parse(value(settings, principal::KEY).unwrap_or("DEFAULT"))?,
+            allows_dn_changes: flag("ssl.allow.dn.changes")?,
+            allows_san_changes: flag("ssl.allow.san.changes")?,
+            offer,
+            identity,
+            client_auth,
+            files,
+        })
+    }
+
+    /// Whether `next` may take this one's place while the listener runs: it must have the same subject and all
+    /// alternative names, unless its `ssl.allow.dn.changes` and `ssl.allow.san.changes` say otherwise.
+    pub fn check_successor(&self, next: &ServerTls) -> Result<(), TlsError> {
+        if self.trust.is_some() != next.trust.is_some() {
+            return Err(TlsError::new(
+                TRUST_STORE.location,
+                "a running listener cannot gain or lose its trust store",
+            ));
+        }
+        let (old, new) = (self.identity.certificate(), next.identity.certificate());
+        let lost = old
+            .alternative_names
+            .iter()
+            .find(|name| !new.alternative_names.contains(name));
+        let cause = if !next.allows_dn_changes
+            && old.name.text.to_lowercase() != new.name.text.to_lowercase()
+        {
+            format!(
+                "is for {}, not for {}; ssl.allow.dn.changes=true allows that",
+                new.label(),
+                old.label()
+            )
+        } else if let Some(name) = lost.filter(|_| !next.allows_san_changes) {
+            format!("lacks the alternative name {name}; ssl.allow.san.changes=true allows that")
+        } else {
+            return Ok(());
+        };
+        Err(TlsError::new(
+            KEY_STORE.location,
+            format!("the new certificate {cause}"),
+        ))
+    }
+
+    /// Whether a store's file holds something else by now, or cannot be read. Blocks.
+    pub fn files_changed(&self) -> bool {
+        self.files.changed()
+    }
+
+    /// When the certificate, or an intermediate one before it, expires, in milliseconds since 1970.
+    pub fn expires_at_ms(&self) -> i64 {
+        self.identity.first_to_expire().not_after_ms
+    }
+
+    /// What an operator should know as of now: a certificate without alternative names or within 30 days of its end,
+    /// and versions or suites that are set and not offered.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.offer.warnings.clone();
+        warnings.extend(self.identity.validity_warning(clock::now_ms()));
+        warnings.extend(self.identity.host_name_warning());
+        warnings
+    }
+
+    /// Shakes hands, for as long as the client takes. The name is what `ssl.principal.mapping.rules` makes of the
+    /// client's certificate, if it showed one.
+    pub async fn accept(
+        &self,
+        stream: Stream,
+    ) -> Result<(TlsStream, Option<String>), HandshakeError> {
+        let (session, verifier) = self.begin()?;
+        let stream = TlsStream::handshake(stream, session).await;
+        let stream = stream.map_err(|error| match verifier {
+            Some(verifier) => verifier.explain(error),
+            None => error,
+        })?;
+        let name = self.client_name(stream.session())?;
+        Ok((stream, name))
+    }
+
+    pub(crate) fn begin(&self) -> Result<(Box<Session>, Option<Arc<Verifier>>), HandshakeError> {
+        let verifier = self
+            .trust
+            .as_ref()
+            .zip(self.client_auth)
+            .map(|(trust, is_required)| {
+                Verifier::new(
+                    trust,
+                    if is_required {
+                        Demand::Nothing
+                    } else {
+                        Demand::Optional
+                    },
+                )
+            });
+        let builder = ServerConfig::builder_with_provider(Arc::clone(&self.offer.provider))
+            .with_protocol_versions(&self.offer.versions)?;
+        let builder = match verifier.clone() {
+            Some(verifier) => builder.with_client_cert_verifier(verifier),
+            None => builder.with_no_client_auth(),
+        };
+        let mut config = builder.with_cert_resolver(self.identity.resolver());
+        // A resumed session would outlive its certificate and the trust in it.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        let connection = UnbufferedServerConnection::new(Arc::new(config))?;
+        Ok((Session::new(Side::Server(connection)), verifier))
+    }
+
+    pub(crate) fn client_name(&self, session: &Session) -> Result<Option<String>, HandshakeError> {
+        let Some(shown) = session.state().peer_certificates().and_then(<[_]>::first) else {
+            return Ok(None);
+        };
+        let certificate = Certificate::parse(shown).map_err(|_| {
+            HandshakeError::Refused("the client's certificate is damaged".to_owned())
+        })?;
+        let cause = match self.rules.apply(&certificate.name.text) {
+            None => "has no rule that matches",
+            // In an ACL that is everybody.
+            Some(name) if name == "*" => "makes the name * of",
+            name => return Ok(name),
+        };
+        Err(HandshakeError::Refused(format!(
+            "{} {cause} {}",
+            principal::KEY,
+            certificate.label()
+        )))
+    }
+}

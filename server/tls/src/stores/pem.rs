@@ -1,0 +1,67 @@
+//! PEM, from a file or from a property, where it may be one line.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
+use super::store::{KeyEntry, Store, StoreError, StoredKey};
+use crate::certificate::Certificate;
+
+pub(super) const BEGIN: &str = "-----BEGIN ";
+
+/// The label and the text of each block.
+fn blocks(text: &str) -> impl Iterator<Item = Result<(&str, &str), StoreError>> {
+    text.split(BEGIN).skip(1).map(|block| {
+        let (label, rest) = block.split_once("-----").ok_or(StoreError::Malformed)?;
+        let (body, _) = rest.split_once("-----END ").ok_or(StoreError::Malformed)?;
+        Ok((label, body))
+    })
+}
+
+fn decode(body: &str) -> Result<Vec<u8>, StoreError> {
+    if body.contains("Proc-Type:") {
+        return Err(StoreError::Other(
+            "the key is encrypted in OpenSSL's traditional way; convert it with `openssl pkcs8 -topk8`".into(),
+        ));
+    }
+    // An environment variable keeps the escapes that a properties file would resolve.
+    let mut body = body.replace("\\n", "").replace("\\r", "");
+    body.retain(|c| !c.is_whitespace() && c != '\\' && c != '=');
+    STANDARD_NO_PAD
+        .decode(body)
+        .map_err(|_| StoreError::Malformed)
+}
+
+pub(super) fn parse(text: &str) -> Result<Store, StoreError> {
+    let (mut keys, mut trusted) = (Vec::new(), Vec::new());
+    for block in blocks(text) {
+        let (label, body) = block?;
+        match label {
+            "CERTIFICATE" | "X509 CERTIFICATE" => trusted.push(Certificate::parse(&decode(body)?)?),
+            "PRIVATE KEY" => keys.push(StoredKey::Plain(decode(body)?)),
+            "ENCRYPTED PRIVATE KEY" => keys.push(StoredKey::Encrypted(decode(body)?)),
+            "RSA PRIVATE KEY" => keys.push(StoredKey::Rsa(decode(body)?)),
+            "EC PRIVATE KEY" => keys.push(StoredKey::Ec(decode(body)?)),
+            _ => {}
+        }
+    }
+    let entry = |key| KeyEntry {
+        key,
+        certificates: trusted.clone(),
+    };
+    let keys = keys.into_iter().map(entry).collect();
+    Ok(Store {
+        keys,
+        trusted,
+        has_password: false,
+    })
+}
+
+/// The certificates of a system's bundle. One that cannot be read is no reason to do without the others.
+pub(super) fn readable_certificates(text: &str) -> Vec<Certificate> {
+    let bodies = blocks(text)
+        .flatten()
+        .filter(|block| block.0 == "CERTIFICATE");
+    bodies
+        .filter_map(|(_, body)| Certificate::parse(&decode(body).ok()?).ok())
+        .collect()
+}

@@ -1,0 +1,199 @@
+//! What rustls calls to check the peer of one connection.
+
+use std::sync::{Arc, OnceLock};
+
+use highwater_host::clock;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::verify_tls13_signature_with_raw_key;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+
+use crate::certificate::Certificate;
+use crate::error::HandshakeError;
+use crate::name;
+use crate::trust::{self, Refusal, Role, Trust};
+
+/// What is asked of the peer besides a trusted certificate.
+#[derive(Debug)]
+pub(crate) enum Demand {
+    Nothing,
+    /// A client may also show none.
+    Optional,
+    Host {
+        name: String,
+        common_name_counts: bool,
+    },
+}
+
+#[derive(Debug)]
+pub(crate) struct Verifier {
+    trust: Arc<Trust>,
+    demand: Demand,
+    /// rustls' errors have no place for the subject.
+    refusal: OnceLock<String>,
+}
+
+impl Verifier {
+    pub(crate) fn new(trust: &Arc<Trust>, demand: Demand) -> Arc<Self> {
+        Arc::new(Self {
+            trust: Arc::clone(trust),
+            demand,
+            refusal: OnceLock::new(),
+        })
+    }
+
+    /// Puts what is known about a refused certificate in the place of `error`.
+    pub(crate) fn explain(&self, error: HandshakeError) -> HandshakeError {
+        self.refusal
+            .get()
+            .cloned()
+            .map_or(error, HandshakeError::Refused)
+    }
+
+    fn check(
+        &self,
+        own: &[u8],
+        intermediates: &[CertificateDer<'_>],
+        role: Role,
+    ) -> Result<(), Error> {
+        let own = parse(own)?;
+        let trusted = self.trust.check(&own, intermediates, role, clock::now_ms());
+        trusted
+            .and_then(|()| self.check_host(&own))
+            .map_err(|Refusal { error, text }| {
+                self.refusal.get_or_init(|| text);
+                error
+            })
+    }
+
+    fn check_host(&self, own: &Certificate) -> Result<(), Refusal> {
+        match &self.demand {
+            Demand::Host {
+                name,
+                common_name_counts,
+            } if !own.is_for_host(name, *common_name_counts) => {
+                let names: Vec<_> = own
+                    .alternative_names
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect();
+                let names = match names.is_empty() {
+                    true => "none".to_owned(),
+                    false => name::for_log(&names.join(", ")),
+                };
+                Err(Refusal {
+                    error: CertificateError::NotValidForName.into(),
+                    text: format!(
+                        "the certificate of {} is not for the host name {name} (its alternative names: {names}); \
+                         an empty ssl.endpoint.identification.algorithm switches this check off",
+                        own.label()
+                    ),
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    // rustls' own functions for these two take only certificates of version 3.
+    fn check_tls12(&self, message: &[u8], own: &[u8], signed: &DigitallySignedStruct) -> Signed {
+        let own = parse(own)?;
+        let schemes = self.trust.algorithms.mapping.iter();
+        let mut algorithms = schemes
+            .filter(|it| it.0 == signed.scheme)
+            .flat_map(|it| it.1);
+        match algorithms.any(|it| trust::verifies(*it, &own, message, signed.signature())) {
+            true => Ok(HandshakeSignatureValid::assertion()),
+            false => Err(CertificateError::BadSignature.into()),
+        }
+    }
+
+    fn check_tls13(&self, message: &[u8], own: &[u8], signed: &DigitallySignedStruct) -> Signed {
+        let key = parse(own)?.key_info.into();
+        verify_tls13_signature_with_raw_key(message, &key, signed, &self.trust.algorithms)
+    }
+}
+
+type Signed = Result<HandshakeSignatureValid, Error>;
+
+fn parse(bytes: &[u8]) -> Result<Certificate, Error> {
+    Certificate::parse(bytes).map_err(|_| CertificateError::BadEncoding.into())
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.check(own, intermediates, Role::Server)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Signed {
+        self.check_tls12(message, own, signed)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Signed {
+        self.check_tls13(message, own, signed)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.trust.algorithms.supported_schemes()
+    }
+}
+
+impl ClientCertVerifier for Verifier {
+    fn client_auth_mandatory(&self) -> bool {
+        !matches!(self.demand, Demand::Optional)
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.trust.subjects
+    }
+
+    fn verify_client_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.check(own, intermediates, Role::Client)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Signed {
+        self.check_tls12(message, own, signed)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Signed {
+        self.check_tls13(message, own, signed)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.trust.algorithms.supported_schemes()
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::create_topics::{MAX_PARTITIONS_PER_BATCH, all_fenced, manual_partition};
-use super::error::{ClusterError, check_record_count};
+use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::{ClusterImage, TopicImage};
 use super::placement::{PlacementRequest, new_partition, place, validate_manual_assignment};
 use super::records::MetadataRecord;
@@ -29,6 +29,18 @@ pub fn create_partitions(
     image: &ClusterImage,
     topics: &[MorePartitions],
 ) -> Result<(Vec<MetadataRecord>, Vec<CreatePartitionsResult>), ClusterError> {
+    create_partitions_within(image, topics, &mut |_| true)
+}
+
+/// As [`create_partitions`], under a quota.
+///
+/// # Errors
+/// As there.
+pub fn create_partitions_within(
+    image: &ClusterImage,
+    topics: &[MorePartitions],
+    admit: AdmitPartitions<'_>,
+) -> Result<(Vec<MetadataRecord>, Vec<CreatePartitionsResult>), ClusterError> {
     let mut times: HashMap<&str, usize> = HashMap::with_capacity(topics.len());
     for topic in topics {
         *times.entry(&topic.name).or_default() += 1;
@@ -50,6 +62,10 @@ pub fn create_partitions(
             None => Err(ClusterError::unknown_topic()),
             Some(topic) => add_partitions(image, topic, request),
         };
+        let result = result.and_then(|added| match admit(added.len()) {
+            true => Ok(added),
+            false => Err(ClusterError::ThrottlingQuotaExceeded),
+        });
         let result = result.map(|added| records.extend(added));
         check_record_count(records.len())?;
         results.push((request.name.clone(), result));

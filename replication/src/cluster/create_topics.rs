@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use highwater_storage::types::{BrokerId, TopicId};
 
 use super::configs::{ConfigOperation, ConfigRules, alter_new_resource};
-use super::error::{ClusterError, check_record_count};
+use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::{ClusterImage, ConfigResource, PartitionImage, has_collision_chars};
 use super::observers::{check_first_replica, check_observers};
 use super::placement::{PlacementRequest, new_partition, place, validate_manual_assignment};
@@ -65,6 +65,21 @@ pub fn create_topics(
     rules: &dyn ConfigRules,
     new_id: &mut dyn FnMut() -> TopicId,
 ) -> Result<(Vec<MetadataRecord>, Vec<CreateTopicResult>), ClusterError> {
+    create_topics_within(image, topics, defaults, rules, new_id, &mut |_| true)
+}
+
+/// As [`create_topics`], under a quota.
+///
+/// # Errors
+/// As there.
+pub fn create_topics_within(
+    image: &ClusterImage,
+    topics: &[NewTopic],
+    defaults: TopicDefaults,
+    rules: &dyn ConfigRules,
+    new_id: &mut dyn FnMut() -> TopicId,
+    admit: AdmitPartitions<'_>,
+) -> Result<(Vec<MetadataRecord>, Vec<CreateTopicResult>), ClusterError> {
     let mut count_of_name: HashMap<&str, usize> = HashMap::new();
     for topic in topics {
         *count_of_name.entry(&topic.name).or_default() += 1;
@@ -80,7 +95,12 @@ pub fn create_topics(
     let mut records = Vec::new();
     let mut results: Vec<CreateTopicResult> = Vec::with_capacity(topics.len());
     for topic in candidates() {
-        let result = create_topic(image, topic, defaults, rules, new_id, &mut records);
+        let before = records.len();
+        let mut result = create_topic(image, topic, defaults, rules, new_id, &mut records);
+        if matches!(&result, Ok(created) if !admit(created.num_partitions as usize)) {
+            records.truncate(before);
+            result = Err(ClusterError::ThrottlingQuotaExceeded);
+        }
         results.push((topic.name.clone(), result));
         check_record_count(records.len())?;
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_storage::types::TopicId;
 
-use super::error::{ClusterError, check_record_count};
+use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::ClusterImage;
 use super::records::{MetadataRecord, RemoveTopicRecord};
 
@@ -32,6 +32,18 @@ pub struct DeleteTopicResult {
 pub fn delete_topics(
     image: &ClusterImage,
     topics: &[TopicToDelete],
+) -> Result<(Vec<MetadataRecord>, Vec<DeleteTopicResult>), ClusterError> {
+    delete_topics_within(image, topics, &mut |_| true)
+}
+
+/// As [`delete_topics`], under a quota.
+///
+/// # Errors
+/// As there.
+pub fn delete_topics_within(
+    image: &ClusterImage,
+    topics: &[TopicToDelete],
+    admit: AdmitPartitions<'_>,
 ) -> Result<(Vec<MetadataRecord>, Vec<DeleteTopicResult>), ClusterError> {
     let mut results = Vec::with_capacity(topics.len());
     let mut refuse = |name: Option<&str>, id: TopicId, error: ClusterError| {
@@ -91,6 +103,17 @@ pub fn delete_topics(
     }
     deletable.retain(|id, _| !named_twice.contains(id));
     check_record_count(deletable.len())?;
+    deletable.retain(|id, name| {
+        let is_admitted = admit(
+            image
+                .topic_by_id(*id)
+                .map_or(0, |topic| topic.partitions.len()),
+        );
+        if !is_admitted {
+            refuse(Some(name), *id, ClusterError::ThrottlingQuotaExceeded);
+        }
+        is_admitted
+    });
     let records = deletable
         .keys()
         .map(|id| RemoveTopicRecord { topic_id: id.0 }.into())

@@ -81,6 +81,9 @@ pub enum ClusterError {
     /// NO_REASSIGNMENT_IN_PROGRESS.
     #[error("No partition reassignment is in progress.")]
     NoReassignmentInProgress,
+    /// THROTTLING_QUOTA_EXCEEDED.
+    #[error("The throttling quota has been exceeded.")]
+    ThrottlingQuotaExceeded,
     /// UNKNOWN_SERVER_ERROR: the metadata leaves no room for an answer.
     #[error("{0}")]
     UnknownServerError(String),
@@ -100,6 +103,9 @@ impl ClusterError {
 
 /// What became of one entry of a request.
 pub type EntryResult = Result<(), ClusterError>;
+
+/// Counts so many partitions that a request creates or deletes against its client's quota; false refuses them.
+pub type AdmitPartitions<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// How many records one request may need.
 pub const MAX_RECORDS_PER_USER_OP: usize = 10_000;

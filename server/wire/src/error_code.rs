@@ -118,6 +118,7 @@ impl ErrorCode for ClusterError {
             Self::IneligibleReplica(_) => ResponseError::IneligibleReplica,
             Self::NewLeaderElected(_) => ResponseError::NewLeaderElected,
             Self::NotLeaderOrFollower(_) => ResponseError::NotLeaderOrFollower,
+            Self::ThrottlingQuotaExceeded => ResponseError::ThrottlingQuotaExceeded,
             Self::ElectionNotNeeded => ResponseError::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ResponseError::PreferredLeaderNotAvailable,
             Self::EligibleLeadersNotAvailable => ResponseError::EligibleLeadersNotAvailable,

@@ -12,6 +12,7 @@ pub mod kafka_names;
 pub mod re2;
 pub mod reply;
 pub mod request_shape;
+pub mod throttle;
 pub mod topic_id_requests;
 pub mod txn_offset_commit;
 pub mod write_txn_markers;

@@ -79,11 +79,27 @@ pub enum CloseReason {
     TooManyConnectionsFromAddress,
     /// No file descriptor was left for the connection.
     NoDescriptorLeft,
+    /// The TLS handshake failed.
+    TlsHandshakeFailed,
+    /// The SASL login failed.
+    LoginFailed,
+    /// A request came that the state of the SASL login does not allow.
+    NotLoggedIn,
+    /// TLS and SASL were not through within `connections.max.login.ms`.
+    LoginTimedOut,
+    /// A request came after the end of the login's lifetime.
+    SessionExpired,
+    /// `max.connections.before.login` is reached.
+    TooManyLogins,
+    /// The `connection_creation_rate` of the address is exceeded.
+    ConnectionRate,
+    /// `max.connections` is reached, and another broker needs a connection.
+    MadeRoom,
 }
 
 impl CloseReason {
     /// Every reason, in the order of its discriminant.
-    pub const ALL: [CloseReason; 10] = [
+    pub const ALL: [CloseReason; 18] = [
         CloseReason::InvalidFrameLength,
         CloseReason::MalformedHeader,
         CloseReason::UnknownApi,
@@ -94,6 +110,14 @@ impl CloseReason {
         CloseReason::Idle,
         CloseReason::TooManyConnectionsFromAddress,
         CloseReason::NoDescriptorLeft,
+        CloseReason::TlsHandshakeFailed,
+        CloseReason::LoginFailed,
+        CloseReason::NotLoggedIn,
+        CloseReason::LoginTimedOut,
+        CloseReason::SessionExpired,
+        CloseReason::TooManyLogins,
+        CloseReason::ConnectionRate,
+        CloseReason::MadeRoom,
     ];
 
     /// The reason as a metric label and log field.
@@ -109,6 +133,14 @@ impl CloseReason {
             CloseReason::Idle => "idle",
             CloseReason::TooManyConnectionsFromAddress => "too_many_connections_from_address",
             CloseReason::NoDescriptorLeft => "no_descriptor_left",
+            CloseReason::TlsHandshakeFailed => "tls_handshake_failed",
+            CloseReason::LoginFailed => "login_failed",
+            CloseReason::NotLoggedIn => "not_logged_in",
+            CloseReason::LoginTimedOut => "login_timed_out",
+            CloseReason::SessionExpired => "session_expired",
+            CloseReason::TooManyLogins => "too_many_logins",
+            CloseReason::ConnectionRate => "connection_rate",
+            CloseReason::MadeRoom => "made_room",
         }
     }
 }
@@ -156,6 +188,22 @@ impl ResponseBody {
     /// Whether there is nothing to send.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Makes one piece of all.
+    pub fn join(&mut self) {
+        if !self.rest.is_empty() {
+            self.first = std::mem::take(self).to_vec().into();
+        }
+    }
+
+    /// Raises the response's throttle time; see [`throttle::raise`](crate::throttle::raise). Not for one with records.
+    pub fn raise_throttle_time(&mut self, api_key: i16, version: i16, throttle_ms: u32) -> u32 {
+        self.join();
+        let mut frame = Vec::from(std::mem::take(&mut self.first));
+        let raised = crate::throttle::raise(api_key, version, &mut frame, throttle_ms);
+        self.first = frame.into();
+        raised
     }
 
     /// The pieces in the order they are sent.

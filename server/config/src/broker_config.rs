@@ -12,7 +12,8 @@ use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
 use crate::roles::QuorumConfig;
-use crate::settings::ConsumerGroupConfig;
+use crate::security::{SecurityConfig, listener_prefix};
+use crate::settings::{ConsumerGroupConfig, ListenerLimits};
 use crate::static_config::StaticConfig;
 
 macro_rules! broker_config {
@@ -45,6 +46,10 @@ macro_rules! broker_config {
             pub topic_defaults: BTreeMap<&'static str, String>,
             /// `group.consumer.*` and `group.coordinator.rebalance.protocols`.
             pub consumer_groups: ConsumerGroupConfig,
+            /// `ssl.*` and `sasl.*`, for each listener.
+            pub security: SecurityConfig,
+            /// `max.connections` and `max.connection.creation.rate` of single listeners, by name.
+            pub listener_limits: BTreeMap<String, ListenerLimits>,
         }
 
         /// Keys that have a field of their own.
@@ -55,6 +60,12 @@ macro_rules! broker_config {
             fn fields(layers: &Layers<'_>, derived: Derived) -> Result<Self, ConfigError> {
                 Ok(BrokerConfig {
                     $($field: layers.get($key)?,)*
+                    security: SecurityConfig::from_layers(
+                        layers,
+                        &derived.listeners,
+                        derived.quorum.is_quorum_of_one(),
+                    )?,
+                    listener_limits: listener_limits(layers, &derived.listeners),
                     quorum: derived.quorum,
                     listeners: derived.listeners.broker,
                     controller_listeners: derived.listeners.controller,
@@ -81,6 +92,15 @@ broker_config! {
     connections_max_idle_ms: i64 = "connections.max.idle.ms",
     max_connections: i32 = "max.connections",
     max_connections_per_ip: i32 = "max.connections.per.ip",
+    max_connections_before_login: i32 = "max.connections.before.login",
+    max_connection_creation_rate: i32 = "max.connection.creation.rate",
+    connections_max_login_ms: i64 = "connections.max.login.ms",
+    connection_failed_authentication_delay_ms: i32 = "connection.failed.authentication.delay.ms",
+    queued_max_request_bytes: i64 = "queued.max.request.bytes",
+    quota_window_num: i32 = "quota.window.num",
+    quota_window_size_seconds: i32 = "quota.window.size.seconds",
+    controller_quota_window_num: i32 = "controller.quota.window.num",
+    controller_quota_window_size_seconds: i32 = "controller.quota.window.size.seconds",
 
     num_recovery_threads_per_data_dir: i32 = "num.recovery.threads.per.data.dir",
     log_dir_failure_timeout_ms: i64 = "log.dir.failure.timeout.ms",
@@ -310,6 +330,21 @@ fn listeners(layers: &Layers<'_>, quorum: &QuorumConfig) -> Result<Listeners, Co
             .to_string_lossy()
             .into_owned()
     })
+}
+
+fn listener_limits(layers: &Layers<'_>, listeners: &Listeners) -> BTreeMap<String, ListenerLimits> {
+    let limits = |listener: &ListenerConfig| {
+        let prefix = listener_prefix(&listener.name);
+        // Every layer has been checked against the table of keys.
+        let number = |key: &str| layers.text(&format!("{prefix}{key}"))?.trim().parse().ok();
+        let limits = ListenerLimits {
+            max_connections: number("max.connections"),
+            max_connection_creation_rate: number("max.connection.creation.rate"),
+        };
+        (listener.name.clone(), limits)
+    };
+    let all = listeners.broker.iter().chain(&listeners.controller);
+    all.map(limits).collect()
 }
 
 fn log_dirs(layers: &Layers<'_>) -> Result<Vec<PathBuf>, ConfigError> {

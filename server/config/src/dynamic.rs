@@ -10,7 +10,7 @@ use crate::broker_config::BrokerConfig;
 use crate::consumer_groups::{ASSIGNMENT_INTERVAL, within_bounds};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
-use crate::key::{Support, UpdateMode};
+use crate::key::{ConfigKey, Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
 use crate::providers::CONFIG_PROVIDERS;
@@ -115,7 +115,13 @@ impl DynamicConfig {
         for name in changed {
             let is_set = entries.contains_key(name);
             let key = match (keys::find(name), keys::find_for_listener(name)) {
+                (Some(key), _) if is_set && is_only_for_listeners(key) => {
+                    return Err(format!(
+                        "These security configs can be dynamically updated only per-listener using the listener prefix: [{name}]"
+                    ));
+                }
                 (Some(key), _) => key,
+                (_, Some((_, key))) if keys::is_of_listener(key.name) => key,
                 (_, Some((_, key))) if matches!(key.support, Support::NoCounterpart(_)) => key,
                 (_, Some(_)) if is_set => return Err(format!("{name} is not supported yet")),
                 _ => continue,
@@ -162,6 +168,21 @@ impl DynamicConfig {
         all_brokers: &BTreeMap<String, String>,
         this_broker: &BTreeMap<String, String>,
     ) -> Result<(), String> {
+        self.after_change(scope, entries, all_brokers, this_broker)
+            .map(drop)
+    }
+
+    /// As [`validate_for_node`](Self::validate_for_node), and returns the configuration that the change would give.
+    ///
+    /// # Errors
+    /// As [`validate`](Self::validate).
+    pub fn after_change(
+        &self,
+        scope: DynamicScope,
+        entries: &BTreeMap<String, String>,
+        all_brokers: &BTreeMap<String, String>,
+        this_broker: &BTreeMap<String, String>,
+    ) -> Result<BrokerConfig, String> {
         let old_all = usable(all_brokers, DynamicScope::AllBrokers);
         let old_this = usable(this_broker, DynamicScope::Broker);
         let (all, mut this) = match scope {
@@ -175,9 +196,9 @@ impl DynamicConfig {
         {
             this = without_listeners(this);
         }
-        self.build(&all, &this)
-            .map(drop)
-            .map_err(|error| error.to_string())
+        let changed = self.build(&all, &this).map_err(|error| error.to_string())?;
+        let checked = self.current().security.check_change(&changed.security);
+        checked.map(|()| changed).map_err(|error| error.to_string())
     }
 
     /// What DescribeConfigs says of this broker, sorted by key: every key of the table, and those of the overrides and
@@ -256,13 +277,20 @@ impl DynamicConfig {
     }
 }
 
+/// Whether a key changes at run time only with a listener's prefix.
+fn is_only_for_listeners(key: &ConfigKey) -> bool {
+    key.name.starts_with("ssl.") && key.update_mode != UpdateMode::ReadOnly
+}
+
 /// Entries that take effect in this scope.
 fn usable(entries: &BTreeMap<String, String>, scope: DynamicScope) -> Entries {
     entries
         .iter()
         .filter(|(name, text)| {
-            let Some(key) = keys::find(name) else {
-                return false;
+            let key = match (keys::find(name), keys::find_for_listener(name)) {
+                (Some(key), _) if !is_only_for_listeners(key) => key,
+                (_, Some((_, key))) if keys::is_of_listener(key.name) => key,
+                _ => return false,
             };
             let changes = match key.update_mode {
                 UpdateMode::ReadOnly => false,

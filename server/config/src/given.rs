@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use highwater_sasl::JaasFile;
+
 use crate::environment::environment_properties;
 use crate::error::ConfigError;
 use crate::keys;
 use crate::properties::read_properties_file;
 use crate::property::{Property, drop_overridden};
 use crate::providers::{Variables, resolve_references};
+use crate::security::JAAS_FILE;
 use crate::text::{Place, TextError};
 
 /// The entry that counts for each key, with its references resolved.
@@ -34,10 +37,13 @@ impl Given {
         overrides: &[String],
         environment: &BTreeMap<String, String>,
     ) -> Result<Self, ConfigError> {
-        let mut properties = file
-            .map(read_properties_file)
-            .transpose()?
-            .unwrap_or_default();
+        let java_options = environment.get("KAFKA_OPTS");
+        let jaas_file = java_options.and_then(|options| JaasFile::path_in(options));
+        let jaas_file = jaas_file.map(|path| Property::new(JAAS_FILE, path.display().to_string()));
+        let mut properties = Vec::from_iter(jaas_file);
+        if let Some(file) = file {
+            properties.extend(read_properties_file(file)?);
+        }
         for (key, value) in entries {
             properties.push(Property::new(key, value));
         }

@@ -172,6 +172,11 @@ impl ConfigKey {
         self
     }
 
+    pub(super) const fn active(mut self) -> Self {
+        self.support = Support::Active;
+        self
+    }
+
     pub(super) const fn not_supported_yet(mut self) -> Self {
         self.support = Support::NotYet;
         self

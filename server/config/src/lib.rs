@@ -28,6 +28,7 @@ mod providers;
 mod reconfiguration;
 mod redact;
 mod roles;
+mod security;
 pub mod settings;
 mod static_config;
 pub mod text;
@@ -48,5 +49,9 @@ pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
 pub use reconfiguration::LISTENER_KEYS;
 pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voters};
+pub use security::{
+    ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
+    SecuritySettings,
+};
 pub use static_config::{ConfigNotice, StaticConfig};
 pub use value::{ConfigType, ConfigValue};

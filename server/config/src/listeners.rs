@@ -42,6 +42,16 @@ impl SecurityProtocol {
         }
     }
 
+    /// Whether connections begin with a TLS handshake.
+    pub fn has_tls(self) -> bool {
+        matches!(self, Self::Ssl | Self::SaslSsl)
+    }
+
+    /// Whether clients log in by SASL.
+    pub fn has_sasl(self) -> bool {
+        matches!(self, Self::SaslPlaintext | Self::SaslSsl)
+    }
+
     /// Kafka's number, as registration records carry it.
     pub fn id(self) -> i16 {
         match self {
@@ -85,6 +95,8 @@ pub(super) struct Listeners {
     pub(super) controller: Vec<ListenerConfig>,
     /// The one that brokers reach each other by; empty without the broker role.
     pub(super) inter_broker_name: String,
+    /// The one that controllers are reached by, which a broker without that role does not open.
+    pub(super) to_controllers: Option<(String, SecurityProtocol)>,
 }
 
 /// What the keys about listeners say.
@@ -121,12 +133,13 @@ impl ListenerKeys<'_> {
         self.check_controller_names(&end_points)?;
         let advertised = self.advertised(&end_points)?;
         let protocols = parse_protocol_map(self.protocol_map)?;
+        let mut of_controllers = Vec::new();
         for name in self.controller_listener_names {
-            self.protocol(&protocols, CONTROLLER_NAMES, name)?;
+            of_controllers.push((name.to_ascii_uppercase(), self.protocol(&protocols, name)?));
         }
         let (mut broker, mut controller) = (Vec::new(), Vec::new());
         for end_point in &end_points {
-            let protocol = self.protocol(&protocols, LISTENERS, &end_point.name)?;
+            let protocol = self.protocol(&protocols, &end_point.name)?;
             let listener = self.advertise(end_point, protocol, &advertised, &host_name)?;
             match self.is_controller(&end_point.name) {
                 true => controller.push(listener),
@@ -143,18 +156,22 @@ impl ListenerKeys<'_> {
             inter_broker_name: self.inter_broker_name(&broker)?,
             broker,
             controller,
+            to_controllers: of_controllers.into_iter().next(),
         })
     }
 
-    /// The protocol of a listener; that of a controller's is PLAINTEXT unless the map says otherwise.
+    /// The protocol of a listener; a controller's needs no entry in the map while all others are PLAINTEXT.
     fn protocol(
         &self,
         protocols: &BTreeMap<String, SecurityProtocol>,
-        key: &str,
         name: &str,
     ) -> Result<SecurityProtocol, ConfigError> {
-        let of_controller = self
-            .is_controller(name)
+        let is_open = |text: &String| {
+            let name = text.split("://").next().unwrap_or_default();
+            let protocol = protocols.get(&name.to_ascii_uppercase());
+            protocol.is_none_or(|protocol| *protocol == SecurityProtocol::Plaintext)
+        };
+        let of_controller = (self.is_controller(name) && self.listeners.iter().all(is_open))
             .then_some(SecurityProtocol::Plaintext);
         let mapped = protocols.get(&name.to_ascii_uppercase()).copied();
         let protocol = mapped.or(of_controller).ok_or_else(|| {
@@ -164,19 +181,6 @@ impl ListenerKeys<'_> {
                 format!("an entry for the listener {name} is expected, as {name}:PLAINTEXT"),
             )
         })?;
-        if protocol != SecurityProtocol::Plaintext {
-            let names = match key {
-                CONTROLLER_NAMES => self.controller_listener_names,
-                _ => self.listeners,
-            };
-            return Err(ConfigError::not_supported(
-                key,
-                &names.join(","),
-                format!(
-                    "the listener {name} is mapped to {protocol}, and only PLAINTEXT is served"
-                ),
-            ));
-        }
         Ok(protocol)
     }
 
@@ -339,13 +343,6 @@ impl ListenerKeys<'_> {
     /// The listener that `inter.broker.listener.name` names; without it the one that is called as the protocol, else
     /// the first.
     fn inter_broker_name(&self, listeners: &[ListenerConfig]) -> Result<String, ConfigError> {
-        if self.inter_broker_protocol != SecurityProtocol::Plaintext.name() {
-            return Err(ConfigError::not_supported(
-                "security.inter.broker.protocol",
-                self.inter_broker_protocol,
-                "only PLAINTEXT is served",
-            ));
-        }
         if !self.roles.broker {
             return Ok(String::new());
         }
@@ -356,7 +353,13 @@ impl ListenerKeys<'_> {
         let configured = self
             .inter_broker_listener_name
             .filter(|name| !name.is_empty());
+        let is_plain = self.inter_broker_protocol == SecurityProtocol::Plaintext.name();
         let found = match configured {
+            Some(_) if !is_plain => {
+                return Err(ConfigError::Conflict(
+                    "only one of inter.broker.listener.name and security.inter.broker.protocol may be set".to_owned(),
+                ));
+            }
             Some(name) => find(name).ok_or_else(|| {
                 ConfigError::invalid(
                     "inter.broker.listener.name",
@@ -366,6 +369,13 @@ impl ListenerKeys<'_> {
             })?,
             None => match find(self.inter_broker_protocol) {
                 Some(name) => name,
+                None if !is_plain => {
+                    return Err(ConfigError::invalid(
+                        "security.inter.broker.protocol",
+                        self.inter_broker_protocol,
+                        "the name of one of `listeners` is expected; else set inter.broker.listener.name",
+                    ));
+                }
                 None => {
                     return Ok(listeners
                         .first()

@@ -11,6 +11,7 @@ use crate::key::Support;
 use crate::keys;
 use crate::property::Property;
 use crate::providers::is_provider_key;
+use crate::security::JAAS_CONFIG;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
 #[derive(Debug, Clone, Default)]
@@ -183,6 +184,11 @@ fn notice(name: &str, text: &str) -> Option<ConfigNotice> {
             });
         }
     };
+    if key.name == JAAS_CONFIG && name.matches('.').count() < 6 {
+        return Some(ConfigNotice::Suspicious(format!(
+            "{name} has no effect: a broker reads listener.name.<listener>.<mechanism>.{JAAS_CONFIG}"
+        )));
+    }
     let is_default = key.parse(text).is_ok_and(|value| key.is_default(&value));
     match key.support {
         _ if is_default && !of_listener => None,
@@ -190,7 +196,7 @@ fn notice(name: &str, text: &str) -> Option<ConfigNotice> {
             key: name.to_owned(),
             reason,
         }),
-        Support::Active if !of_listener => None,
+        Support::Active if !of_listener || keys::is_of_listener(key.name) => None,
         _ => Some(ConfigNotice::NotSupportedYet {
             key: name.to_owned(),
         }),
@@ -309,8 +315,8 @@ mod tests {
             ["unknown configuration key zookeeper.connect"]
         );
         assert_eq!(
-            notices(&[("ssl.keystore.location", "/k.jks")]),
-            ["ssl.keystore.location is not supported yet and has no effect"]
+            notices(&[("telemetry.max.bytes", "9")]),
+            ["telemetry.max.bytes is not supported yet and has no effect"]
         );
         assert_eq!(
             notices(&[
@@ -327,8 +333,17 @@ mod tests {
             ]
         );
         assert_eq!(
-            notices(&[("listener.name.plaintext.max.connections", "5")]),
-            ["listener.name.plaintext.max.connections is not supported yet and has no effect"]
+            notices(&[
+                ("listener.name.a.max.connections", "5"),
+                ("listener.name.a.plain.sasl.jaas.config", "x"),
+                ("listener.name.a.sasl.jaas.config", "x"),
+                ("listener.name.a.socket.request.max.bytes", "5"),
+            ]),
+            [
+                "listener.name.a.sasl.jaas.config has no effect: a broker reads \
+                 listener.name.<listener>.<mechanism>.sasl.jaas.config",
+                "listener.name.a.socket.request.max.bytes is not supported yet and has no effect"
+            ]
         );
     }
 

@@ -8,6 +8,8 @@ mod network;
 mod producers;
 mod quotas;
 mod replication;
+mod security;
+mod table;
 mod topics;
 mod unsupported;
 
@@ -46,7 +48,10 @@ const fn concat<const N: usize>(first: &[ConfigKey], second: &[ConfigKey]) -> [C
 pub static GROUPS: &[KeyGroup] = &[
     KeyGroup {
         title: "Sockets and listeners",
-        keys: concat_keys!(network::KEYS, unsupported::NETWORK),
+        keys: concat_keys!(
+            concat_keys!(network::KEYS, security::CONNECTIONS),
+            unsupported::NETWORK
+        ),
     },
     KeyGroup {
         title: "Node, cluster and metadata log",
@@ -86,7 +91,10 @@ pub static GROUPS: &[KeyGroup] = &[
     },
     KeyGroup {
         title: "Quotas",
-        keys: concat_keys!(quotas::KEYS, unsupported::QUOTAS),
+        keys: concat_keys!(
+            concat_keys!(security::CLIENT_QUOTAS, quotas::KEYS),
+            unsupported::QUOTAS
+        ),
     },
     KeyGroup {
         title: "Remote (tiered) storage",
@@ -98,11 +106,11 @@ pub static GROUPS: &[KeyGroup] = &[
     },
     KeyGroup {
         title: "TLS",
-        keys: unsupported::SSL,
+        keys: security::SSL,
     },
     KeyGroup {
         title: "SASL",
-        keys: unsupported::SASL,
+        keys: security::SASL,
     },
 ];
 
@@ -118,10 +126,28 @@ pub fn find(name: &str) -> Option<&'static ConfigKey> {
     BY_NAME.get(name).copied()
 }
 
-/// Splits `listener.name.<listener>.<key>` into the listener's name and the key of the table; `None` for any other name.
+/// Splits `listener.name.<listener>.<key>`, which may have a SASL mechanism before the key, into the listener's name and
+/// the key of the table; `None` for any other name.
 pub fn find_for_listener(name: &str) -> Option<(&str, &'static ConfigKey)> {
     let (listener, rest) = name.strip_prefix("listener.name.")?.split_once('.')?;
-    find(rest).map(|key| (listener, key))
+    let of_mechanism = || find(rest.split_once('.')?.1).filter(|key| is_of_mechanism(key.name));
+    find(rest).or_else(of_mechanism).map(|key| (listener, key))
+}
+
+/// Whether a key can be set for one SASL mechanism of a listener.
+pub(crate) fn is_of_mechanism(name: &str) -> bool {
+    name.starts_with("sasl.") || name == "connections.max.reauth.ms"
+}
+
+/// Whether a key is about TLS or SASL.
+pub(crate) fn is_of_security(name: &str) -> bool {
+    name.starts_with("ssl.") || is_of_mechanism(name)
+}
+
+/// Whether a key acts with a listener's prefix.
+pub(crate) fn is_of_listener(name: &str) -> bool {
+    let is_limit = ["max.connections", "max.connection.creation.rate"].contains(&name);
+    is_limit || (is_of_security(name) && name != "ssl.reload.interval.ms")
 }
 
 /// The key of this name, which may have a listener's prefix.

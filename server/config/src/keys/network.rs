@@ -21,7 +21,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"),
     )
     .per_broker()
-    .doc("Security protocol of each listener name. Only PLAINTEXT is served so far."),
+    .doc("Security protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
     ConfigKey::new("inter.broker.listener.name", Text, None)
         .doc("Name of the listener that brokers use among themselves."),
     ConfigKey::new("security.inter.broker.protocol", Text, Some("PLAINTEXT"))
@@ -54,7 +54,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("max.connections", Int, Some("2147483647"))
         .at_least(0)
         .cluster_wide()
-        .doc("Connections the broker holds open at the same time."),
+        .doc("Connections the broker holds open at the same time. Also for one listener."),
     ConfigKey::new("max.connections.per.ip", Int, Some("2147483647"))
         .at_least(0)
         .cluster_wide()

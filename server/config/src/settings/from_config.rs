@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use highwater_quotas::{QuotaWindows, Window};
 use highwater_replication::runtime::settings::ReplicaSettings;
 use highwater_replication::state::replica_selector::ReplicaSelector;
 use highwater_replication::state::replication_quota::QuotaConfig;
@@ -38,6 +39,36 @@ impl BrokerConfig {
                 .iter()
                 .map(|(address, count)| (*address, positive(*count)))
                 .collect(),
+            max_connections_before_login: positive(self.max_connections_before_login),
+            max_connection_creation_rate: (self.max_connection_creation_rate < i32::MAX)
+                .then(|| positive(self.max_connection_creation_rate)),
+            listener_limits: self.listener_limits.clone(),
+            protected_listener: (self.listeners.len() > 1)
+                .then(|| self.inter_broker_listener_name.clone()),
+            secure_listeners: self.security.listeners.keys().cloned().collect(),
+            connections_max_login: millis(self.connections_max_login_ms),
+            failed_authentication_delay: millis(
+                self.connection_failed_authentication_delay_ms.into(),
+            ),
+            queued_max_request_bytes: usize::try_from(self.queued_max_request_bytes)
+                .ok()
+                .filter(|bytes| *bytes > 0),
+            quota_window: self.quota_windows().clients,
+        }
+    }
+
+    /// What the rates of clients are taken over.
+    pub fn quota_windows(&self) -> QuotaWindows {
+        let window = |samples: i32, seconds: i32| Window {
+            samples: samples.unsigned_abs(),
+            sample_ms: u64::from(seconds.unsigned_abs()) * 1_000,
+        };
+        QuotaWindows {
+            clients: window(self.quota_window_num, self.quota_window_size_seconds),
+            controller: window(
+                self.controller_quota_window_num,
+                self.controller_quota_window_size_seconds,
+            ),
         }
     }
 

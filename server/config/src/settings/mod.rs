@@ -17,5 +17,5 @@ pub use consumer_groups::{
     BoundedMs, ConsumerGroupConfig, GroupTiming, MigrationPolicy, ServerAssignor,
 };
 pub use groups::GroupConfig;
-pub use network::{ListenerConfig, ListenerKind, NetworkConfig};
+pub use network::{ListenerConfig, ListenerKind, ListenerLimits, NetworkConfig};
 pub use transactions::TransactionConfig;

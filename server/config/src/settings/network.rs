@@ -1,8 +1,10 @@
 //! Listeners and the connections that they accept.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
+
+use highwater_quotas::Window;
 
 /// Whom a listener is for; it decides which APIs are served on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -30,6 +32,15 @@ pub struct ListenerConfig {
     pub advertised_port: u16,
 }
 
+/// The limits of one listener, beside those of all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ListenerLimits {
+    /// Connections that may be open.
+    pub max_connections: Option<usize>,
+    /// New connections a second.
+    pub max_connection_creation_rate: Option<usize>,
+}
+
 /// The bounds and socket options of the network layer, under Kafka's names.
 #[derive(Debug, Clone)]
 pub struct NetworkConfig {
@@ -49,6 +60,24 @@ pub struct NetworkConfig {
     pub max_connections_per_ip: usize,
     /// Exceptions from `max_connections_per_ip`.
     pub max_connections_per_ip_overrides: HashMap<IpAddr, usize>,
+    /// At so many connections of a listener that are amid TLS or SASL a further one is closed.
+    pub max_connections_before_login: usize,
+    /// New connections a second, above which accepting pauses.
+    pub max_connection_creation_rate: Option<usize>,
+    /// The limits of single listeners, by name.
+    pub listener_limits: BTreeMap<String, ListenerLimits>,
+    /// The listener between brokers, if clients have another: the limits of all do not hold it back.
+    pub protected_listener: Option<String>,
+    /// The listeners that serve nobody before they have been given their TLS or SASL.
+    pub secure_listeners: BTreeSet<String>,
+    /// How long TLS and SASL may take together.
+    pub connections_max_login: Duration,
+    /// How long the answer to a failed login is held back.
+    pub failed_authentication_delay: Duration,
+    /// Bytes that large requests may hold together.
+    pub queued_max_request_bytes: Option<usize>,
+    /// What rates of connections are taken over.
+    pub quota_window: Window,
 }
 
 impl Default for NetworkConfig {
@@ -63,6 +92,15 @@ impl Default for NetworkConfig {
             max_connections: usize::MAX,
             max_connections_per_ip: usize::MAX,
             max_connections_per_ip_overrides: HashMap::new(),
+            max_connections_before_login: 1024,
+            max_connection_creation_rate: None,
+            listener_limits: BTreeMap::new(),
+            protected_listener: None,
+            secure_listeners: BTreeSet::new(),
+            connections_max_login: Duration::from_secs(10),
+            failed_authentication_delay: Duration::from_millis(100),
+            queued_max_request_bytes: None,
+            quota_window: Window::default(),
         }
     }
 }

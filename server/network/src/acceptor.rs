@@ -4,21 +4,31 @@ use std::fs::File;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use highwater_host::net::{ListeningSocket, Stream};
 use highwater_host::{fs, task};
 use highwater_wire::CloseReason;
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
+use super::audit;
+use super::channel::Channel;
 use super::connection::Connection;
+use super::connection_rates::Pace;
 use super::handler::DynHandler;
 use super::listener::Listener;
-use super::registry::Shared;
+use super::opening::Opening;
+use super::registry::{OpenConnection, Shared};
+use super::security::ListenerSecurity;
 use crate::{RequestContext, Session};
 
 /// How long the acceptor waits after an error that would come again at once.
 const BACKOFF: Duration = Duration::from_millis(100);
+
+/// Refused sockets that are kept open for a while, so that their clients do not come again at once.
+const MAX_HELD: usize = 256;
 
 /// Accepts for as long as the server runs.
 pub(super) async fn accept(
@@ -28,11 +38,30 @@ pub(super) async fn accept(
     shared: Arc<Shared>,
 ) {
     let mut reserve = Reserve::new();
+    let held = Arc::new(Semaphore::new(MAX_HELD));
     loop {
         // As Kafka does at max.connections: wait until a connection ends.
-        shared.until_below_limit().await;
+        shared.until_below_limit(&listener).await;
         match socket.accept().await {
-            Ok((stream, peer)) => open(stream, peer, &listener, &handler, &shared),
+            Ok((stream, peer)) => {
+                let mut ctx = context(peer, &listener, &shared);
+                match shared.pace(&listener, peer.ip()) {
+                    Pace::Refuse(wait) => {
+                        let detail = "the address is above its connection_creation_rate";
+                        audit::refused(&ctx, CloseReason::ConnectionRate, detail);
+                        hold(stream, wait, &held);
+                    }
+                    Pace::Serve(pause) => {
+                        if !pause.is_zero() {
+                            shared.metrics.accept_pauses.fetch_add(1, Relaxed);
+                            sleep(pause).await;
+                        }
+                        if let Some(open) = register(&stream, &mut ctx, &shared) {
+                            serve(stream, ctx, open, Arc::clone(&handler), &shared);
+                        }
+                    }
+                }
+            }
             Err(error) if no_descriptor_left(&error) => {
                 shared.metrics.count_refused(CloseReason::NoDescriptorLeft);
                 tracing::error!(listener = listener.name, %error, "no file descriptor left for a connection");
@@ -51,25 +80,8 @@ pub(super) async fn accept(
     }
 }
 
-fn open(
-    stream: Stream,
-    peer: SocketAddr,
-    listener: &Arc<Listener>,
-    handler: &Arc<dyn DynHandler>,
-    shared: &Arc<Shared>,
-) {
-    let Ok(open) = shared.open(peer.ip(), listener) else {
-        shared
-            .metrics
-            .count_refused(CloseReason::TooManyConnectionsFromAddress);
-        tracing::warn!(%peer, listener = listener.name, "too many connections from this address");
-        return;
-    };
-    if let Err(error) = set_options(&stream) {
-        tracing::debug!(%peer, %error, "socket options cannot be set");
-        return;
-    }
-    let ctx = RequestContext {
+fn context(peer: SocketAddr, listener: &Arc<Listener>, shared: &Shared) -> RequestContext {
+    RequestContext {
         api_key: -1,
         api_version: -1,
         correlation_id: 0,
@@ -77,11 +89,81 @@ fn open(
         listener: Arc::clone(listener),
         peer,
         session: Arc::new(Session::anonymous()),
-        connection_id: open.id(),
+        allowance: None,
+        connection_id: 0,
         metrics: Arc::clone(&shared.metrics),
         not_controller: None,
+    }
+}
+
+fn hold(stream: Stream, wait: Duration, held: &Arc<Semaphore>) {
+    if let Ok(place) = Arc::clone(held).try_acquire_owned() {
+        task::spawn(async move {
+            sleep(wait).await;
+            drop((stream, place));
+        });
+    }
+}
+
+fn register(
+    stream: &Stream,
+    ctx: &mut RequestContext,
+    shared: &Arc<Shared>,
+) -> Option<OpenConnection> {
+    let (peer, listener) = (ctx.peer, &ctx.listener);
+    let Ok(open) = shared.open(peer.ip(), listener) else {
+        shared
+            .metrics
+            .count_refused(CloseReason::TooManyConnectionsFromAddress);
+        tracing::warn!(%peer, listener = listener.name, "too many connections from this address");
+        return None;
     };
-    task::spawn(Connection::new(stream, ctx, Arc::clone(handler), open).run());
+    if let Err(error) = set_options(stream) {
+        tracing::debug!(%peer, %error, "socket options cannot be set");
+        return None;
+    }
+    ctx.connection_id = open.id();
+    Some(open)
+}
+
+fn serve(
+    stream: Stream,
+    mut ctx: RequestContext,
+    mut open: OpenConnection,
+    handler: Arc<dyn DynHandler>,
+    shared: &Shared,
+) {
+    let Some(ListenerSecurity { tls, sasl }) = shared.security(&ctx.listener) else {
+        let detail = "the listener's TLS or SASL settings could not be loaded";
+        return audit::refused(&ctx, CloseReason::Internal, detail);
+    };
+    if tls.is_none() && sasl.is_none() {
+        task::spawn(Connection::new(Channel::Plain(stream), ctx, handler, open).run());
+        return;
+    }
+    let Some(mut opening) = Opening::begin(&open) else {
+        let detail = "too many connections have yet to log in (max.connections.before.login)";
+        return audit::refused(&ctx, CloseReason::TooManyLogins, detail);
+    };
+    task::spawn(async move {
+        let channel = match tls {
+            None => Channel::Plain(stream),
+            Some(tls) => {
+                let secured = opening.secure(&tls, stream, sasl.is_some(), &mut ctx, &mut open);
+                // Boxed, so that the task does not keep the handshake's size for life.
+                let Some(channel) = Box::pin(secured).await else {
+                    return;
+                };
+                channel
+            }
+        };
+        let mut connection = Connection::new(channel, ctx, handler, open);
+        match sasl {
+            Some(sasl) => connection.require_login(sasl, opening),
+            None => drop(opening),
+        }
+        connection.run().await;
+    });
 }
 
 fn set_options(stream: &Stream) -> io::Result<()> {

@@ -3,6 +3,8 @@
 //! The task is a single poll function, so that a request whose handler answers at once costs no task, no channel and no
 //! boxed future: read, handle everything that is complete, write all responses with one call.
 
+mod logging_in;
+
 use std::future::{Future, poll_fn};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,14 +16,18 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_host::clock;
-use highwater_host::net::Stream;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::io::AsyncReadExt;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
+use super::channel::Channel;
 use super::frame::FrameReader;
 use super::handler::DynHandler;
+use super::login::Login;
+use super::opening::Opening;
 use super::registry::OpenConnection;
+use super::request_memory::Reservation;
 use super::response_queue::{RequestStamp, ResponseFailed, ResponseQueue, SlotId};
 use crate::RequestContext;
 
@@ -51,11 +57,20 @@ enum End {
 struct RunningHandler {
     slot: SlotId,
     future: BoxFuture<'static, Reply>,
+    /// What its request takes of `queued.max.request.bytes`.
+    _memory: Option<OwnedSemaphorePermit>,
 }
 
 /// The state of a connection's task.
 pub(super) struct Connection {
-    stream: Stream,
+    stream: Channel,
+    /// Sees every frame first, until the client has logged in for good.
+    login: Option<Box<Login>>,
+    /// Until the first login.
+    opening: Option<Opening>,
+    /// The client is above a quota: no request is handled before this ends.
+    muted: Option<Pin<Box<Sleep>>>,
+    memory: Option<Box<Reservation>>,
     frames: FrameReader,
     queue: ResponseQueue,
     running: Option<RunningHandler>,
@@ -73,7 +88,7 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn new(
-        stream: Stream,
+        stream: Channel,
         ctx: RequestContext,
         handler: Arc<dyn DynHandler>,
         open: OpenConnection,
@@ -82,6 +97,10 @@ impl Connection {
         let idle_limit = config.connections_max_idle;
         Connection {
             stream,
+            login: None,
+            opening: None,
+            muted: None,
+            memory: open.request_memory().map(Reservation::new).map(Box::new),
             frames: FrameReader::new(config.socket_request_max_bytes),
             queue: ResponseQueue::default(),
             running: None,
@@ -126,6 +145,11 @@ impl Connection {
                     return Ok(Poll::Ready(End::Broken));
                 }
             }
+            if let Some(opening) = &mut self.opening
+                && opening.poll_timed_out(&self.ctx, cx).is_ready()
+            {
+                return Ok(Poll::Ready(End::Broken));
+            }
             self.handle_frames();
             // After it, so that a handler that has just begun is polled: nothing else would.
             self.poll_running(cx);
@@ -133,10 +157,11 @@ impl Connection {
                 self.close_without_response(CloseReason::Internal);
             }
             let _ = self.poll_write(cx)?;
+            self.poll_muted(cx);
             if self.may_handle() && self.frames.has_frame() {
                 continue;
             }
-            if self.queue.is_empty() && self.running.is_none() {
+            if self.queue.is_empty() && self.running.is_none() && !self.stream.has_unsent() {
                 if self.closing {
                     return Ok(Poll::Ready(End::ByBroker));
                 }
@@ -144,7 +169,8 @@ impl Connection {
                     return Ok(Poll::Ready(End::ByClient));
                 }
             }
-            if self.client_closed || !self.may_handle() || self.frames.has_frame() {
+            // A muted connection reads up to its next request, and so notices a client that has gone.
+            if self.client_closed || !self.has_room() || self.frames.has_frame() {
                 // Woken by the response in front, the running handler or the socket taking bytes.
                 return Ok(self.poll_idle(cx));
             }
@@ -162,6 +188,34 @@ impl Connection {
 
     /// Whether another request may be handled now.
     fn may_handle(&self) -> bool {
+        self.muted.is_none() && self.has_room()
+    }
+
+    /// Begins or prolongs the pause that a response has told the client of.
+    #[inline]
+    fn note_mute(&mut self) {
+        if let Some(until) = self.ctx.session.take_mute()
+            && self
+                .muted
+                .as_ref()
+                .is_none_or(|muted| muted.deadline() < until)
+        {
+            self.muted = Some(Box::pin(sleep_until(until)));
+        }
+    }
+
+    fn poll_muted(&mut self, cx: &mut Context<'_>) {
+        self.note_mute();
+        if self
+            .muted
+            .take_if(|muted| muted.as_mut().poll(cx).is_ready())
+            .is_some()
+        {
+            self.last_active = clock::now();
+        }
+    }
+
+    fn has_room(&self) -> bool {
         !self.closing
             && self.running.is_none()
             && self.queue.in_flight() < MAX_IN_FLIGHT
@@ -174,6 +228,15 @@ impl Connection {
             self.frames.release();
             return Ok(Poll::Pending);
         }
+        // Before the login a frame has a small limit of its own, and must not keep those who have logged in waiting.
+        if let Some(memory) = self.memory.as_mut().filter(|_| self.opening.is_none())
+            && let Some(bytes) = self.frames.large_frame_bytes()
+            && memory
+                .poll_reserve(bytes, &self.ctx.metrics, cx)
+                .is_pending()
+        {
+            return Ok(Poll::Pending);
+        }
         let Poll::Ready(read) = self.frames.poll_read_from(&mut self.stream, cx)? else {
             self.frames.release();
             return Ok(Poll::Pending);
@@ -181,12 +244,13 @@ impl Connection {
         self.client_closed = read == 0;
         self.ctx.metrics.bytes_in.fetch_add(read as u64, Relaxed);
         self.last_active = clock::now();
+        self.open.note_activity(self.last_active);
         Ok(Poll::Ready(()))
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>) -> io::Result<Poll<()>> {
         if !self.queue.has_outgoing() {
-            return Ok(Poll::Ready(()));
+            return self.poll_send(cx);
         }
         let before = self.queue.queued_bytes();
         let written = self.queue.poll_write_to(&mut self.stream, cx)?;
@@ -195,11 +259,19 @@ impl Connection {
             self.ctx.metrics.bytes_out.fetch_add(bytes as u64, Relaxed);
             self.last_active = clock::now();
         }
-        Ok(written)
+        match written {
+            Poll::Ready(()) => self.poll_send(cx),
+            Poll::Pending => Ok(Poll::Pending),
+        }
+    }
+
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> io::Result<Poll<()>> {
+        Ok(self.stream.poll_send(cx)?)
     }
 
     /// Handles the complete frames of the buffer, as far as the bounds allow.
     fn handle_frames(&mut self) {
+        self.note_mute();
         while self.may_handle() {
             let frame = match self.frames.next_frame() {
                 Ok(Some(frame)) => frame,
@@ -209,12 +281,18 @@ impl Connection {
                         peer = %self.ctx.peer,
                         listener = self.ctx.listener.name,
                         %error,
+                        client = error.likely_client(),
                         "closing connection"
                     );
                     return self.close(CloseReason::InvalidFrameLength);
                 }
             };
-            let dispatched = self.handler.handle(&mut self.ctx, frame);
+            let memory = self.memory.as_mut().and_then(|memory| memory.take());
+            let dispatched = match self.login {
+                None => self.handler.handle(&mut self.ctx, frame),
+                Some(_) => self.handle_with_login(frame),
+            };
+            self.note_mute();
             let stamp = RequestStamp {
                 api_key: self.ctx.api_key,
                 received_at: self.last_active,
@@ -226,7 +304,11 @@ impl Connection {
                 Dispatched::Done(Reply::Close(reason)) => self.close(reason),
                 Dispatched::Running(future) => {
                     let slot = self.queue.reserve(stamp);
-                    self.running = Some(RunningHandler { slot, future });
+                    self.running = Some(RunningHandler {
+                        slot,
+                        future,
+                        _memory: memory,
+                    });
                     return;
                 }
             }
@@ -287,7 +369,10 @@ impl Connection {
     /// none open: a client that is gone without a word would stay for as long as it asked to wait.
     fn poll_idle(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         // A handler that runs is let to its end, since it may be changing things, and wakes the task then.
-        let Some(limit) = self.idle_limit.filter(|_| self.running.is_none()) else {
+        let Some(limit) = self
+            .idle_limit
+            .filter(|_| self.running.is_none() && self.muted.is_none())
+        else {
             return Poll::Pending;
         };
         while self.idle_timer.as_mut().poll(cx).is_ready() {
@@ -312,11 +397,17 @@ impl Connection {
             ..
         } = self;
         drop(frames);
-        if let Err(error) = stream.shutdown().await {
+        idle_timer.as_mut().reset(clock::now() + LINGER);
+        // TLS has a last message to send, which a client that does not read would hold up.
+        let shutdown = tokio::select! {
+            biased;
+            shutdown = stream.shutdown() => shutdown,
+            () = &mut idle_timer => return,
+        };
+        if let Err(error) = shutdown {
             tracing::debug!(%error, "shutting down a socket failed");
             return;
         }
-        idle_timer.as_mut().reset(clock::now() + LINGER);
         let mut left = LINGER_BYTES;
         poll_fn(|cx| {
             if idle_timer.as_mut().poll(cx).is_ready() {

@@ -4,11 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use highwater_quotas::{Allowance, QuotaKind};
 use highwater_wire::reply::{ResponseBody, ResponseWriter, response_header_version};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
 
-use crate::{Listener, NetworkMetrics, Session};
+use crate::{Listener, NetworkMetrics, Proof, Session};
 
 /// Who asks, over which listener, in which version.
 #[derive(Clone, Debug)]
@@ -27,6 +29,8 @@ pub struct RequestContext {
     pub peer: SocketAddr,
     /// Who the client is.
     pub session: Arc<Session>,
+    /// The quotas that this request counts against; `None` when nobody has any, or the request is exempt.
+    pub allowance: Option<Arc<Allowance>>,
     /// A number of the connection, unique in this process.
     pub connection_id: u64,
     /// The counters of this node.
@@ -40,11 +44,48 @@ impl RequestContext {
     const RESPONSE_CAPACITY: usize = 128;
 
     /// Encodes `response` at the request's version, behind its header. A field that the version does not have must be
-    /// at its default; otherwise the error is logged and the connection is closed.
+    /// at its default; otherwise the error is logged and the connection is closed. A client above its request
+    /// quota is told so in the response, and muted.
     pub fn encode<Response: Encodable + HeaderVersion>(&self, response: &Response) -> ResponseBody {
         let mut writer = self.response_writer::<Response>();
         writer.put(response, self.api_version);
-        writer.finish()
+        let mut body = writer.finish();
+        if self.allowance.is_some() {
+            self.throttle_response(&mut body);
+        }
+        body
+    }
+
+    /// Puts the wait for the request quota into an encoded response, unless that has a longer one, and mutes the
+    /// connection for the time that the response then has.
+    pub fn throttle_response(&self, body: &mut ResponseBody) {
+        // Their handlers see to it.
+        let own = [ApiKey::Produce, ApiKey::Fetch, ApiKey::ApiVersions];
+        if own.iter().any(|key| *key as i16 == self.api_key) {
+            return;
+        }
+        let own_ms = match (&self.allowance, self.session.proof()) {
+            // The broker that forwards it has counted its time.
+            (None, _) | (_, Proof::Forwarded { .. }) => 0,
+            (Some(allowance), _) => allowance.report(&[QuotaKind::Request]),
+        };
+        let throttle_ms = body.raise_throttle_time(self.api_key, self.api_version, own_ms);
+        self.session.mute(throttle_ms);
+    }
+
+    /// Mutes the connection for the longest wait that one of `kinds` asks for, and returns it for the response.
+    pub fn throttle(&self, kinds: &[QuotaKind]) -> i32 {
+        let allowance = self.allowance.as_ref();
+        let throttle_ms = allowance.map_or(0, |allowance| allowance.report(kinds));
+        self.session.mute(throttle_ms);
+        highwater_wire::throttle::on_the_wire(throttle_ms)
+    }
+
+    /// Runs `work`, and counts its time against the client's request quota.
+    #[inline]
+    pub fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _stopwatch = self.allowance.as_deref().and_then(Allowance::stopwatch);
+        work()
     }
 
     /// A writer behind the header of a `Response`, for a response whose record bytes are spliced in.

@@ -39,6 +39,17 @@ pub(crate) struct InvalidFrameLength {
     pub(crate) max_bytes: usize,
 }
 
+impl InvalidFrameLength {
+    /// What a client is that sends this in place of a length.
+    pub(crate) fn likely_client(self) -> Option<&'static str> {
+        match &self.length.to_be_bytes() {
+            [0x16, 0x03, ..] => Some("a TLS client on a listener without TLS"),
+            b"GET " | b"POST" | b"HEAD" | b"PUT " | b"OPTI" | b"PRI " => Some("an HTTP client"),
+            _ => None,
+        }
+    }
+}
+
 /// Splits a byte stream into frames. It holds no memory between frames.
 #[derive(Debug)]
 pub(crate) struct FrameReader {
@@ -102,6 +113,17 @@ impl FrameReader {
             Ok(None) => false,
             Err(_) => true,
         }
+    }
+
+    /// Takes frames of up to `max_frame_bytes` from now on.
+    pub(crate) fn set_limit(&mut self, max_frame_bytes: usize) {
+        self.max_frame_bytes = max_frame_bytes;
+    }
+
+    /// The length of the frame in front, if that is too large to share a read with others.
+    pub(crate) fn large_frame_bytes(&self) -> Option<usize> {
+        let bytes = self.front_frame_bytes().ok()??;
+        (bytes > MAX_BATCH_BYTES).then_some(bytes)
     }
 
     /// Whether nothing of an incomplete frame is held.

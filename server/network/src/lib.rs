@@ -1,17 +1,25 @@
-//! Sockets: listeners and their acceptors, connections, frames, and the order of responses.
+//! Sockets: listeners and their acceptors, connections, TLS and logins, frames, and the order of responses.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod acceptor;
+mod audit;
+mod channel;
 mod connection;
+mod connection_rates;
 pub mod context;
 mod frame;
 mod handler;
+mod line_budget;
 mod listener;
 mod listening;
+mod login;
 mod metrics;
+mod opening;
 mod registry;
+mod request_memory;
 mod response_queue;
+mod security;
 mod server;
 mod session;
 mod stop_flag;
@@ -19,11 +27,13 @@ mod stop_flag;
 #[cfg(test)]
 mod in_memory_tests;
 
+pub use connection_rates::AddressRates;
 pub use context::RequestContext;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
 pub use registry::NetworkSettings;
+pub use security::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 pub use server::{NetworkConfig, SocketServer};
 pub use session::{ANONYMOUS, Proof, Session};
 pub use stop_flag::StopFlag;

@@ -24,6 +24,14 @@ pub struct Listener {
     pub advertised_port: i32,
 }
 
+impl Listener {
+    /// Whether the cluster's own nodes come in on it, so that a crowd of clients must not hold it back.
+    pub(crate) fn is_protected(&self, config: &NetworkConfig) -> bool {
+        self.kind == ListenerKind::Controller
+            || config.protected_listener.as_ref() == Some(&self.name)
+    }
+}
+
 /// A listener that cannot be bound.
 #[derive(Debug, thiserror::Error)]
 #[error("listener {name} cannot be bound to {host}:{port}: {reason}")]

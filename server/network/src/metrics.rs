@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::time::Duration;
 
 use highwater_wire::{API_KEYS, CloseReason};
+use parking_lot::Mutex;
+
+use crate::line_budget::LineBudget;
 
 /// Error codes from -1 to 255 have a counter each.
 const ERROR_CODES: usize = 257;
@@ -39,6 +42,15 @@ pub struct NetworkMetrics {
     pub connections: AtomicI64,
     /// Connections ever accepted.
     pub connections_accepted: AtomicU64,
+    /// Connections that have got through TLS or SASL; renewals count too.
+    pub logins: AtomicU64,
+    /// Handshakes and logins that have failed.
+    pub logins_failed: AtomicU64,
+    /// Times that a listener paused for `max.connection.creation.rate`.
+    pub accept_pauses: AtomicU64,
+    /// Requests that had to wait for `queued.max.request.bytes`.
+    pub memory_waits: AtomicU64,
+    pub(crate) lines: [Mutex<LineBudget>; CloseReason::ALL.len()],
 }
 
 impl Default for NetworkMetrics {
@@ -51,6 +63,11 @@ impl Default for NetworkMetrics {
             bytes_out: AtomicU64::new(0),
             connections: AtomicI64::new(0),
             connections_accepted: AtomicU64::new(0),
+            logins: AtomicU64::new(0),
+            logins_failed: AtomicU64::new(0),
+            accept_pauses: AtomicU64::new(0),
+            memory_waits: AtomicU64::new(0),
+            lines: Default::default(),
         }
     }
 }

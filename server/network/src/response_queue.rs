@@ -3,15 +3,14 @@
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes};
 use futures_util::future::BoxFuture;
 use highwater_wire::ResponseBody;
-use tokio::io::AsyncWrite;
 use tokio::time::Instant;
 
+use super::channel::PieceWriter;
 use super::metrics::NetworkMetrics;
 
 /// The most pieces that one vectored write takes.
@@ -193,7 +192,7 @@ impl ResponseQueue {
     }
 
     /// Writes what is on its way, several responses with one call. `Ready(Ok(bytes))` means that all of it has left.
-    pub(crate) fn poll_write_to<W: AsyncWrite + Unpin>(
+    pub(crate) fn poll_write_to<W: PieceWriter>(
         &mut self,
         writer: &mut W,
         cx: &mut Context<'_>,
@@ -205,10 +204,7 @@ impl ResponseQueue {
                 *slice = IoSlice::new(piece);
                 count += 1;
             }
-            let writer = Pin::new(&mut *writer);
-            let slices = &slices[..count];
-            let write = || writer.poll_write_vectored(cx, slices);
-            let written = ready!(highwater_storage::write_intact(slices, write))?;
+            let written = ready!(writer.poll_write_pieces(cx, &slices[..count]))?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }

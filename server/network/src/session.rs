@@ -1,5 +1,13 @@
 //! Who is at the other end of a connection.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Acquire, Release};
+use std::time::Duration;
+
+use highwater_host::clock;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
 /// The principal of a client that has not proved who it is.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
@@ -28,6 +36,8 @@ pub enum Proof {
 pub struct Session {
     principal: String,
     proof: Proof,
+    is_muted: AtomicBool,
+    muted_until: Mutex<Option<Instant>>,
 }
 
 impl Session {
@@ -36,6 +46,8 @@ impl Session {
         Session {
             principal: principal.into(),
             proof,
+            is_muted: AtomicBool::new(false),
+            muted_until: Mutex::new(None),
         }
     }
 
@@ -58,6 +70,27 @@ impl Session {
     /// How the client has proved it.
     pub fn proof(&self) -> Proof {
         self.proof
+    }
+
+    /// Has the connection handle no further request for so long (KIP-219).
+    pub fn mute(&self, throttle_ms: u32) {
+        if throttle_ms > 0 {
+            let until = clock::now() + Duration::from_millis(throttle_ms.into());
+            let mut muted_until = self.muted_until.lock();
+            *muted_until = muted_until.max(Some(until));
+            self.is_muted.store(true, Release);
+        }
+    }
+
+    /// The end of what [`mute`](Self::mute) has asked for since the last call.
+    #[inline]
+    pub(crate) fn take_mute(&self) -> Option<Instant> {
+        if !self.is_muted.load(Acquire) {
+            return None;
+        }
+        let mut muted_until = self.muted_until.lock();
+        self.is_muted.store(false, Release);
+        muted_until.take()
     }
 
     /// Whether the client has logged in with a delegation token, here or at the broker that forwards.

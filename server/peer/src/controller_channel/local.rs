@@ -62,6 +62,7 @@ impl LocalController {
                 connection_id: 0,
                 metrics,
                 session: Arc::new(Session::new(ANONYMOUS, Proof::OwnNode)),
+                allowance: None,
                 not_controller: None,
             },
         }

@@ -1,0 +1,82 @@
+//! What a connection does about the verdicts of its login.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use highwater_host::clock;
+use highwater_wire::{Dispatched, Reply};
+use tokio::time::sleep;
+
+use super::Connection;
+use crate::audit;
+use crate::login::{API_VERSIONS, AUTHENTICATE, HANDSHAKE, Login, Now, Verdict, api_key};
+use crate::opening::Opening;
+use crate::security::ListenerSasl;
+
+impl Connection {
+    /// Serves nothing but ApiVersions, and takes only small frames, until the client has logged in.
+    pub(crate) fn require_login(&mut self, sasl: Arc<ListenerSasl>, opening: Opening) {
+        self.frames.set_limit(sasl.max_frame_bytes);
+        self.login = Some(Box::new(Login::new(sasl)));
+        self.opening = Some(opening);
+    }
+
+    pub(super) fn handle_with_login(&mut self, frame: Bytes) -> Dispatched {
+        let Some(login) = &mut self.login else {
+            return self.handler.handle(&mut self.ctx, frame);
+        };
+        let key = api_key(&frame);
+        let now = Now {
+            instant: clock::now(),
+            ms: clock::now_ms(),
+        };
+        let verdict = login.on_frame(frame, now);
+        if !matches!(verdict, Verdict::Serve(_) | Verdict::Close(..)) {
+            self.ctx.api_key = if key == HANDSHAKE { key } else { AUTHENTICATE };
+            self.ctx.metrics.count_request(self.ctx.api_key);
+        }
+        match verdict {
+            Verdict::Serve(frame) => {
+                let dispatched = self.handler.handle(&mut self.ctx, frame);
+                if let (API_VERSIONS, Dispatched::Done(Reply::Ready(body))) = (key, &dispatched) {
+                    login.on_versions(body);
+                }
+                dispatched
+            }
+            Verdict::Answer(body, None) => Reply::Ready(body).into(),
+            Verdict::Answer(body, Some(work)) => Dispatched::Running(Box::pin(async {
+                work.await;
+                body.into()
+            })),
+            Verdict::Done(body, session) => {
+                self.login.take_if(|login| login.is_final());
+                self.ctx.metrics.logins.fetch_add(1, Relaxed);
+                // Requests in flight may still mute the session of a login that was merely renewed.
+                if self.ctx.session.proof() != session.proof() {
+                    tracing::debug!(peer = %self.ctx.peer, principal = session.principal(), "logged in");
+                    (self.ctx.session, self.ctx.allowance) = (Arc::new(session), None);
+                }
+                self.opening = None;
+                let max_bytes = self.open.config().socket_request_max_bytes;
+                self.frames.set_limit(max_bytes);
+                Reply::Ready(body).into()
+            }
+            Verdict::Failed(failure) => {
+                self.ctx.metrics.logins_failed.fetch_add(1, Relaxed);
+                audit::login_failed(&self.ctx, &failure);
+                self.closing = true;
+                let delay = sleep(self.open.config().failed_authentication_delay);
+                Dispatched::Running(Box::pin(async {
+                    delay.await;
+                    failure.response.map_or(Reply::Nothing, Reply::Ready)
+                }))
+            }
+            Verdict::Close(reason, detail) => {
+                audit::refused(&self.ctx, reason, &detail);
+                self.closing = true;
+                Reply::Nothing.into()
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! The frames of a login, which are read before anybody is trusted.
+
+use bytes::{Buf, Bytes};
+use highwater_wire::reply::response_header_version;
+use highwater_wire::request_shape::take_client_id;
+use highwater_wire::{ResponseBody, ResponseWriter, decode};
+use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse};
+use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
+
+const FIXED_HEADER_BYTES: usize = 8;
+
+/// The api key of a request; -1 if it is too short for one.
+pub(crate) fn api_key(frame: &[u8]) -> i16 {
+    frame
+        .first_chunk()
+        .map_or(-1, |key| i16::from_be_bytes(*key))
+}
+
+/// The part of a request's header that its response needs.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Header {
+    pub(super) api_key: i16,
+    pub(super) api_version: i16,
+    correlation_id: i32,
+}
+
+impl Header {
+    /// `None` unless the frame begins with a known API in one of its versions.
+    pub(super) fn of(frame: &[u8]) -> Option<Self> {
+        let mut fixed = frame.get(..FIXED_HEADER_BYTES)?;
+        let header = Header {
+            api_key: fixed.get_i16(),
+            api_version: fixed.get_i16(),
+            correlation_id: fixed.get_i32(),
+        };
+        let versions = ApiKey::try_from(header.api_key).ok()?.valid_versions();
+        (versions.min..=versions.max)
+            .contains(&header.api_version)
+            .then_some(header)
+    }
+
+    pub(super) fn respond<R: Encodable + HeaderVersion>(self, response: &R) -> ResponseBody {
+        let header_version = response_header_version::<R>(self.api_version);
+        let mut writer = ResponseWriter::new(self.correlation_id, header_version, 128);
+        writer.put(response, self.api_version);
+        writer.finish()
+    }
+}
+
+/// Decodes a request whose api key is that of `R`.
+pub(super) fn request<R: Request>(mut frame: Bytes) -> Result<(Header, R), String> {
+    let header =
+        Header::of(&frame).ok_or("the header is cut short, or its version is not served")?;
+    frame.advance(FIXED_HEADER_BYTES);
+    let is_flexible = R::header_version(header.api_version) >= 2;
+    take_client_id(&mut frame, is_flexible).map_err(|error| error.to_string())?;
+    let request = decode(header.api_version, frame).map_err(|error| error.to_string())?;
+    Ok((header, request))
+}
+
+/// The server's token: in the response to `header`, or else bare.
+pub(super) fn token(header: Option<Header>, token: Vec<u8>, lifetime_ms: i64) -> ResponseBody {
+    let Some(header) = header else {
+        // One piece, since the token may be empty.
+        let mut body = ResponseBody::from_frame(token.into());
+        body.join();
+        return body;
+    };
+    let response = SaslAuthenticateResponse::default()
+        .with_auth_bytes(token.into())
+        .with_session_lifetime_ms(if header.api_version > 0 {
+            lifetime_ms
+        } else {
+            0
+        });
+    header.respond(&response)
+}
+
+/// Whether a response to ApiVersions has no error: its code follows length and correlation id.
+pub(super) fn is_success(response: &ResponseBody) -> bool {
+    response.to_vec().get(8..10) == Some(&[0, 0])
+}

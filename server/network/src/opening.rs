@@ -1,0 +1,85 @@
+//! From an accepted socket to a connection that reads requests: the TLS handshake, and the bounds on all before a login.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
+
+use highwater_host::net::Stream;
+use highwater_tls::ServerTls;
+use highwater_wire::CloseReason;
+use tokio::time::{Sleep, sleep};
+
+use crate::audit;
+use crate::channel::Channel;
+use crate::context::RequestContext;
+use crate::registry::{LoginSlot, OpenConnection};
+use crate::session::{Proof, Session};
+
+/// A connection that has yet to get through TLS and SASL. Dropping it frees its place among those.
+pub(crate) struct Opening {
+    deadline: Pin<Box<Sleep>>,
+    _slot: LoginSlot,
+}
+
+impl Opening {
+    /// `None` when the listener has too many of them.
+    pub(crate) fn begin(open: &OpenConnection) -> Option<Self> {
+        Some(Opening {
+            _slot: open.login_slot()?,
+            deadline: Box::pin(sleep(open.config().connections_max_login)),
+        })
+    }
+
+    /// Ready when its time is over, which is counted and logged.
+    pub(crate) fn poll_timed_out(
+        &mut self,
+        ctx: &RequestContext,
+        cx: &mut Context<'_>,
+    ) -> Poll<()> {
+        self.deadline.as_mut().poll(cx).map(|()| {
+            let detail = "no login within connections.max.login.ms";
+            audit::refused(ctx, CloseReason::LoginTimedOut, detail);
+        })
+    }
+
+    /// Shakes hands. A client's certificate becomes the session in `ctx`, unless SASL is to say who it is.
+    pub(crate) async fn secure(
+        &mut self,
+        tls: &ServerTls,
+        stream: Stream,
+        has_sasl: bool,
+        ctx: &mut RequestContext,
+        open: &mut OpenConnection,
+    ) -> Option<Channel> {
+        let mut handshake = pin!(tls.accept(stream));
+        let ended = poll_fn(|cx| {
+            open.register(cx.waker());
+            match open.is_stopping() || self.poll_timed_out(ctx, cx).is_ready() {
+                true => Poll::Ready(None),
+                false => handshake.as_mut().poll(cx).map(Some),
+            }
+        });
+        let (stream, name) = match ended.await? {
+            Ok(accepted) => accepted,
+            Err(error) if error.is_fatal() => {
+                ctx.metrics.logins_failed.fetch_add(1, Relaxed);
+                audit::refused(ctx, CloseReason::TlsHandshakeFailed, &error.to_string());
+                return None;
+            }
+            // Such as a load balancer that looks whether the port is open.
+            Err(error) => {
+                tracing::debug!(peer = %ctx.peer, %error, "connection ends amid the TLS handshake");
+                return None;
+            }
+        };
+        if !has_sasl {
+            ctx.metrics.logins.fetch_add(1, Relaxed);
+            if let Some(name) = name {
+                ctx.session = Arc::new(Session::new(format!("User:{name}"), Proof::Certificate));
+            }
+        }
+        Some(Channel::Tls(Box::new(stream)))
+    }
+}

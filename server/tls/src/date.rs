@@ -52,3 +52,27 @@ pub(crate) fn display(ms: i64) -> String {
     let [year, month, day, hour, minute, _] = fields(ms);
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02} UTC")
 }
+
+pub(crate) fn encode(ms: i64) -> Vec<u8> {
+    let [year, month, day, hour, minute, second] = fields(ms);
+    let text = format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z");
+    match year {
+        1950..2050 => der::encode(der::UTC_TIME, &[&text.as_bytes()[2..]]),
+        _ => der::encode(der::GENERALIZED_TIME, &[text.as_bytes()]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_are_those_of_the_calendar() {
+        assert_eq!(display(0), "1970-01-01 00:00 UTC");
+        assert_eq!(display(951_827_696_000), "2000-02-29 12:34 UTC");
+        assert_eq!(display(4_107_542_400_000), "2100-03-01 00:00 UTC");
+        for ms in (-7000..50_000).map(|day| day * (DAY_MS + 1000)) {
+            assert_eq!(parse(der::Reader(&encode(ms)).any().unwrap()), Ok(ms));
+        }
+    }
+}

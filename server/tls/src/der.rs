@@ -164,3 +164,11 @@ pub(crate) fn dotted(oid: &[u8]) -> String {
     }
     arcs.join(".")
 }
+
+pub(crate) fn oid(oid: &[u8]) -> Vec<u8> {
+    encode(OID, &[oid])
+}
+
+pub(crate) fn octet_string(bytes: &[u8]) -> Vec<u8> {
+    encode(OCTET_STRING, &[bytes])
+}

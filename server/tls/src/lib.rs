@@ -4,6 +4,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod authority;
 mod certificate;
 mod client;
 mod date;
@@ -19,6 +20,10 @@ mod stream;
 mod trust;
 mod verifier;
 
+#[cfg(test)]
+mod tests;
+
+pub use authority::{Authority, Issued, is_valid_host};
 pub use client::{ClientTls, check_handshake};
 pub use error::{HandshakeError, TlsError};
 pub use options::Settings;

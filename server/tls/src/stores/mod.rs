@@ -3,8 +3,9 @@
 mod encryption;
 mod files;
 mod jks;
-mod pem;
+pub(crate) mod pem;
 mod pkcs12;
+pub(crate) mod pkcs12_writer;
 mod store;
 
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! PEM, from a file or from a property, where it may be one line.
 
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
 use super::store::{KeyEntry, Store, StoreError, StoredKey};
 use crate::certificate::Certificate;
@@ -31,7 +31,7 @@ fn decode(body: &str) -> Result<Vec<u8>, StoreError> {
         .map_err(|_| StoreError::Malformed)
 }
 
-pub(super) fn parse(text: &str) -> Result<Store, StoreError> {
+pub(crate) fn parse(text: &str) -> Result<Store, StoreError> {
     let (mut keys, mut trusted) = (Vec::new(), Vec::new());
     for block in blocks(text) {
         let (label, body) = block?;
@@ -64,4 +64,12 @@ pub(super) fn readable_certificates(text: &str) -> Vec<Certificate> {
     bodies
         .filter_map(|(_, body)| Certificate::parse(&decode(body).ok()?).ok())
         .collect()
+}
+
+pub(crate) fn encode(label: &str, bytes: &[u8]) -> String {
+    let lines: String = bytes
+        .chunks(48)
+        .map(|line| STANDARD.encode(line) + "\n")
+        .collect();
+    format!("{BEGIN}{label}-----\n{lines}-----END {label}-----\n")
 }

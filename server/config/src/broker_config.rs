@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use highwater_storage::LogConfig;
 
+use crate::authorizer::{AuthorizerConfig, authorizer_config};
 use crate::consumer_groups::consumer_group_config;
 use crate::error::ConfigError;
 use crate::layers::Layers;
@@ -50,6 +51,8 @@ macro_rules! broker_config {
             pub security: SecurityConfig,
             /// `max.connections` and `max.connection.creation.rate` of single listeners, by name.
             pub listener_limits: BTreeMap<String, ListenerLimits>,
+            /// `None` without `authorizer.class.name`.
+            pub authorizer: Option<AuthorizerConfig>,
         }
 
         /// Keys that have a field of their own.
@@ -75,6 +78,7 @@ macro_rules! broker_config {
                     http_listeners: derived.http_listeners,
                     topic_defaults: derived.topic_defaults,
                     consumer_groups: consumer_group_config(layers)?,
+                    authorizer: authorizer_config(layers)?,
                 })
             }
         }

@@ -52,6 +52,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .copied()
         .chain(READ_BY_HAND)
         .chain(synonyms)
+        .chain(crate::authorizer::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)
         .collect();
     for key in keys::all().filter(|key| key.support == Support::Active) {

@@ -7,6 +7,7 @@
 //! A value comes from, strongest first: the configuration of this one broker changed at run time, the one of all
 //! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, the default.
 
+mod authorizer;
 mod broker_config;
 mod consumer_groups;
 mod container;
@@ -34,6 +35,7 @@ mod static_config;
 pub mod text;
 mod value;
 
+pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use broker_config::{BrokerConfig, HttpAddress};
 pub use container::{container_defaults, container_file};
 pub use description::{BrokerConfigEntry, ConfigSource, ConfigSynonym};

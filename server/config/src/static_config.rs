@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::authorizer::authorizer_warnings;
 use crate::consumer_groups::assignor_warnings;
 use crate::container::in_container;
 use crate::error::ConfigError;
@@ -167,6 +168,7 @@ impl StaticConfig {
             .iter()
             .filter_map(|(name, text)| notice(name, text))
             .chain(self.given.warnings().map(ConfigNotice::Suspicious))
+            .chain(authorizer_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .collect()
     }
@@ -350,11 +352,11 @@ mod tests {
     #[test]
     fn what_would_be_dangerous_to_overlook_stops_the_start() {
         let error =
-            StaticConfig::from_entries([("authorizer.class.name", "org.example.Authorizer")])
+            StaticConfig::from_entries([("create.topic.policy.class.name", "org.example.Policy")])
                 .expect_err("refused");
         assert_eq!(
             error.to_string(),
-            "authorizer.class.name=org.example.Authorizer is not supported yet: leave it out"
+            "create.topic.policy.class.name=org.example.Policy is not supported yet: leave it out"
         );
         assert!(
             StaticConfig::from_entries([("remote.log.storage.system.enable", "true")]).is_err()

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use highwater_authorizer::Authorizer;
 use highwater_controller::ControllerHandle;
 use highwater_network::StopFlag;
 use highwater_peer::transactions::{MarkerWriter, TxnVerifier};
@@ -12,6 +13,8 @@ use crate::refusals::Refusals;
 
 /// For the APIs that write and read records.
 pub struct RecordsPart {
+    /// Says what a client may do.
+    pub authorizer: Authorizer,
     /// The partitions on this broker.
     pub replicas: Arc<ReplicaManager>,
     /// The sessions of consumers and followers.

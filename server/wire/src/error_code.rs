@@ -93,6 +93,13 @@ impl ErrorCode for PartitionError {
     }
 }
 
+/// What an operator can do if another node has answered this one with `error_code`, if that is a denial.
+pub fn missing_cluster_action(error_code: i16) -> Option<&'static str> {
+    (error_code == ResponseError::ClusterAuthorizationFailed.code()).then_some(
+        "this node's principal lacks ClusterAction on the cluster: add it to super.users on every node",
+    )
+}
+
 impl ErrorCode for ClusterError {
     fn error_code(&self) -> ResponseError {
         match self {

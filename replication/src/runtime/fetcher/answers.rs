@@ -19,6 +19,8 @@ use crate::state::truncation::truncation;
 
 /// After so many bytes others get their turn on this thread.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
+/// The error code with which a leader refuses a replica that has no right to be one.
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 /// A partition that an answer is for, as it was when the answer came.
 struct Answered {
@@ -259,7 +261,9 @@ impl Fetcher {
         let Some(error) = error else { return };
         let topic_partition = answered.partition.topic_partition();
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
-        if matches!(error, LeaderError::Other(_)) {
+        if error == LeaderError::Other(TOPIC_AUTHORIZATION_FAILED) {
+            tracing::error!(%topic_partition, %leader, "the leader refuses a fetch, because this broker's principal lacks ClusterAction on the cluster: add it to super.users on every node");
+        } else if matches!(error, LeaderError::Other(_)) {
             tracing::warn!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");
         } else {
             tracing::debug!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");

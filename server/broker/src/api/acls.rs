@@ -15,9 +15,9 @@ use crate::node::ClusterPart;
 // Nothing is forwarded: this broker enforces no ACL, whatever its controller would store.
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Both {
-        sync DescribeAcls(DescribeAclsRequest) => describe;
-        sync CreateAcls(CreateAclsRequest) => create;
-        sync DeleteAcls(DeleteAclsRequest) => delete;
+        sync DescribeAcls(DescribeAclsRequest) => describe, refused_by describe_refused;
+        sync CreateAcls(CreateAclsRequest) => create, refused_by create_refused;
+        sync DeleteAcls(DeleteAclsRequest) => delete, refused_by delete_refused;
     }
 };
 
@@ -86,4 +86,18 @@ fn delete(_: &ClusterPart, ctx: &RequestContext, request: DeleteAclsRequest) -> 
         response.filter_results.push(result);
     }
     ctx.encode(&response).into()
+}
+
+fn describe_refused(_: &DescribeAclsRequest, error: ResponseError, _: i16) -> DescribeAclsResponse {
+    DescribeAclsResponse::default().with_error_code(error.code())
+}
+
+fn create_refused(request: &CreateAclsRequest, error: ResponseError, _: i16) -> CreateAclsResponse {
+    let result = AclCreationResult::default().with_error_code(error.code());
+    CreateAclsResponse::default().with_results(vec![result; request.creations.len()])
+}
+
+fn delete_refused(request: &DeleteAclsRequest, error: ResponseError, _: i16) -> DeleteAclsResponse {
+    let result = DeleteAclsFilterResult::default().with_error_code(error.code());
+    DeleteAclsResponse::default().with_filter_results(vec![result; request.filters.len()])
 }

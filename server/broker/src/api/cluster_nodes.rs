@@ -10,12 +10,6 @@ use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
 use kafka_protocol::messages;
 
-/// Operations that a client may do on a topic, as a bit field, when nothing restricts it: read, write, create, delete,
-/// alter, describe, describe and alter configurations.
-pub(super) const ALL_TOPIC_OPERATIONS: i32 = 3576;
-/// Operations that a client may do on the cluster, as a bit field, when nothing restricts it.
-pub(super) const ALL_CLUSTER_OPERATIONS: i32 = 8096;
-
 /// The brokers that a client of `ctx`'s listener can reach, fenced ones only if asked for.
 pub(super) fn nodes(
     controller: &ControllerHandle,

@@ -4,16 +4,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use highwater_controller::QUORUM_API_KEY;
+use highwater_controller::{QUORUM_API_KEY, QuorumServer};
 use highwater_network::context::RequestContext;
 use highwater_network::{ListenerKind, RequestHandler};
 use highwater_wire::Dispatched;
 use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
 use highwater_wire::request_shape::take_client_id;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
 use super::api_versions;
 use super::registry::api;
+use super::table::{ApiEntry, DecodeError};
 use crate::node::Broker;
 
 /// Bytes of the api key, the api version and the correlation id.
@@ -60,7 +62,10 @@ fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) ->
     ctx.metrics.count_request(ctx.api_key);
     let handle = || match forward {
         Some(forward) => forward(broker, ctx, whole, frame),
-        None => (entry.dispatch)(broker, ctx, frame),
+        None => match broker.authorizer.admit(ctx) {
+            Ok(()) => (entry.dispatch)(broker, ctx, frame),
+            Err(error) => refuse(entry, ctx, frame, error),
+        },
     };
     match catch_unwind(AssertUnwindSafe(handle)) {
         Ok(Ok(dispatched)) => dispatched,
@@ -68,6 +73,20 @@ fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) ->
         // The panic hook has logged the message and the place.
         Err(_) => close(ctx, CloseReason::Internal, "handler panicked"),
     }
+}
+
+/// Answers a request that lacks its right on the cluster.
+fn refuse(
+    entry: &ApiEntry,
+    ctx: &RequestContext,
+    body: Bytes,
+    error: ResponseError,
+) -> Result<Dispatched, DecodeError> {
+    let Some(refuse) = entry.refuse else {
+        return Ok(close(ctx, CloseReason::Internal, "the API has no refusal"));
+    };
+    ctx.count_error(error);
+    Ok(Dispatched::Done(refuse(ctx, body, error)?.into()))
 }
 
 /// A message of another controller, which is not of Kafka's protocol but for its frame.
@@ -85,9 +104,14 @@ fn quorum_message(broker: &Broker, ctx: &RequestContext, mut frame: Bytes) -> Di
         );
     }
     frame.advance(HEADER_BYTES);
+    let is_admitted = broker.authorizer.admit(ctx).is_ok();
     let ctx = ctx.clone();
     Dispatched::Running(Box::pin(async move {
-        match server.handle(ctx.api_version, &frame).await {
+        let answered = match is_admitted {
+            true => server.handle(ctx.api_version, &frame).await,
+            false => QuorumServer::unauthorized(ctx.session.principal()),
+        };
+        match answered {
             Ok(answer) => {
                 let mut writer = ResponseWriter::new(ctx.correlation_id, 0, answer.len());
                 writer.buffer().extend_from_slice(&answer);

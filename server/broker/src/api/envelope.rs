@@ -11,6 +11,7 @@ use highwater_wire::{Dispatched, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
+use crate::api::forwarded_principal;
 use crate::api::metadata_change::active_epoch;
 
 /// Bytes of a frame's length prefix.
@@ -26,7 +27,7 @@ pub(super) struct Dispatcher<'a, H> {
     pub(super) is_forwarded: fn(i16) -> bool,
 }
 
-/// Handles an Envelope request.
+/// Handles an Envelope request. Its sender has ClusterAction, so it is believed who the client is.
 pub(super) async fn handle<H: RequestHandler>(
     dispatcher: Dispatcher<'_, H>,
     ctx: RequestContext,
@@ -36,12 +37,24 @@ pub(super) async fn handle<H: RequestHandler>(
         Ok(data) => EnvelopeResponse::default().with_response_data(Some(data)),
         Err(error) => {
             ctx.count_error(error);
-            EnvelopeResponse::default()
-                .with_response_data(None)
-                .with_error_code(error.code())
+            failed(error)
         }
     };
     ctx.encode(&response).into()
+}
+
+pub(super) fn refused(
+    _: &EnvelopeRequest,
+    error: ResponseError,
+    _version: i16,
+) -> EnvelopeResponse {
+    failed(error)
+}
+
+fn failed(error: ResponseError) -> EnvelopeResponse {
+    EnvelopeResponse::default()
+        .with_response_data(None)
+        .with_error_code(error.code())
 }
 
 /// The response to the request inside, with its header.
@@ -51,6 +64,7 @@ async fn serve<H: RequestHandler>(
     request: EnvelopeRequest,
 ) -> Result<Bytes, ResponseError> {
     active_epoch(dispatcher.controller)?;
+    let session = forwarded_principal::decode(request.request_principal)?;
     let client = client_address(&request.client_host_address)?;
     let mut header = request.request_data.clone();
     if header.len() < API_KEY_BYTES {
@@ -64,6 +78,7 @@ async fn serve<H: RequestHandler>(
     let not_controller = Arc::new(AtomicBool::new(false));
     let mut inner = RequestContext {
         peer: client,
+        session: Arc::new(session),
         not_controller: Some(Arc::clone(&not_controller)),
         ..ctx.clone()
     };

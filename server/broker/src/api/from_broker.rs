@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
-use highwater_groups::GroupCoordinator;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 
 use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart, TransactionsPart};
@@ -35,7 +34,6 @@ borrowed_from! {
     ControllerPart => parts.controller;
     Arc<ControllerPart> => parts.controller;
     ControllerHandle => controller;
-    GroupCoordinator => groups;
     ReplicaManager => replicas;
     Arc<ReplicaManager> => replicas;
 }

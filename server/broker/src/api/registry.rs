@@ -33,7 +33,7 @@ const PROTOCOL: &[ApiEntry] = api_table! {
         sync ApiVersions(ApiVersionsRequest) => handle_api_versions;
     }
     on Controller {
-        async Envelope(EnvelopeRequest) => envelope::handle::<Broker>;
+        async Envelope(EnvelopeRequest) => envelope::handle::<Broker>, refused_by envelope::refused;
     }
 };
 
@@ -110,6 +110,25 @@ mod tests {
             let is_shape = matches!(refused, Err(highwater_wire::DecodeError::Shape(_)));
             assert!(is_shape, "{}: {refused:?}", entry.name);
         }
+    }
+
+    #[test]
+    fn every_api_that_is_served_has_its_rights_and_can_be_refused() {
+        for kind in [ListenerKind::Broker, ListenerKind::Controller] {
+            for entry in apis(kind) {
+                let line = highwater_authorizer::line(entry.key);
+                let line = line.unwrap_or_else(|| panic!("{} has no rights", entry.name));
+                assert_eq!(line.api, entry.name);
+                let is_gated = line.for_request(kind, entry.max_version).is_some();
+                assert!(
+                    !is_gated || entry.refuse.is_some(),
+                    "{} lacks refused_by",
+                    entry.name
+                );
+            }
+        }
+        let quorum = highwater_authorizer::line(highwater_controller::QUORUM_API_KEY).unwrap();
+        assert!(quorum.for_request(ListenerKind::Controller, 0).is_some());
     }
 
     #[test]

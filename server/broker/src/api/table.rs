@@ -5,6 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use highwater_network::ListenerKind;
 use highwater_network::context::RequestContext;
+use highwater_wire::ResponseBody;
+use kafka_protocol::ResponseError;
 
 use crate::node::Broker;
 
@@ -14,6 +16,9 @@ pub type DispatchFn = fn(&Arc<Broker>, &RequestContext, Bytes) -> Result<Dispatc
 /// Decodes a body and forwards the request: whole, as it came, then its body.
 pub type ForwardFn =
     fn(&Arc<Broker>, &RequestContext, Bytes, Bytes) -> Result<Dispatched, DecodeError>;
+
+/// Decodes a body and answers all of it with one error.
+pub type RefuseFn = fn(&RequestContext, Bytes, ResponseError) -> Result<ResponseBody, DecodeError>;
 
 /// On which listeners an API is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +62,8 @@ pub struct ApiEntry {
     /// Set where only the active controller can answer: another node's broker listener forwards the request to it with
     /// this, and another node's controller listener refuses it with NOT_CONTROLLER.
     pub forward: Option<ForwardFn>,
+    /// Set where the request as a whole needs a right on the cluster.
+    pub refuse: Option<RefuseFn>,
     /// Decodes and handles.
     pub dispatch: DispatchFn,
     /// Decodes a body of a version and forgets it: what fuzzing and tests aim at.
@@ -82,9 +89,12 @@ pub struct ApiEntry {
 /// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded). A `raw` one is `sync` and decodes
 /// the body itself, so that its decoder is compiled in its own crate, for speed. A `screened` one is `forwarded`
 /// after the broker has taken out what it refuses itself.
+///
+/// Every API also has a line in the authorizer's table. If that names a right for the whole request, the handler runs
+/// only with it; else the answer is that of `Forwarded::refused`, or of `refused_by`, a function of the same signature.
 macro_rules! api_table {
     ($(on $served_on:ident { $($kind:ident $name:ident($request:ty) => $handler:path
-        $(, advertised_from $from:literal)? $(, up_to $up_to:literal)?;)* })*) => {
+        $(, advertised_from $from:literal)? $(, up_to $up_to:literal)? $(, refused_by $refused:path)?;)* })*) => {
         &[$($($crate::api::table::ApiEntry {
             key: <$request as ::kafka_protocol::protocol::Request>::KEY,
             name: stringify!($name),
@@ -97,6 +107,7 @@ macro_rules! api_table {
             ),
             served_on: $crate::api::table::ServedOn::$served_on,
             forward: $crate::api::table::api_table!(@forward $kind $request),
+            refuse: $crate::api::table::api_table!(@refuse $kind $request $(, $refused)?),
             dispatch: $crate::api::table::api_table!(@dispatch $kind $request, $handler),
             decode: |api_version, body| {
                 $crate::api::table::decode::<$request>(api_version, body).map(|_| ())
@@ -104,14 +115,22 @@ macro_rules! api_table {
         },)*)*]
     };
     (@forward forwarded $request:ty) => {
-        Some(|broker, ctx, frame, body| {
-            $crate::api::forwarding::forward::<$request>(&broker.forwarding, ctx, frame, body)
-        })
+        Some($crate::api::forwarding::forward::<$request>)
     };
     (@forward screened $request:ty) => {
         Some($crate::api::forwarding::screen_and_forward::<$request>)
     };
     (@forward $kind:ident $request:ty) => { None };
+    (@refuse $kind:ident $request:ty, $refused:path) => {
+        Some(|ctx, body, error| {
+            let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
+            Ok(ctx.encode(&$refused(&request, error, ctx.api_version)))
+        })
+    };
+    (@refuse forwarded $request:ty) => {
+        $crate::api::table::api_table!(@refuse forwarded $request, $crate::api::forwarding::Forwarded::refused)
+    };
+    (@refuse $kind:ident $request:ty) => { None };
     (@dispatch sync $request:ty, $handler:path) => {
         |broker, ctx, body| {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use highwater_authorizer::Authorizer;
 use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::{
-    Controller, ControllerBackground, ControllerHandle, ControllerSettings, QuorumSettings,
-    QuorumView,
+    Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
+    QuorumSettings, QuorumView,
 };
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
@@ -30,7 +31,7 @@ pub(super) struct MetadataSource {
     part: Part,
     /// Periodic work of a controller.
     background: Option<ControllerBackground>,
-    /// Keeps a controller registered with the active one.
+    /// Keeps a controller registered with the active one, and tells the authorizer when it has caught up.
     registering: JoinSet<()>,
     failure: watch::Sender<Option<Arc<str>>>,
 }
@@ -136,6 +137,14 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
+            if broker.authorizer.is_enabled() {
+                let loading = load_acls(
+                    broker.authorizer.clone(),
+                    handle.clone(),
+                    registration.clone(),
+                );
+                self.registering.spawn(loading);
+            }
             self.registering
                 .spawn(keep_registered(registration, channel, handle));
             self.background = Some(ControllerBackground::start(
@@ -172,4 +181,26 @@ impl MetadataSource {
             Part::Observer(observer) => observer.stop(),
         }
     }
+}
+
+/// Lets the ACLs count once this controller is active, or has replayed the registration of this run. What it had stored
+/// may lack any of them.
+async fn load_acls(
+    authorizer: Authorizer,
+    controller: ControllerHandle,
+    registration: ControllerRegistrationRequest,
+) {
+    let registered = controller.publisher().wait_for(|image| {
+        let own = image.controllers().get(&registration.id);
+        own.is_some_and(|own| own.incarnation_id == registration.incarnation_id)
+    });
+    let mut active = controller.active_controller();
+    let is_own = |node: &Option<ControllerNode>| {
+        node.as_ref().is_some_and(|node| node.id == registration.id)
+    };
+    tokio::select! {
+        _ = registered => {}
+        true = async { active.wait_for(is_own).await.is_ok() } => {}
+    }
+    authorizer.on_metadata_loaded();
 }

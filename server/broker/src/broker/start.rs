@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_authorizer::Authorizer;
 use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_host::clock::now_ms;
@@ -222,6 +223,7 @@ impl RunningBroker {
             .membership
             .insert(Membership::enter(parts, self.metadata.controller()).await?);
         let image = membership.until_caught_up(broker).await?;
+        broker.authorizer.on_metadata_loaded();
         broker.replicas.load_since(stored, &image, now_ms());
         self.is_catching_up = false;
         broker.groups.on_start(&image, id);
@@ -229,7 +231,9 @@ impl RunningBroker {
         let mut subscribers =
             broker_subscribers(id, &broker.replicas, &broker.groups, &broker.transactions);
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
-        subscribers.push(InertNotices::subscriber(&image));
+        if !broker.authorizer.is_enabled() {
+            subscribers.push(InertNotices::subscriber(&image));
+        }
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         let mut background = Background::start(&broker.replicas, current);
@@ -362,8 +366,10 @@ fn broker(
     let auto_topics =
         AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
     let (refusals, stop) = (Refusals::default(), StopFlag::default());
+    let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
     let parts = Parts {
         records: Arc::new(RecordsPart {
+            authorizer: authorizer.clone(),
             replicas: Arc::clone(&replicas),
             fetch_sessions: fetch_sessions.clone(),
             fetch_max_bytes: current.fetch_max_bytes,
@@ -374,6 +380,7 @@ fn broker(
             stop: stop.clone(),
         }),
         groups: Arc::new(GroupsPart {
+            authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),
             verifier: Arc::clone(&verifier),
             auto_topics: auto_topics.clone(),
@@ -381,12 +388,14 @@ fn broker(
             stop: stop.clone(),
         }),
         transactions: TransactionsPart {
+            authorizer: authorizer.clone(),
             transactions: Arc::clone(&transactions),
             groups: Arc::clone(&groups),
             producer_ids: producer_ids.clone(),
             controller: controller.clone(),
         },
         cluster: Arc::new(ClusterPart {
+            authorizer: authorizer.clone(),
             controller: controller.clone(),
             broker_sessions: Arc::clone(&broker_sessions),
             config: Arc::clone(&config),
@@ -404,6 +413,7 @@ fn broker(
     };
     Arc::new(Broker {
         network_metrics,
+        authorizer,
         refusals,
         replicas,
         groups,
@@ -419,6 +429,7 @@ fn broker(
         auto_topics,
         controllers,
         forwarding,
+        judging_controller: Default::default(),
         stop,
         parts,
     })

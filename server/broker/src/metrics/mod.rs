@@ -2,6 +2,7 @@
 //!
 //! Nothing is kept here: the parts count with plain atomics, and what a scrape shows is read at the scrape.
 
+mod authorizer;
 mod broker;
 mod families;
 mod groups;
@@ -39,6 +40,7 @@ impl Collector for BrokerCollector {
         let mut families = Families(encoder);
         network::encode(&mut families, &self.0.network_metrics)?;
         broker::encode(&mut families, &self.0)?;
+        authorizer::encode(&mut families, &self.0)?;
         groups::encode(&mut families, &self.0)?;
         transactions::encode(&mut families, &self.0)?;
         process::encode(&mut families)

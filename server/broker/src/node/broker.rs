@@ -3,8 +3,9 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use highwater_authorizer::Authorizer;
 use highwater_config::DynamicConfig;
-use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_controller::{BrokerSessions, ControllerHandle, ControllerNode};
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
 use highwater_network::NetworkMetrics;
@@ -18,6 +19,7 @@ use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_transactions::TransactionCoordinator;
+use parking_lot::Mutex;
 
 use super::parts::Parts;
 
@@ -25,6 +27,8 @@ use super::parts::Parts;
 pub struct Broker {
     /// Requests, errors, bytes and connections.
     pub network_metrics: Arc<NetworkMetrics>,
+    /// Says what a client may do.
+    pub authorizer: Authorizer,
     /// What was refused for the sake of replication.
     pub refusals: Refusals,
     /// The partitions that this broker hosts.
@@ -55,6 +59,8 @@ pub struct Broker {
     pub controllers: ControllerChannels,
     /// The channel for requests of clients that only the active controller can answer.
     pub forwarding: ControllerChannel,
+    /// The last active controller that was found to have an authorizer.
+    pub(crate) judging_controller: Mutex<Option<ControllerNode>>,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use highwater_authorizer::Authorizer;
 use highwater_config::DynamicConfig;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
@@ -24,6 +25,7 @@ pub(crate) struct Parts {
 
 /// For the APIs that manage consumer groups and their offsets.
 pub(crate) struct GroupsPart {
+    pub(crate) authorizer: Authorizer,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) verifier: Arc<TxnVerifier>,
     pub(crate) auto_topics: AutoTopicCreation,
@@ -33,6 +35,7 @@ pub(crate) struct GroupsPart {
 
 /// For the APIs of the transaction coordinator.
 pub(crate) struct TransactionsPart {
+    pub(crate) authorizer: Authorizer,
     pub(crate) transactions: Arc<TransactionCoordinator>,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) producer_ids: ProducerIdManager,
@@ -41,6 +44,7 @@ pub(crate) struct TransactionsPart {
 
 /// For the APIs that describe and change topics, configurations and the cluster.
 pub(crate) struct ClusterPart {
+    pub(crate) authorizer: Authorizer,
     pub(crate) controller: ControllerHandle,
     pub(crate) broker_sessions: Arc<BrokerSessions>,
     pub(crate) config: Arc<DynamicConfig>,

@@ -1,5 +1,6 @@
 //! The table of all keys, in groups.
 
+mod authorizer;
 mod cluster;
 mod groups;
 mod log;
@@ -99,6 +100,10 @@ pub static GROUPS: &[KeyGroup] = &[
     KeyGroup {
         title: "Remote (tiered) storage",
         keys: unsupported::REMOTE,
+    },
+    KeyGroup {
+        title: "Authorizer",
+        keys: authorizer::KEYS,
     },
     KeyGroup {
         title: "Security",

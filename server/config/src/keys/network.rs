@@ -30,9 +30,6 @@ pub(super) const KEYS: &[ConfigKey] = &[
             "Protocol of the listener that brokers use among themselves; excludes `inter.\
              broker.listener.name`.",
         ),
-    ConfigKey::new("early.start.listeners", List, None)
-        .no_counterpart("every listener opens at once when the broker is ready")
-        .doc("Listeners that open before the authorizer is ready."),
     ConfigKey::new("socket.request.max.bytes", Int, Some("104857600"))
         .at_least(1)
         .doc("Largest request that is read; a longer one closes the connection."),

@@ -154,7 +154,6 @@ table! {
         "follower.fetch.last.tiered.offset.enable": Boolean = "false", cluster_wide() => "Whether an empty follower begins after the last remote offset.";
     }
     SECURITY {
-        "authorizer.class.name": Text = "", refused_unless_default() => "Class that decides who may do what.";
         "principal.builder.class": Class = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", per_broker().refused_unless_default() => "Class that turns a login into a principal.";
         "security.providers": Text, refused_unless_default() => "Classes that add security algorithms.";
         "delegation.token.secret.key": Password, refused_unless_default() => "Secret that signs delegation tokens.";

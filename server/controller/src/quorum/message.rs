@@ -24,6 +24,8 @@ pub(super) const QUORUM_API_VERSION: i16 = 0;
 pub(super) const ANY_NODE: u64 = u64::MAX;
 /// The end of the refusal of a node with another cluster id.
 pub(super) const OTHER_CLUSTER_HINT: &str = "a new node needs the cluster's id as CLUSTER_ID or from `storage format`, on empty directories";
+/// The end of the refusal of a node that the authorizer does not let in.
+pub(super) const NO_RIGHT_HINT: &str = "lacks ClusterAction on the cluster: a controller's principal must be in super.users of every controller";
 
 /// A message, with whom it is from and for: an address may lead to another node than the sender believes.
 #[derive(Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use parking_lot::Mutex;
 
-use super::message::OTHER_CLUSTER_HINT;
+use super::message::{NO_RIGHT_HINT, OTHER_CLUSTER_HINT};
 
 /// Which controllers answer, so that the log reports it once when it changes. None is known at first. The flag says
 /// whether the last failure was a refusal.
@@ -37,7 +37,11 @@ impl Reachable {
             let level = outage.on_failure(now);
             drop(outages);
             // A controller that is stopping refuses too, which is no reason to warn.
-            if has_changed && is_refused && error.to_string().contains(OTHER_CLUSTER_HINT) {
+            let hints = [OTHER_CLUSTER_HINT, NO_RIGHT_HINT];
+            if has_changed
+                && is_refused
+                && hints.iter().any(|hint| error.to_string().contains(hint))
+            {
                 tracing::warn!(%controller, %error, "controller refuses this node");
             } else {
                 log_at!(level, %controller, %error, "controller does not answer");

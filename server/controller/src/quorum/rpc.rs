@@ -19,8 +19,8 @@ use super::history_check::{Trailer, conflict, lacks_committed};
 use super::log_store::LogStore;
 use super::member::entry_bytes;
 use super::message::{
-    ANY_NODE, Answer, Envelope, Message, OTHER_CLUSTER_HINT, QUORUM_API_VERSION, ResponderInfo,
-    SenderInfo, take_optional,
+    ANY_NODE, Answer, Envelope, Message, NO_RIGHT_HINT, OTHER_CLUSTER_HINT, QUORUM_API_VERSION,
+    ResponderInfo, SenderInfo, take_optional,
 };
 use super::reconfigure::Request;
 use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote};
@@ -142,6 +142,15 @@ impl QuorumServer {
         lease.set_voters(roster.membership().get_joint_config().clone());
         self.raft.trigger().heartbeat().await.expect("it runs");
         outcome
+    }
+
+    /// The answer to a message of `principal`, who may not send any.
+    ///
+    /// # Errors
+    /// When it cannot be encoded.
+    pub fn unauthorized(principal: &str) -> Result<Vec<u8>, String> {
+        let reason = format!("{principal} {NO_RIGHT_HINT}");
+        postcard::to_stdvec(&Answer::Refused(reason)).map_err(|error| error.to_string())
     }
 
     /// Answers the message in `body`, what follows the header of a request.

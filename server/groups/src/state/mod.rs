@@ -38,7 +38,7 @@ pub use admin::{GroupDescription, ListedGroup, MemberDescription};
 pub use cluster::{Cluster, SharedCluster};
 pub use consumer::{
     ConsumerGroupDescription, ConsumerGroupState, ConsumerHeartbeat, ConsumerMemberDescription,
-    DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch,
+    DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch, VisibleTopics,
 };
 pub use effects::{Action, AfterAppend, Append, Effects};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};

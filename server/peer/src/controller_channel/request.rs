@@ -4,7 +4,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AlterPartitionRequest, AssignReplicasToDirsRequest,
     BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest,
-    CreateTopicsRequest, EnvelopeRequest,
+    CreateTopicsRequest, DescribeAclsRequest, EnvelopeRequest,
 };
 use kafka_protocol::protocol::Request;
 
@@ -40,6 +40,7 @@ controller_requests! {
     "AlterPartition" AlterPartitionRequest;
     "AllocateProducerIds" AllocateProducerIdsRequest;
     "AssignReplicasToDirs" AssignReplicasToDirsRequest;
+    "DescribeAcls" DescribeAclsRequest;
     "Envelope" EnvelopeRequest;
 }
 

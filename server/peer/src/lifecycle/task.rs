@@ -13,6 +13,7 @@ use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
+use highwater_wire::error_code::missing_cluster_action;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationResponse,
@@ -329,7 +330,10 @@ impl BrokerLifecycle {
 fn refused(api: &str, error_code: i16) -> Arc<str> {
     let error = ResponseError::try_from_code(error_code);
     let error = error.map_or_else(|| error_code.to_string(), |error| error.to_string());
-    format!("{api} was refused: {error}").into()
+    match missing_cluster_action(error_code) {
+        Some(hint) => format!("{api} was refused: {error}; {hint}").into(),
+        None => format!("{api} was refused: {error}").into(),
+    }
 }
 
 fn failed(reason: Arc<str>, error_code: i16) -> Outcome {

@@ -25,6 +25,7 @@ use highwater_metadata::{
     MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
 };
 use highwater_replication::cluster::ClusterDelta;
+use highwater_wire::error_code::missing_cluster_action;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::StrBytes;
@@ -342,6 +343,7 @@ impl Observer {
                     address = %client.address(),
                     error_code,
                     error = error.as_deref().unwrap_or("unknown"),
+                    hint = missing_cluster_action(error_code),
                     cluster_id = self.settings.cluster_id,
                     "a controller refuses to give the metadata"
                 );

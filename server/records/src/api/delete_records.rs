@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_authorizer::Resource;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
@@ -54,10 +55,12 @@ fn delete_all(
     let mut topics = Vec::with_capacity(request.topics.len());
     for (topic_entry, topic) in request.topics.into_iter().enumerate() {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         for (partition_entry, asked) in topic.partitions.iter().enumerate() {
             let answer =
                 DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
-            let deleted = delete(part, &topic.name, asked.partition_index, asked.offset);
+            let deleted = allowed
+                .and_then(|()| delete(part, &topic.name, asked.partition_index, asked.offset));
             partitions.push(match deleted {
                 Ok(deleted) => {
                     let entry_index = EntryIndex {

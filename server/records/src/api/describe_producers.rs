@@ -1,5 +1,6 @@
 //! DescribeProducers: the idempotent and transactional producers that a replica knows (KIP-664).
 
+use highwater_authorizer::{Resource, denial_text};
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
 use highwater_wire::error_code::ErrorCode;
@@ -20,16 +21,18 @@ pub fn handle(
     request: DescribeProducersRequest,
 ) -> Reply {
     let topics = request.topics.into_iter().map(|topic| {
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let answer = PartitionResponse::default().with_partition_index(*index);
-            match producers(part, &topic.name, *index) {
+            match allowed.and_then(|()| producers(part, &topic.name, *index)) {
                 Ok(producers) => answer.with_active_producers(producers),
                 Err(error) => {
                     ctx.count_error(error);
                     let unknown = error == ResponseError::UnknownTopicOrPartition;
+                    let text = unknown.then(|| no_such_partition(&topic.name, *index));
                     answer
                         .with_error_code(error.code())
-                        .with_error_message(unknown.then(|| no_such_partition(&topic.name, *index)))
+                        .with_error_message(text.or(denial_text(error)))
                 }
             }
         });

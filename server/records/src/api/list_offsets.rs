@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use highwater_authorizer::Resource;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
@@ -75,8 +76,11 @@ fn answer(
     });
     let duplicates: HashSet<_> = keys.filter(|key| !seen.insert(*key)).collect();
     let topics = request.topics.iter().map(|topic| {
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partitions.iter().map(|partition| {
-            let result = if duplicates.contains(&(&topic.name, partition.partition_index)) {
+            let result = if let Err(error) = allowed {
+                Err(error)
+            } else if duplicates.contains(&(&topic.name, partition.partition_index)) {
                 Err(ResponseError::InvalidRequest)
             } else {
                 look_up(part, ctx, request, &topic.name, partition)

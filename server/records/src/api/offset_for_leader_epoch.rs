@@ -1,6 +1,7 @@
 //! OffsetForLeaderEpoch: where a leader epoch ends, for consumers that look for truncation
 //! (KIP-320) and for followers.
 
+use highwater_authorizer::Resource;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_storage::LeaderEpoch;
@@ -26,12 +27,13 @@ pub fn handle(
     request: OffsetForLeaderEpochRequest,
 ) -> Reply {
     let topics = request.topics.into_iter().map(|topic| {
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.topic));
         let partitions = topic.partitions.iter().map(|asked| {
             let answer = EpochEndOffset::default()
                 .with_partition(asked.partition)
                 .with_leader_epoch(UNDEFINED)
                 .with_end_offset(UNDEFINED.into());
-            match look_up(part, &topic.topic, asked) {
+            match allowed.and_then(|()| look_up(part, &topic.topic, asked)) {
                 Ok(None) => answer,
                 Ok(Some((epoch, end_offset))) => answer
                     .with_leader_epoch(epoch.0)

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use highwater_authorizer::Resource;
+use highwater_network::RequestContext;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::types::TopicId;
@@ -57,4 +59,19 @@ pub(super) fn by_id(
                 .then_some(partition)
                 .ok_or(ResponseError::UnknownTopicId)
         })
+}
+
+/// Asks the authorizer about the topic with this id.
+///
+/// # Errors
+/// `UNKNOWN_TOPIC_ID` when the metadata do not have it, even if it is hosted already: it has no name to be judged by.
+pub(super) fn check_topic_id(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    id: Uuid,
+) -> Result<(), ResponseError> {
+    let image = part.controller.publisher().peek();
+    let topic = image.topic_by_id(TopicId(id));
+    let topic = topic.ok_or(ResponseError::UnknownTopicId)?;
+    part.authorizer.check(ctx, Resource::Topic(&topic.name))
 }

@@ -5,6 +5,7 @@
 //! partition is verified before stage 1, and holds back the connection's later requests until then.
 
 mod admission;
+mod authorization;
 mod refusal;
 mod transactional;
 
@@ -32,6 +33,7 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 
 use self::admission::admit;
+use self::authorization::{denials, names_forbidden_topic};
 use self::refusal::Refusal;
 use self::transactional::Checks;
 use super::current_leader::{CurrentLeaders, means_another_leader};
@@ -62,10 +64,13 @@ pub fn decode_and_handle(
 /// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
     let image = part.controller.publisher().peek();
-    let is_known = image.brokers().len() == 1 || has_known_topic(&image, &request);
+    let is_known = image.brokers().len() == 1
+        || has_known_topic(&image, &request)
+        || names_forbidden_topic(part, ctx, &request);
     let is_transactional = transactional::is_transactional(&request);
     if is_known && !is_transactional {
-        return produce(part, ctx, request, Checks::new()).into();
+        let checks = denials(part, ctx, &request);
+        return produce(part, ctx, request, checks).into();
     }
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     Dispatched::Running(Box::pin(async move {
@@ -77,7 +82,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest
         }
         let checks = match is_transactional {
             true => transactional::verify(&part, &ctx, &request).await,
-            false => Checks::new(),
+            false => denials(&part, &ctx, &request),
         };
         produce(&part, &ctx, request, checks)
     }))

@@ -95,13 +95,36 @@ async fn settle(
     }
 }
 
-/// One entry for each producer id, as Kafka's clients expect.
+/// The response that says `error` of every partition.
+pub fn refused(
+    request: &WriteTxnMarkers,
+    error: ResponseError,
+    _version: i16,
+) -> WriteTxnMarkersAnswer {
+    let mut targets = Vec::new();
+    for (entry, _) in &request.markers {
+        for topic in &entry.topics {
+            let indexes = topic.partition_indexes.iter();
+            targets.extend(indexes.map(|index| (entry.producer_id, topic.name.clone(), *index)));
+        }
+    }
+    let results = vec![Err(error); targets.len()];
+    response(targets, results)
+}
+
 fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> ResponseBody {
+    for error in results.iter().filter_map(|written| written.err()) {
+        ctx.count_error(error);
+    }
+    ctx.encode(&response(targets, results))
+}
+
+/// One entry for each producer id, as Kafka's clients expect.
+fn response(targets: Vec<Target>, results: Vec<Written>) -> WriteTxnMarkersAnswer {
     let mut grouped: BTreeMap<ProducerId, BTreeMap<TopicName, Vec<_>>> = BTreeMap::new();
     for ((producer_id, topic, index), written) in targets.into_iter().zip(results) {
         let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(index);
         if let Err(error) = written {
-            ctx.count_error(error);
             result.error_code = error.code();
         }
         let topics = grouped.entry(producer_id).or_default();
@@ -118,7 +141,7 @@ fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> 
             .with_topics(topics.collect())
     });
     let response = WriteTxnMarkersResponse::default().with_markers(markers.collect());
-    ctx.encode(&WriteTxnMarkersAnswer(response))
+    WriteTxnMarkersAnswer(response)
 }
 
 #[cfg(test)]

@@ -34,6 +34,25 @@ pub(super) async fn handle(
     }
 }
 
+pub(super) fn refused(
+    request: &AlterReplicaLogDirsRequest,
+    error: ResponseError,
+    _version: i16,
+) -> AlterReplicaLogDirsResponse {
+    let topics = request.dirs.iter().flat_map(|dir| &dir.topics);
+    let topics = topics.map(|topic| {
+        let partitions = topic.partitions.iter().map(|index| {
+            AlterReplicaLogDirPartitionResult::default()
+                .with_partition_index(*index)
+                .with_error_code(error.code())
+        });
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    AlterReplicaLogDirsResponse::default().with_results(topics.collect())
+}
+
 fn start_all(
     replicas: &ReplicaManager,
     request: &AlterReplicaLogDirsRequest,

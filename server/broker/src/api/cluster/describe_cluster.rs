@@ -1,6 +1,7 @@
 //! DescribeCluster: the brokers, over the listener that the client came in on; on a controller's listener the
 //! controllers (KIP-919).
 
+use highwater_authorizer::Resource;
 use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::ClusterImage;
 use highwater_wire::Reply;
@@ -9,7 +10,7 @@ use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::cluster_nodes::{ALL_CLUSTER_OPERATIONS, nodes};
+use crate::api::cluster_nodes::nodes;
 use crate::node::ClusterPart;
 
 /// From this version on the request names the type of endpoint that it wants.
@@ -51,9 +52,17 @@ pub(super) fn handle(
         }
     }
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = part.authorizer.operations(ctx, Resource::Cluster);
     }
     ctx.encode(&response).into()
+}
+
+pub(super) fn refused(
+    _: &DescribeClusterRequest,
+    error: ResponseError,
+    _version: i16,
+) -> DescribeClusterResponse {
+    DescribeClusterResponse::default().with_error_code(error.code())
 }
 
 fn brokers(

@@ -16,8 +16,22 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
+/// From this version on the response has an error of its own.
+const ERROR_CODE_FROM: i16 = 3;
 /// From this version on the size and the free space of the file system are reported.
 const VOLUME_FROM: i16 = 4;
+
+pub(super) fn refused(
+    _: &DescribeLogDirsRequest,
+    error: ResponseError,
+    version: i16,
+) -> DescribeLogDirsResponse {
+    let mut response = DescribeLogDirsResponse::default();
+    if version >= ERROR_CODE_FROM {
+        response.error_code = error.code();
+    }
+    response
+}
 
 /// Handles a DescribeLogDirs request.
 pub(super) fn handle(

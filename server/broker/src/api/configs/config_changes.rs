@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use highwater_authorizer::denial_text;
 use highwater_config::{ConfigType, DynamicScope, keys};
 use highwater_controller::ServerConfigRules;
 use highwater_network::{ListenerKind, RequestContext};
@@ -12,6 +13,7 @@ use highwater_replication::cluster::{ClusterError, ConfigMap, ConfigResource, Re
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 
+use super::authorization::guarding;
 use crate::api::config_entries::{BROKER_LOGGER, dynamic_broker_configs};
 use crate::api::metadata_change;
 use crate::api::metadata_change::ChangeError;
@@ -189,13 +191,21 @@ pub(super) fn check(
             without_value.join(", ")
         )));
     }
+    let authorize = || {
+        let checked = part.authorizer.check(ctx, guarding(resource_type, &name));
+        checked.map_err(|error| (error, denial_text(error).map(|text| text.to_string())))
+    };
     let Some(kind) = ResourceType::from_id(resource_type) else {
         let is_logger = resource_type == BROKER_LOGGER && matches!(change, Change::Incremental(_));
         return match is_logger {
-            true => check_loggers(part, &name, &keys).map(|()| None),
+            true => authorize()
+                .and_then(|()| check_loggers(part, &name, &keys))
+                .map(|()| None),
             false => Err(invalid(format!("Unknown resource type {resource_type}"))),
         };
     };
+    // Before the values are looked at, unlike in Kafka: checking them may read files and tell of other settings.
+    authorize()?;
     let resource = ConfigResource {
         resource_type: kind,
         name: name.as_str().into(),

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use highwater_authorizer::denial_text;
 use highwater_config::{BrokerConfigEntry, ConfigType, GROUP_KEYS};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{
@@ -19,6 +20,7 @@ use kafka_protocol::messages::describe_configs_response::{
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
+use super::authorization::guarding;
 use crate::api::config_entries::{
     BROKER_LOGGER, Synonym, TopicConfigEntry, dynamic_broker_configs, topic_config_entries,
 };
@@ -65,13 +67,19 @@ pub(super) fn handle(
         with_synonyms: request.include_synonyms,
         with_documentation: request.include_documentation,
     };
-    let results = request
-        .resources
-        .iter()
-        .map(|resource| match view.describe(resource) {
+    let results = request.resources.iter().map(|resource| {
+        let guard = guarding(resource.resource_type, &resource.resource_name);
+        if let Err(error) = part.authorizer.check(ctx, guard) {
+            ctx.count_error(error);
+            return result(resource)
+                .with_error_code(error.code())
+                .with_error_message(denial_text(error));
+        }
+        match view.describe(resource) {
             Ok(configs) => result(resource).with_configs(configs),
             Err(error) => failed(ctx, resource, &error),
-        });
+        }
+    });
     ctx.encode(&DescribeConfigsResponse::default().with_results(results.collect()))
         .into()
 }

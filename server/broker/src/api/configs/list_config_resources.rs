@@ -39,7 +39,7 @@ pub(super) fn handle(
         let error = ResponseError::UnsupportedVersion;
         ctx.count_error(error);
         return ctx
-            .encode(&ListConfigResourcesResponse::default().with_error_code(error.code()))
+            .encode(&refused(&request, error, ctx.api_version))
             .into();
     }
     let image = part.controller.image();
@@ -52,6 +52,14 @@ pub(super) fn handle(
     });
     ctx.encode(&ListConfigResourcesResponse::default().with_config_resources(resources.collect()))
         .into()
+}
+
+pub(super) fn refused(
+    _: &ListConfigResourcesRequest,
+    error: ResponseError,
+    _version: i16,
+) -> ListConfigResourcesResponse {
+    ListConfigResourcesResponse::default().with_error_code(error.code())
 }
 
 fn names(image: &ClusterImage, resource_type: i8) -> Vec<String> {

@@ -2,6 +2,7 @@
 
 mod alter_configs;
 mod alter_handler;
+mod authorization;
 mod config_changes;
 mod describe_configs;
 mod incremental_alter_configs;
@@ -14,7 +15,7 @@ use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
-        sync ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle;
+        sync ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle, refused_by list_config_resources::refused;
     }
     on Both {
         screened AlterConfigs(AlterConfigsRequest) => alter_configs::handle;

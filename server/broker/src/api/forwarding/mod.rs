@@ -1,6 +1,7 @@
 //! Forwarding a client's request to the active controller (KIP-590): it goes in an Envelope with who the client is, and
 //! the response inside comes back to the client as it is.
 
+mod judged;
 #[cfg(test)]
 mod tests;
 
@@ -10,20 +11,16 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes};
 use highwater_network::RequestContext;
 use highwater_peer::controller_channel::{ChannelError, ControllerChannel};
+use highwater_wire::error_code::missing_cluster_action;
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{
-    DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse, ResponseHeader,
-};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse, ResponseHeader};
+use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 
+use self::judged::require_judge;
+use crate::api::forwarded_principal;
 use crate::node::{Broker, ClusterPart};
 
-/// The version of the principal's encoding.
-const PRINCIPAL_VERSION: i16 = 0;
-/// Who a client is that has not said: nobody is asked yet.
-const PRINCIPAL_TYPE: &str = "User";
-const ANONYMOUS: &str = "ANONYMOUS";
 /// Bytes of the correlation id, with which a response begins.
 const CORRELATION_ID_BYTES: usize = 4;
 
@@ -48,15 +45,18 @@ pub(crate) trait Screened: Forwarded {
 
 /// Forwards the request `frame` (header and body), if it parses.
 pub(super) fn forward<R: Forwarded + Send + 'static>(
-    channel: &ControllerChannel,
+    broker: &Arc<Broker>,
     ctx: &RequestContext,
     frame: Bytes,
     body: Bytes,
 ) -> Result<Dispatched, DecodeError> {
     let request = decode::<R>(ctx.api_version, body)?;
-    let (channel, ctx) = (channel.clone(), ctx.clone());
+    let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     let forwarded = async move {
-        let answered = send_envelope(&channel, &ctx, frame).await;
+        let answered = match require_judge(&broker, &ctx).await {
+            Ok(()) => send_envelope(&broker.forwarding, &ctx, frame).await,
+            Err(error) => Err(error),
+        };
         Reply::from(answered.unwrap_or_else(|error| ctx.encode(&refuse(&ctx, &request, error))))
     };
     Ok(Dispatched::Running(Box::pin(forwarded)))
@@ -74,7 +74,10 @@ pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'st
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     let forwarded = async move {
         let refused = request.take_refused(&broker.parts.cluster, &ctx).await;
-        let answered = call(&broker.forwarding, &ctx, header, &request).await;
+        let answered = match require_judge(&broker, &ctx).await {
+            Ok(()) => call(&broker.forwarding, &ctx, header, &request).await,
+            Err(error) => Err(error),
+        };
         let mut response = answered.unwrap_or_else(|error| refuse(&ctx, &request, error));
         if let Some(refused) = refused {
             R::merge(&mut response, refused);
@@ -122,34 +125,28 @@ async fn exchange(
     ctx: &RequestContext,
     frame: Bytes,
 ) -> Result<Bytes, ResponseError> {
-    let envelope = envelope(ctx.peer.ip(), frame)?;
-    match channel.call(&envelope).await {
-        Ok(response) => open_envelope(ctx, response),
-        Err(error @ ChannelError::TimedOut { .. }) => {
-            tracing::warn!(api_key = ctx.api_key, %error, "request was not forwarded in time");
-            Err(ResponseError::RequestTimedOut)
-        }
-        Err(error) => {
-            tracing::error!(api_key = ctx.api_key, %error, "request could not be forwarded");
-            Err(ResponseError::UnknownServerError)
-        }
-    }
+    let answered = channel.call(&envelope(ctx, frame)?).await;
+    open_envelope(ctx, answered.map_err(|error| channel_error(ctx, error))?)
 }
 
-fn envelope(client: IpAddr, frame: Bytes) -> Result<EnvelopeRequest, ResponseError> {
-    let mut principal = PRINCIPAL_VERSION.to_be_bytes().to_vec();
-    let encoded = DefaultPrincipalData::default()
-        .with_type(StrBytes::from_static_str(PRINCIPAL_TYPE))
-        .with_name(StrBytes::from_static_str(ANONYMOUS))
-        .encode(&mut principal, PRINCIPAL_VERSION);
-    encoded.map_err(|_| ResponseError::UnknownServerError)?;
-    let client = match client.to_canonical() {
+fn channel_error(ctx: &RequestContext, error: ChannelError) -> ResponseError {
+    if matches!(error, ChannelError::TimedOut { .. }) {
+        tracing::warn!(api_key = ctx.api_key, %error, "request was not forwarded in time");
+        return ResponseError::RequestTimedOut;
+    }
+    tracing::error!(api_key = ctx.api_key, %error, "request could not be forwarded");
+    ResponseError::UnknownServerError
+}
+
+fn envelope(ctx: &RequestContext, frame: Bytes) -> Result<EnvelopeRequest, ResponseError> {
+    let principal = forwarded_principal::encode(&ctx.session)?;
+    let client = match ctx.peer.ip().to_canonical() {
         IpAddr::V4(client) => client.octets().to_vec(),
         IpAddr::V6(client) => client.octets().to_vec(),
     };
     Ok(EnvelopeRequest::default()
         .with_request_data(frame)
-        .with_request_principal(Some(principal.into()))
+        .with_request_principal(Some(principal))
         .with_client_host_address(client.into()))
 }
 
@@ -162,6 +159,7 @@ fn open_envelope(ctx: &RequestContext, response: EnvelopeResponse) -> Result<Byt
             tracing::error!(
                 api_key = ctx.api_key,
                 error_code = response.error_code,
+                hint = missing_cluster_action(response.error_code),
                 "the controller rejected a forwarded request"
             );
             ResponseError::UnknownServerError

@@ -7,7 +7,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use highwater_client::ClientConfig;
 use highwater_client::fake_node::{FakeNode, Received};
 use highwater_controller::ControllerNode;
-use highwater_network::NetworkMetrics;
+use highwater_network::{NetworkMetrics, Proof, Session};
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};
@@ -42,6 +42,7 @@ async fn forwarded(
         api_version: 6,
         correlation_id: CORRELATION_ID,
         peer: "10.1.2.3:999".parse().unwrap(),
+        session: Arc::new(Session::new("User:alice", Proof::Sasl)),
         ..LocalController::new(metrics).context()
     };
     let body = send_envelope(&channel, &ctx, request()).await?;
@@ -85,7 +86,7 @@ async fn the_envelope_says_who_asks_and_its_response_goes_to_the_client_as_it_is
         let mut principal = envelope.request_principal.unwrap();
         assert_eq!(principal.get_i16(), 0, "the version comes first");
         let principal = DefaultPrincipalData::decode(&mut principal, 0).unwrap();
-        assert_eq!((&*principal._type, &*principal.name), ("User", "ANONYMOUS"));
+        assert_eq!((&*principal._type, &*principal.name), ("User", "alice"));
         let response = EnvelopeResponse::default().with_response_data(Some(inside(CORRELATION_ID)));
         received.answer(&response)
     })

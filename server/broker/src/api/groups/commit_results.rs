@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
+use highwater_authorizer::{Authorizer, Resource};
 use highwater_groups::state::{CommitOutcome, OffsetToCommit};
+use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, TopicImage};
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
@@ -25,25 +27,56 @@ pub(super) struct TopicResults {
     pub(super) partitions: Vec<(i32, Option<ResponseError>)>,
 }
 
+/// Finds the topics that a request commits offsets of.
+pub(super) struct Topics<'a> {
+    pub(super) image: &'a ClusterImage,
+    pub(super) authorizer: &'a Authorizer,
+    pub(super) ctx: &'a RequestContext,
+    /// Whether the client has the rights for the request as a whole.
+    pub(super) allowed: Result<(), ResponseError>,
+}
+
+/// A topic of a request: as the client named it, and what is known by that.
+pub(super) struct Found<'a> {
+    name: &'a TopicName,
+    topic_id: Uuid,
+    topic: Result<&'a TopicImage, ResponseError>,
+}
+
+impl<'a> Topics<'a> {
+    /// By id if the request has one. Without the right a name is refused whether or not it exists.
+    pub(super) fn find(&self, name: &'a TopicName, topic_id: Option<Uuid>) -> Found<'a> {
+        let check = |name| self.authorizer.check(self.ctx, Resource::Topic(name));
+        let topic = self.allowed.and_then(|()| match topic_id {
+            Some(id) => {
+                let topic = self.image.topic_by_id(TopicId(id));
+                let topic = topic.ok_or(ResponseError::UnknownTopicId)?;
+                check(&topic.name).map(|()| &**topic)
+            }
+            None => {
+                check(name)?;
+                let topic = self.image.topic(name).map(|topic| &**topic);
+                topic.ok_or(ResponseError::UnknownTopicOrPartition)
+            }
+        });
+        Found {
+            name,
+            topic_id: topic_id.unwrap_or_default(),
+            topic,
+        }
+    }
+}
+
 impl Results {
-    /// The topic of a partition that exists, by id if the request has one. Any other partition gets its error.
-    pub(super) fn find<'a>(
+    /// The topic of a partition that can be committed. Any other partition gets its error.
+    pub(super) fn admit<'a>(
         &mut self,
-        image: &'a ClusterImage,
-        name: &TopicName,
-        topic_id: Option<Uuid>,
+        found: &Found<'a>,
         partition: i32,
     ) -> Option<&'a TopicImage> {
-        let (known, unknown) = match topic_id {
-            Some(id) => (
-                image.topic_by_id(TopicId(id)),
-                ResponseError::UnknownTopicId,
-            ),
-            None => (image.topic(name), ResponseError::UnknownTopicOrPartition),
-        };
-        match known {
-            None => self.push(name, topic_id.unwrap_or_default(), partition, Some(unknown)),
-            Some(known) if known.partition(partition).is_none() => {
+        match found.topic {
+            Err(error) => self.push(found.name, found.topic_id, partition, Some(error)),
+            Ok(known) if known.partition(partition).is_none() => {
                 let unknown = Some(ResponseError::UnknownTopicOrPartition);
                 self.push(
                     &TopicName(text(&known.name)),
@@ -52,7 +85,7 @@ impl Results {
                     unknown,
                 );
             }
-            Some(known) => return Some(known),
+            Ok(known) => return Some(known),
         }
         None
     }

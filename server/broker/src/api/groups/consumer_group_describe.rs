@@ -1,8 +1,8 @@
 //! ConsumerGroupDescribe (key 69): the epochs of consumer groups, and what their members own and shall own.
 
-use highwater_groups::GroupCoordinator;
+use highwater_authorizer::Resource;
 use highwater_groups::state::{
-    ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions,
+    ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions, Refusal,
 };
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
@@ -15,8 +15,8 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::describe_groups::ALL_OPERATIONS;
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
+use crate::node::GroupsPart;
 
 /// From this version on a member's protocol is reported (KIP-1099).
 const MEMBER_TYPE: i16 = 1;
@@ -25,20 +25,21 @@ const CONSUMER_MEMBER: i8 = 1;
 
 /// Describes groups one by one. For a classic group the answer is GROUP_ID_NOT_FOUND, and clients ask DescribeGroups.
 pub(super) fn handle(
-    groups: &GroupCoordinator,
+    part: &GroupsPart,
     ctx: &RequestContext,
     request: ConsumerGroupDescribeRequest,
 ) -> Reply {
-    let is_served = groups.serves_consumer_protocol();
+    let is_served = part.groups.serves_consumer_protocol();
     let described = request.group_ids.into_iter().map(|group_id| {
         let found = if is_served {
-            groups.describe_consumer_group(&group_id)
+            find(part, ctx, &group_id)
         } else {
             Err(ResponseError::UnsupportedVersion.into())
         };
         let described = match found {
             Ok(group) if request.include_authorized_operations => {
-                describe(ctx, group).with_authorized_operations(ALL_OPERATIONS)
+                let operations = part.authorizer.operations(ctx, Resource::Group(&group_id));
+                describe(ctx, group).with_authorized_operations(operations)
             }
             Ok(group) => describe(ctx, group),
             Err(refusal) => DescribedGroup::default()
@@ -49,6 +50,28 @@ pub(super) fn handle(
     });
     let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());
     ctx.encode(&response).into()
+}
+
+/// The group, if the client may know of it and of every topic that its members own or shall own.
+fn find(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    group_id: &str,
+) -> Result<ConsumerGroupDescription, Refusal> {
+    part.authorizer.check(ctx, Resource::Group(group_id))?;
+    let group = part.groups.describe_consumer_group(group_id)?;
+    let members = group.members.iter();
+    for each in members.flat_map(|member| member.assignment.iter().chain(&member.target)) {
+        if let Err(error) = part.authorizer.check(ctx, Resource::Topic(&each.topic)) {
+            let text =
+                "The group has described topic(s) that the client is not authorized to describe.";
+            return Err(Refusal {
+                error,
+                message: Some(text.to_owned()),
+            });
+        }
+    }
+    Ok(group)
 }
 
 fn describe(ctx: &RequestContext, group: ConsumerGroupDescription) -> DescribedGroup {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal};
-use highwater_groups::{GroupCoordinator, MemberId};
+use highwater_authorizer::{Purpose, Resource};
+use highwater_groups::MemberId;
+use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal, VisibleTopics};
 use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_storage::TopicId;
@@ -13,24 +14,57 @@ use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, To
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
 use crate::api::coordinator_answer::{code, error_message, owned, owned_option, reply, text};
+use crate::node::GroupsPart;
 
 /// From this version on the client makes its member id (KIP-1082).
 const CLIENT_MEMBER_ID: i16 = 1;
 
 /// The reply is parked until the records that it rests on are committed.
 pub(super) fn handle(
-    groups: &GroupCoordinator,
+    part: &GroupsPart,
     ctx: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Reply {
-    if !groups.serves_consumer_protocol() {
+    if !part.groups.serves_consumer_protocol() {
         return respond(ctx, Err(ResponseError::UnsupportedVersion.into())).into();
     }
-    let answer = groups.consumer_heartbeat(heartbeat(ctx, request));
+    if let Err(error) = authorize(part, ctx, &request) {
+        return respond(ctx, Err(error.into())).into();
+    }
+    let answer = part
+        .groups
+        .consumer_heartbeat(heartbeat(part, ctx, request));
     reply(ctx, answer, respond)
 }
 
-fn heartbeat(ctx: &RequestContext, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+fn authorize(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Result<(), ResponseError> {
+    part.authorizer
+        .check(ctx, Resource::Group(&request.group_id))?;
+    let mut topics = request.subscribed_topic_names.iter().flatten();
+    topics.try_for_each(|topic| part.authorizer.check(ctx, Resource::Topic(topic)))
+}
+
+fn visible_topics(part: &GroupsPart, ctx: &RequestContext) -> VisibleTopics {
+    if !part.authorizer.is_enabled() {
+        return VisibleTopics::default();
+    }
+    let (authorizer, mut ctx) = (part.authorizer.clone(), ctx.clone());
+    // It would keep the buffer of the request.
+    ctx.client_id = None;
+    VisibleTopics::only(move |topic| {
+        authorizer.permits(&ctx, Purpose::Entry, Resource::Topic(topic))
+    })
+}
+
+fn heartbeat(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    request: ConsumerGroupHeartbeatRequest,
+) -> ConsumerHeartbeat {
     let topics = request.subscribed_topic_names.as_ref();
     let owned_partitions = request.topic_partitions.as_ref().map(|topics| {
         let each = topics.iter().flat_map(|topic| {
@@ -50,6 +84,7 @@ fn heartbeat(ctx: &RequestContext, request: ConsumerGroupHeartbeatRequest) -> Co
         topics: topics.map(|names| Arc::new(names.iter().map(|name| owned(name)).collect())),
         regex: owned_option(request.subscribed_topic_regex.as_ref()),
         regex_error: None,
+        visible_topics: visible_topics(part, ctx),
         assignor: owned_option(request.server_assignor.as_ref()),
         owned: owned_partitions,
         owns_topics: request

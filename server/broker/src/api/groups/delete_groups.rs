@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use futures_util::future::{FutureExt, join_all};
-use highwater_groups::GroupCoordinator;
+use highwater_authorizer::Resource;
 use highwater_groups::runtime::Answer;
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
@@ -12,12 +12,13 @@ use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
 
 use crate::api::coordinator_answer::{code, owned, reply};
+use crate::node::GroupsPart;
 
 type GroupResult = Result<(), ResponseError>;
 
 /// Deletes groups, each by itself; one named twice is deleted once.
 pub(super) fn handle(
-    groups: &GroupCoordinator,
+    part: &GroupsPart,
     ctx: &RequestContext,
     request: DeleteGroupsRequest,
 ) -> Reply {
@@ -26,7 +27,12 @@ pub(super) fn handle(
     names.retain(|name| seen.insert(name.clone()));
     let answers: Vec<_> = names
         .iter()
-        .map(|name| groups.delete_group(&owned(name)))
+        .map(
+            |name| match part.authorizer.check(ctx, Resource::Group(name)) {
+                Ok(()) => part.groups.delete_group(&owned(name)),
+                Err(error) => Answer::Ready(Err(error)),
+            },
+        )
         .collect();
     reply(ctx, all(answers), move |ctx, results| {
         respond(ctx, names, results)

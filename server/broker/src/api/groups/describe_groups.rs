@@ -1,5 +1,6 @@
 //! DescribeGroups (key 15): the members of groups and what they own.
 
+use highwater_authorizer::Resource;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::state::{GroupDescription, MemberDescription};
 use highwater_network::RequestContext;
@@ -10,6 +11,7 @@ use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, error_message, text, text_option};
+use crate::node::GroupsPart;
 
 /// From this version on the operations that the client may do are reported on request (KIP-430).
 const AUTHORIZED_OPERATIONS: i16 = 3;
@@ -17,26 +19,25 @@ const AUTHORIZED_OPERATIONS: i16 = 3;
 const UNKNOWN_GROUP: i16 = 6;
 /// The state of a group that does not exist.
 const DEAD: &str = "Dead";
-/// All that can be done with a group, as a bit field of Kafka's codes: read (3), delete (6), describe (8), describe its
-/// configurations (10), alter them (11).
-pub(super) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Describes groups one by one.
 pub(super) fn handle(
-    groups: &GroupCoordinator,
+    part: &GroupsPart,
     ctx: &RequestContext,
     request: DescribeGroupsRequest,
 ) -> Reply {
     let reports_operations =
         request.include_authorized_operations && ctx.api_version >= AUTHORIZED_OPERATIONS;
     let described = request.groups.into_iter().map(|group_id| {
-        let mut described = match groups.describe(&group_id) {
+        let resource = Resource::Group(&group_id);
+        let allowed = part.authorizer.check(ctx, resource);
+        let mut described = match allowed.and_then(|()| part.groups.describe(&group_id)) {
             Ok(Some(group)) => describe(group),
-            Ok(None) => unknown(groups, ctx, &group_id),
+            Ok(None) => unknown(&part.groups, ctx, &group_id),
             Err(error) => DescribedGroup::default().with_error_code(code(ctx, Some(error))),
         };
         if reports_operations && described.error_code == 0 {
-            described.authorized_operations = ALL_OPERATIONS;
+            described.authorized_operations = part.authorizer.operations(ctx, resource);
         }
         described.with_group_id(group_id)
     });

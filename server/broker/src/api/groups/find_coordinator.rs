@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::FutureExt;
+use highwater_authorizer::{Purpose, Resource, denial_text};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_records::advertised::Node;
@@ -38,7 +39,14 @@ pub(super) fn handle(
         TRANSACTION => TRANSACTION_STATE_TOPIC,
         _ => return respond(part, ctx, request).into(),
     };
-    let has_keys = ctx.api_version < BATCH || !request.coordinator_keys.is_empty();
+    let keys = match ctx.api_version < BATCH {
+        true => std::slice::from_ref(&request.key),
+        false => &request.coordinator_keys[..],
+    };
+    let mut resources = keys
+        .iter()
+        .filter_map(|key| resource(request.key_type, key));
+    let has_keys = resources.any(|resource| part.authorizer.permits(ctx, Purpose::Entry, resource));
     if !has_keys || part.controller.image().topic(topic).is_some() {
         return respond(part, ctx, request).into();
     }
@@ -99,10 +107,18 @@ fn single(ctx: &RequestContext, found: Result<Node, ResponseError>) -> FindCoord
 }
 
 fn message(error: ResponseError) -> StrBytes {
-    StrBytes::from_static_str(match error {
+    denial_text(error).unwrap_or(StrBytes::from_static_str(match error {
         ResponseError::InvalidRequest => "no coordinator is served for this type of key",
         _ => "the coordinator is not available yet",
-    })
+    }))
+}
+
+fn resource(key_type: i8, key: &str) -> Option<Resource<'_>> {
+    match key_type {
+        GROUP => Some(Resource::Group(key)),
+        TRANSACTION => Some(Resource::TransactionalId(key)),
+        _ => None,
+    }
 }
 
 fn find(
@@ -111,13 +127,14 @@ fn find(
     key_type: i8,
     key: &str,
 ) -> Result<Node, ResponseError> {
+    let resource = resource(key_type, key).ok_or(ResponseError::InvalidRequest)?;
+    part.authorizer.check(ctx, resource)?;
     let image = part.controller.image();
     let leader = match key_type {
         GROUP => image
             .partition(OFFSETS_TOPIC, part.groups.partition_for(key))
             .and_then(|partition| partition.leader),
-        TRANSACTION => coordinator_of(&image, key),
-        _ => return Err(ResponseError::InvalidRequest),
+        _ => coordinator_of(&image, key),
     };
     let leader = leader.ok_or(ResponseError::CoordinatorNotAvailable)?;
     nodes(&part.controller, ctx, &image, false)

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
+use highwater_authorizer::Resource;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::state::{JoinReply, JoinRequest, MemberProtocol};
 use highwater_network::RequestContext;
@@ -12,6 +13,7 @@ use kafka_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, owned, owned_option, reply, text, text_option};
+use crate::node::GroupsPart;
 
 /// From this version on a new dynamic member is first sent its id (KIP-394).
 const REQUIRES_KNOWN_MEMBER_ID: i16 = 4;
@@ -21,12 +23,14 @@ const NULLABLE_PROTOCOL: i16 = 7;
 const SKIPS_ASSIGNMENT: i16 = 9;
 
 /// Joins a group. The reply is parked until the join phase of the rebalance ends.
-pub(super) fn handle(
-    groups: &GroupCoordinator,
-    ctx: &RequestContext,
-    request: JoinGroupRequest,
-) -> Reply {
-    reply(ctx, groups.join(join_request(ctx, &request)), respond)
+pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: JoinGroupRequest) -> Reply {
+    if let Err(error) = part
+        .authorizer
+        .check(ctx, Resource::Group(&request.group_id))
+    {
+        return respond(ctx, JoinReply::error(error, "")).into();
+    }
+    reply(ctx, part.groups.join(join_request(ctx, &request)), respond)
 }
 
 fn join_request(ctx: &RequestContext, request: &JoinGroupRequest) -> JoinRequest {

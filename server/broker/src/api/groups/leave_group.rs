@@ -1,6 +1,6 @@
 //! LeaveGroup (key 13): members go, one by itself or several at an administrator's request.
 
-use highwater_groups::GroupCoordinator;
+use highwater_authorizer::Resource;
 use highwater_groups::state::{CommitOutcome, LeavingMember};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
@@ -10,23 +10,26 @@ use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
 use crate::api::coordinator_answer::{code, owned, owned_option, reply};
+use crate::node::GroupsPart;
 
 /// From this version on a request names any number of members (KIP-345).
 const BATCH: i16 = 3;
 
 /// Removes members from a group.
-pub(super) fn handle(
-    groups: &GroupCoordinator,
-    ctx: &RequestContext,
-    request: LeaveGroupRequest,
-) -> Reply {
+pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: LeaveGroupRequest) -> Reply {
+    if let Err(error) = part
+        .authorizer
+        .check(ctx, Resource::Group(&request.group_id))
+    {
+        return respond(ctx, Vec::new(), Err(error)).into();
+    }
     let members = if ctx.api_version >= BATCH {
         request.members
     } else {
         vec![MemberIdentity::default().with_member_id(request.member_id)]
     };
     let leaving: Vec<_> = members.iter().map(leaving_member).collect();
-    let left = groups.leave_and_wait(&request.group_id, &leaving);
+    let left = part.groups.leave_and_wait(&request.group_id, &leaving);
     reply(ctx, left, |ctx, left| respond(ctx, members, left))
 }
 

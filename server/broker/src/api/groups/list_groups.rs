@@ -1,6 +1,7 @@
 //! ListGroups (key 16): the groups that this broker coordinates.
 
-use highwater_groups::{GroupCoordinator, runtime};
+use highwater_authorizer::{Purpose, Resource};
+use highwater_groups::runtime;
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
@@ -8,6 +9,7 @@ use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, text};
+use crate::node::GroupsPart;
 
 /// From this version on a group's state is reported (KIP-518).
 const STATES: i16 = 4;
@@ -15,24 +17,24 @@ const STATES: i16 = 4;
 const TYPES: i16 = 5;
 
 /// Lists groups, by state and type if the request says so. Upper and lower case do not matter.
-pub(super) fn handle(
-    groups: &GroupCoordinator,
-    ctx: &RequestContext,
-    request: ListGroupsRequest,
-) -> Reply {
+pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroupsRequest) -> Reply {
     let passes = |filter: &[StrBytes], value: &str| {
         filter.is_empty()
             || filter
                 .iter()
                 .any(|wanted| wanted.trim().eq_ignore_ascii_case(value))
     };
-    let response = match groups.list() {
+    let response = match part.groups.list() {
         Err(error) => ListGroupsResponse::default().with_error_code(code(ctx, Some(error))),
         Ok(groups) => {
             let groups = groups
                 .into_iter()
                 .filter(|group| passes(&request.states_filter, group.state))
                 .filter(|group| passes(&request.types_filter, group.group_type.as_str()))
+                .filter(|group| {
+                    part.authorizer
+                        .permits(ctx, Purpose::See, Resource::Group(&group.group_id))
+                })
                 .map(|group| listed(ctx, &group));
             ListGroupsResponse::default().with_groups(groups.collect())
         }

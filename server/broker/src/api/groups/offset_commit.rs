@@ -1,5 +1,6 @@
 //! OffsetCommit (key 8): a group, or a consumer by itself, says how far it has come.
 
+use highwater_authorizer::Resource;
 use highwater_groups::state::{CommitRequest, OffsetToCommit};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::TopicImage;
@@ -12,7 +13,7 @@ use kafka_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use super::commit_results::Results;
+use super::commit_results::{Results, Topics};
 use crate::api::coordinator_answer::{code, owned, owned_option, reply};
 use crate::node::GroupsPart;
 
@@ -28,10 +29,19 @@ pub(super) fn handle(
     let mut results = Results::default();
     let mut offsets = Vec::new();
     let image = part.controller.image();
+    let topics = Topics {
+        image: &image,
+        authorizer: &part.authorizer,
+        ctx,
+        allowed: part
+            .authorizer
+            .check(ctx, Resource::Group(&request.group_id)),
+    };
     for topic in &request.topics {
         let topic_id = (ctx.api_version >= TOPIC_IDS).then_some(topic.topic_id);
+        let found = topics.find(&topic.name, topic_id);
         for partition in &topic.partitions {
-            let known = results.find(&image, &topic.name, topic_id, partition.partition_index);
+            let known = results.admit(&found, partition.partition_index);
             offsets.extend(known.map(|known| to_commit(known, partition)));
         }
     }

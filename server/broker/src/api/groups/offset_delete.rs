@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use highwater_authorizer::Resource;
 use highwater_groups::state::CommitOutcome;
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
@@ -22,13 +23,22 @@ pub(super) fn handle(
     request: OffsetDeleteRequest,
 ) -> Reply {
     let mut results = Results::default();
+    if let Err(error) = part
+        .authorizer
+        .check(ctx, Resource::Group(&request.group_id))
+    {
+        return respond(ctx, results, &[], Err(error)).into();
+    }
     let mut partitions = Vec::new();
     let image = part.controller.image();
     for topic in &request.topics {
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let known = image.topic(&topic.name);
         for asked in &topic.partitions {
             let partition = asked.partition_index;
-            if known.is_some_and(|known| known.partition(partition).is_some()) {
+            if let Err(error) = allowed {
+                results.push(ctx, &topic.name, partition, Some(error));
+            } else if known.is_some_and(|known| known.partition(partition).is_some()) {
                 partitions.push((owned(&topic.name), partition));
             } else {
                 let error = Some(ResponseError::UnknownTopicOrPartition);

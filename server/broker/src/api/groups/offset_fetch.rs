@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterImage;
@@ -137,19 +138,15 @@ fn fetch(
     group: OffsetFetchRequestGroup,
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
+    let authorizer = &part.authorizer;
+    if let Err(error) = authorizer.check(ctx, Resource::Group(&group.group_id)) {
+        return OffsetFetchResponseGroup::default()
+            .with_group_id(group.group_id)
+            .with_error_code(code(ctx, Some(error)));
+    }
     let look = |offsets: Offsets<'_>| match group.topics {
-        Some(topics) if ctx.api_version >= TOPIC_IDS => {
-            partitions_by_id(ctx, image, offsets, topics)
-        }
-        Some(topics) => topics
-            .into_iter()
-            .map(|topic| {
-                let TopicName(name) = &topic.name;
-                let response = some_partitions(ctx, image, offsets, name, &topic.partition_indexes);
-                response.with_name(topic.name)
-            })
-            .collect(),
-        None => all_partitions(ctx, image, offsets),
+        Some(topics) => asked_partitions(authorizer, ctx, image, offsets, topics),
+        None => all_partitions(authorizer, ctx, image, offsets),
     };
     let (group_id, member_id) = (group.group_id, group.member_id.as_deref());
     let looked_up = part.groups.fetch_offsets(
@@ -171,32 +168,43 @@ fn fetch(
     }
 }
 
-/// The partitions asked for by topic id: known topics first, as Kafka lists them.
-fn partitions_by_id(
+/// The partitions asked for: refused topics last, as Kafka lists them.
+fn asked_partitions(
+    authorizer: &Authorizer,
     ctx: &RequestContext,
     image: &ClusterImage,
     offsets: Offsets<'_>,
     topics: Vec<OffsetFetchRequestTopics>,
 ) -> Vec<OffsetFetchResponseTopics> {
-    let mut known = Vec::new();
-    let mut unknown = Vec::new();
+    let (mut served, mut refused) = (Vec::with_capacity(topics.len()), Vec::new());
     for topic in topics {
         let indexes = &topic.partition_indexes;
-        if let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) {
-            let response = some_partitions(ctx, image, offsets, &found.name, indexes);
-            known.push(response.with_topic_id(topic.topic_id));
-        } else {
-            let partitions = indexes.iter().map(|partition| {
-                let error = code(ctx, Some(ResponseError::UnknownTopicId));
-                partition_response(*partition, None).with_error_code(error)
-            });
-            let response =
-                OffsetFetchResponseTopics::default().with_partitions(partitions.collect());
-            unknown.push(response.with_topic_id(topic.topic_id));
-        }
+        let name = match ctx.api_version >= TOPIC_IDS {
+            true => image
+                .topic_by_id(TopicId(topic.topic_id))
+                .map(|found| &*found.name),
+            false => Some(topic.name.as_str()),
+        };
+        let allowed = name
+            .ok_or(ResponseError::UnknownTopicId)
+            .and_then(|name| authorizer.check(ctx, Resource::Topic(name)).map(|()| name));
+        let (list, response) = match allowed {
+            Ok(name) => (
+                &mut served,
+                some_partitions(ctx, image, offsets, name, indexes),
+            ),
+            Err(error) => {
+                let partitions = indexes.iter().map(|partition| {
+                    partition_response(*partition, None).with_error_code(code(ctx, Some(error)))
+                });
+                let response = OffsetFetchResponseTopics::default();
+                (&mut refused, response.with_partitions(partitions.collect()))
+            }
+        };
+        list.push(response.with_name(topic.name).with_topic_id(topic.topic_id));
     }
-    known.append(&mut unknown);
-    known
+    served.append(&mut refused);
+    served
 }
 
 fn some_partitions(
@@ -215,8 +223,9 @@ fn some_partitions(
     OffsetFetchResponseTopics::default().with_partitions(partitions.collect())
 }
 
-/// Every partition with an offset; by topic id only those of topics that exist.
+/// Every partition with an offset that the client may know of; by topic id only those of topics that exist.
 fn all_partitions(
+    authorizer: &Authorizer,
     ctx: &RequestContext,
     image: &ClusterImage,
     offsets: Offsets<'_>,
@@ -226,6 +235,7 @@ fn all_partitions(
         .committed
         .into_iter()
         .flatten()
+        .filter(|(name, _)| authorizer.permits(ctx, Purpose::Entry, Resource::Topic(name)))
         .filter_map(|(name, partitions)| {
             let current = partitions
                 .iter()

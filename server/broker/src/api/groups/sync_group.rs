@@ -1,7 +1,7 @@
 //! SyncGroup (key 14): the leader brings the assignment, every member fetches its part.
 
 use bytes::Bytes;
-use highwater_groups::GroupCoordinator;
+use highwater_authorizer::Resource;
 use highwater_groups::state::{SyncReply, SyncRequest};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};
@@ -9,19 +9,22 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use crate::api::coordinator_answer::{code, owned, owned_option, reply, text_option};
+use crate::node::GroupsPart;
 
 /// From this version on a member must name the protocol that it was sent (KIP-559).
 const NAMES_PROTOCOL: i16 = 5;
 
 /// Sends a member its assignment. The reply is parked until the leader has brought it.
-pub(super) fn handle(
-    groups: &GroupCoordinator,
-    ctx: &RequestContext,
-    request: SyncGroupRequest,
-) -> Reply {
+pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: SyncGroupRequest) -> Reply {
     let names_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
     if ctx.api_version >= NAMES_PROTOCOL && !names_protocol {
         let error = ResponseError::InconsistentGroupProtocol;
+        return respond(ctx, SyncReply::error(error)).into();
+    }
+    if let Err(error) = part
+        .authorizer
+        .check(ctx, Resource::Group(&request.group_id))
+    {
         return respond(ctx, SyncReply::error(error)).into();
     }
     let assignments = request.assignments.iter().map(|assigned| {
@@ -37,7 +40,7 @@ pub(super) fn handle(
         protocol_name: owned_option(request.protocol_name.as_ref()),
         assignments: assignments.collect(),
     };
-    reply(ctx, groups.sync(request), respond)
+    reply(ctx, part.groups.sync(request), respond)
 }
 
 fn respond(ctx: &RequestContext, reply: SyncReply) -> ResponseBody {

@@ -1,10 +1,10 @@
 //! TxnOffsetCommit (key 28): a producer commits a group's offsets as part of its transaction.
 
+use highwater_authorizer::Resource;
 use highwater_groups::offsets_log::transactional_error;
 use highwater_groups::runtime::Answer;
 use highwater_groups::state::{CommitRequest, OffsetToCommit, TransactionalProducer};
 use highwater_network::RequestContext;
-use highwater_replication::cluster::ClusterImage;
 use highwater_transactions::ProducerIdAndEpoch;
 use highwater_wire::txn_offset_commit::{TOPIC_IDS, TxnOffsetCommit, TxnOffsetCommitAnswer};
 use highwater_wire::{Reply, ResponseBody};
@@ -15,7 +15,7 @@ use kafka_protocol::messages::txn_offset_commit_response::{
 use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use uuid::Uuid;
 
-use super::commit_results::Results;
+use super::commit_results::{Results, Topics};
 use crate::api::coordinator_answer::{code, owned, owned_option, reply};
 use crate::node::GroupsPart;
 
@@ -34,7 +34,7 @@ pub(super) async fn handle(
     TxnOffsetCommit { request, topic_ids }: TxnOffsetCommit,
 ) -> Reply {
     let mut results = Results::default();
-    let offsets = known_offsets(&part.controller.image(), &request, &topic_ids, &mut results);
+    let offsets = known_offsets(part, &ctx, &request, &topic_ids, &mut results);
     if offsets.is_empty() {
         return respond(&ctx, results).into();
     }
@@ -63,16 +63,25 @@ pub(super) async fn handle(
 }
 
 fn known_offsets(
-    image: &ClusterImage,
+    part: &GroupsPart,
+    ctx: &RequestContext,
     request: &TxnOffsetCommitRequest,
     topic_ids: &[Uuid],
     results: &mut Results,
 ) -> Vec<OffsetToCommit> {
+    let check = |resource| part.authorizer.check(ctx, resource);
+    let topics = Topics {
+        image: &part.controller.image(),
+        authorizer: &part.authorizer,
+        ctx,
+        allowed: check(Resource::TransactionalId(&request.transactional_id))
+            .and_then(|()| check(Resource::Group(&request.group_id))),
+    };
     let mut offsets = Vec::new();
     for (place, topic) in request.topics.iter().enumerate() {
-        let topic_id = topic_ids.get(place).copied();
+        let found = topics.find(&topic.name, topic_ids.get(place).copied());
         for partition in &topic.partitions {
-            let known = results.find(image, &topic.name, topic_id, partition.partition_index);
+            let known = results.admit(&found, partition.partition_index);
             offsets.extend(known.map(|known| OffsetToCommit {
                 topic: known.name.clone(),
                 topic_id: known.id.0,

@@ -17,6 +17,6 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) => offset_for_leader_epoch::handle;
         async DeleteRecords(DeleteRecordsRequest) => delete_records::handle;
         sync DescribeProducers(DescribeProducersRequest) => describe_producers::handle;
-        sync WriteTxnMarkers(WriteTxnMarkers) => write_txn_markers::handle;
+        sync WriteTxnMarkers(WriteTxnMarkers) => write_txn_markers::handle, refused_by write_txn_markers::refused;
     }
 };

@@ -1,5 +1,6 @@
 //! CreatePartitions: more partitions for topics that exist.
 
+use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions};
 use highwater_wire::Reply;
@@ -10,6 +11,7 @@ use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicR
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
+use super::authorization::take_denied;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
 use crate::node::ClusterPart;
@@ -20,7 +22,16 @@ pub(super) async fn handle(
     ctx: RequestContext,
     request: CreatePartitionsRequest,
 ) -> Reply {
-    let topics: Vec<MorePartitions> = request.topics.iter().map(more_partitions).collect();
+    let mut topics: Vec<MorePartitions> = request.topics.iter().map(more_partitions).collect();
+    let denied = take_denied(
+        &part.authorizer,
+        &mut topics,
+        |topic| topic.name.clone(),
+        |topic| {
+            let checked = part.authorizer.check(&ctx, Resource::Topic(&topic.name));
+            Some((topic.name.clone(), checked.err()?))
+        },
+    );
     let validate_only = request.validate_only;
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
         let (mut records, results) = create_partitions(image, &topics)?;
@@ -33,10 +44,17 @@ pub(super) async fn handle(
         Ok(results) => results,
         Err((error, text)) => return refuse(&ctx, &request, error, text),
     };
-    let responses = results.into_iter().map(|(name, result)| {
-        let response = CreatePartitionsTopicResult::default()
+    let response = |name| {
+        CreatePartitionsTopicResult::default()
             .with_name(TopicName(StrBytes::from_string(name)))
-            .with_error_message(None);
+            .with_error_message(None)
+    };
+    let denied = denied.into_iter().map(|(name, error)| {
+        ctx.count_error(error);
+        response(name).with_error_code(error.code())
+    });
+    let responses = results.into_iter().map(|(name, result)| {
+        let response = response(name);
         match result {
             Ok(()) => response,
             Err(error) => {
@@ -51,7 +69,7 @@ pub(super) async fn handle(
             }
         }
     });
-    ctx.encode(&CreatePartitionsResponse::default().with_results(responses.collect()))
+    ctx.encode(&CreatePartitionsResponse::default().with_results(denied.chain(responses).collect()))
         .into()
 }
 

@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
-use highwater_replication::cluster::{ClusterImage, ConfigMap};
+use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
 use highwater_wire::Reply;
 use highwater_wire::error_code::ErrorCode;
@@ -18,6 +19,7 @@ use kafka_protocol::messages::create_topics_response::{
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
+use super::authorization::take_denied;
 use crate::api::config_entries::topic_config_entries;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
@@ -32,7 +34,20 @@ pub(super) async fn handle(
     ctx: RequestContext,
     request: CreateTopicsRequest,
 ) -> Reply {
-    let topics: Arc<[NewTopic]> = request.topics.iter().map(new_topic).collect();
+    let mut topics: Vec<NewTopic> = request.topics.iter().map(new_topic).collect();
+    let denied = take_denied(
+        &part.authorizer,
+        &mut topics,
+        |topic| topic.name.clone(),
+        |topic| {
+            // The rules refuse that one to everybody.
+            let name =
+                Some(&topic.name).filter(|name| *name != topic_name::CLUSTER_METADATA_TOPIC)?;
+            let checked = part.authorizer.check(&ctx, Resource::Topic(name));
+            Some((name.clone(), checked.err()?))
+        },
+    );
+    let topics: Arc<[NewTopic]> = topics.into();
     let (requested, validate_only) = (topics.clone(), request.validate_only);
     let defaults = topic_defaults(&part.config.current());
     let rules = ServerConfigRules::new(part.config.clone());
@@ -65,7 +80,11 @@ pub(super) async fn handle(
             message(&error),
         ),
     });
-    ctx.encode(&CreateTopicsResponse::default().with_topics(responses.collect()))
+    let denied = denied.into_iter().map(|(name, error)| {
+        let text = StrBytes::from_static_str("Authorization failed.");
+        failed_topic(&ctx, StrBytes::from_string(name), error, Some(text))
+    });
+    ctx.encode(&CreateTopicsResponse::default().with_topics(responses.chain(denied).collect()))
         .into()
 }
 
@@ -112,7 +131,16 @@ fn created_topic(
         .with_topic_id(created.topic_id.0)
         .with_error_message(None)
         .with_configs(None);
-    if ctx.api_version >= DETAILS_FROM {
+    if ctx.api_version < DETAILS_FROM {
+        return result;
+    }
+    if !part
+        .authorizer
+        .permits(ctx, Purpose::See, Resource::Topic(&result.name))
+    {
+        result.configs = Some(Vec::new());
+        result.topic_config_error_code = ResponseError::TopicAuthorizationFailed.code();
+    } else {
         let entries = topic_config_entries(part, image, configs)
             .into_iter()
             .map(|entry| {

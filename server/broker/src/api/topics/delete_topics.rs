@@ -1,6 +1,8 @@
 //! DeleteTopics: by name or, from version 6, by id.
 
+use highwater_authorizer::{Purpose, Resource, denial_text};
 use highwater_network::RequestContext;
+use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::delete_topics::{
     DeleteTopicResult, TopicToDelete, delete_topics,
 };
@@ -13,6 +15,7 @@ use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicN
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
+use super::authorization::take_denied;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
 use crate::node::ClusterPart;
@@ -36,7 +39,13 @@ pub(super) async fn handle(
         };
         return refuse(&ctx, topics, error, None);
     }
-    let requested = topics.clone();
+    let mut requested = topics.clone();
+    let denied = take_denied(
+        &part.authorizer,
+        &mut requested,
+        |topic| (topic.name.clone(), topic.id),
+        |topic| denial(part, &ctx, topic),
+    );
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
         delete_topics(image, &requested)
     });
@@ -57,8 +66,50 @@ pub(super) async fn handle(
                         .with_error_message(message(&error))
                 }
             });
-    ctx.encode(&DeleteTopicsResponse::default().with_responses(responses.collect()))
+    let denied = denied.into_iter().map(|(topic, error)| {
+        ctx.count_error(error);
+        let text = match error {
+            ResponseError::UnknownTopicId => message(&ClusterError::UnknownTopicId),
+            ResponseError::UnknownTopicOrPartition => message(&ClusterError::unknown_topic()),
+            _ => denial_text(error),
+        };
+        response_topic(topic.name, topic.id)
+            .with_error_code(error.code())
+            .with_error_message(text)
+    });
+    ctx.encode(&DeleteTopicsResponse::default().with_responses(denied.chain(responses).collect()))
         .into()
+}
+
+/// The topic as far as the client may know it, and why it stays. Only who may describe a topic learns whether it
+/// exists, or the name behind its id.
+fn denial(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    topic: &TopicToDelete,
+) -> Option<(TopicToDelete, ResponseError)> {
+    let (authorizer, image) = (&part.authorizer, part.controller.image());
+    let mut told = topic.clone();
+    let error = match (&topic.name, topic.id.is_zero()) {
+        (Some(name), true) => match authorizer.require(ctx, Purpose::See, Resource::Topic(name)) {
+            Err(error) => error,
+            Ok(()) if image.topic(name).is_none() => ResponseError::UnknownTopicOrPartition,
+            Ok(()) => authorizer.check(ctx, Resource::Topic(name)).err()?,
+        },
+        (None, false) => match image.topic_by_id(topic.id) {
+            None => ResponseError::UnknownTopicId,
+            Some(found) => {
+                let resource = Resource::Topic(&found.name);
+                let error = authorizer.check(ctx, resource).err()?;
+                let is_seen = authorizer.permits(ctx, Purpose::See, resource);
+                told.name = is_seen.then(|| found.name.to_string());
+                error
+            }
+        },
+        // The rules refuse both and neither.
+        _ => return None,
+    };
+    Some((told, error))
 }
 
 fn topics_to_delete(request: &DeleteTopicsRequest) -> Vec<TopicToDelete> {

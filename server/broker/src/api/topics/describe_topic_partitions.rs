@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
 use highwater_wire::Reply;
@@ -15,9 +16,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::cluster_nodes::{
-    ALL_TOPIC_OPERATIONS, broker_ids, nodes, offline_replicas, reachable,
-};
+use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
 use crate::node::ClusterPart;
 
 /// Handles a DescribeTopicPartitions request.
@@ -44,6 +43,7 @@ pub(super) fn handle(
     let image = part.controller.image();
     let mut page = Page {
         ctx,
+        authorizer: &part.authorizer,
         reachable: reachable(&nodes(&part.controller, ctx, &image, false)),
         image: &image,
         remaining: request.response_partition_limit.min(limit).max(1) as usize,
@@ -55,17 +55,30 @@ pub(super) fn handle(
         false => 0,
     };
     if all_topics {
-        for topic in image.topics_from(cursor_topic) {
+        let is_seen = |name| {
+            part.authorizer
+                .permits(ctx, Purpose::Entry, Resource::Topic(name))
+        };
+        for topic in image
+            .topics_from(cursor_topic)
+            .filter(|topic| is_seen(&topic.name))
+        {
             if !page.add(&topic.name, Some(topic), first_partition(&topic.name)) {
                 break;
             }
         }
     } else {
+        // As in Kafka, each page has all refusals from its cursor on.
+        let (mut denied, mut has_room) = (Vec::new(), true);
         for name in asked.range(cursor_topic..) {
-            if !page.add(name, image.topic(name), first_partition(name)) {
-                break;
+            match part.authorizer.check(ctx, Resource::Topic(name)) {
+                Ok(()) => {
+                    has_room = has_room && page.add(name, image.topic(name), first_partition(name))
+                }
+                Err(error) => denied.push(refused_topic(ctx, name, error)),
             }
         }
+        page.topics.append(&mut denied);
     }
     let response = DescribeTopicPartitionsResponse::default()
         .with_topics(page.topics)
@@ -76,21 +89,31 @@ pub(super) fn handle(
 /// Answers every topic of the request with INVALID_REQUEST.
 fn refuse(ctx: &RequestContext, request: &DescribeTopicPartitionsRequest) -> Reply {
     let error = ResponseError::InvalidRequest;
-    let topics = request.topics.iter().map(|topic| {
-        ctx.count_error(error);
-        DescribeTopicPartitionsResponseTopic::default()
-            .with_error_code(error.code())
-            .with_name(Some(topic.name.clone()))
-    });
+    let topics = request
+        .topics
+        .iter()
+        .map(|topic| refused_topic(ctx, &topic.name, error));
     let response = DescribeTopicPartitionsResponse::default()
         .with_topics(topics.collect())
         .with_next_cursor(None);
     ctx.encode(&response).into()
 }
 
+fn refused_topic(
+    ctx: &RequestContext,
+    name: &str,
+    error: ResponseError,
+) -> DescribeTopicPartitionsResponseTopic {
+    ctx.count_error(error);
+    DescribeTopicPartitionsResponseTopic::default()
+        .with_error_code(error.code())
+        .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
+}
+
 /// A response that fills up.
 struct Page<'a> {
     ctx: &'a RequestContext,
+    authorizer: &'a Authorizer,
     image: &'a ClusterImage,
     /// Brokers that this client can reach.
     reachable: HashSet<highwater_storage::BrokerId>,
@@ -110,7 +133,9 @@ impl Page<'_> {
         let response = DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
             .with_is_internal(topic_name::is_internal(name))
-            .with_topic_authorized_operations(ALL_TOPIC_OPERATIONS);
+            .with_topic_authorized_operations(
+                self.authorizer.operations(self.ctx, Resource::Topic(name)),
+            );
         let Some(topic) = topic else {
             let error = match topic_name::validate(name) {
                 Ok(()) => ResponseError::UnknownTopicOrPartition,

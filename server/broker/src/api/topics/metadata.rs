@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
@@ -15,9 +16,7 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::cluster_nodes::{
-    ALL_CLUSTER_OPERATIONS, ALL_TOPIC_OPERATIONS, broker_ids, nodes, offline_replicas, reachable,
-};
+use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
 use crate::node::ClusterPart;
 
 /// From this version on null asks for all topics and an empty list for none.
@@ -51,11 +50,7 @@ pub(super) fn handle(
     let unknown: Vec<&str> = unknown
         .filter_map(|topic| Some(topic.name.as_ref()?.as_str()))
         .collect();
-    // Versions below 4 cannot say that they do not want it; the field is true for them.
-    if unknown.is_empty()
-        || !request.allow_auto_topic_creation
-        || !part.config.current().auto_create_topics_enable
-    {
+    if unknown.is_empty() || !creates_topics(part, &request) {
         return answer(ctx, &response).into();
     }
     let created = part.auto_topics.create_and_wait(&unknown);
@@ -64,6 +59,11 @@ pub(super) fn handle(
         part.stop.until_set(created).await;
         answer(&ctx, &describe(&part, &ctx, &request))
     }))
+}
+
+/// Versions below 4 cannot say that they do not want it; the field is true for them.
+fn creates_topics(part: &ClusterPart, request: &MetadataRequest) -> bool {
+    request.allow_auto_topic_creation && part.config.current().auto_create_topics_enable
 }
 
 /// Counts the errors of the response that is sent, and encodes it.
@@ -91,19 +91,20 @@ fn describe(
     let nodes = nodes(&part.controller, ctx, &image, false);
     let view = View {
         ctx,
+        authorizer: &part.authorizer,
         reachable: reachable(&nodes),
         image: &image,
         with_operations: request.include_topic_authorized_operations,
     };
     let topics = match &request.topics {
-        None => image.topics().map(|topic| view.topic(topic)).collect(),
+        None => view.all_topics(),
         Some(topics) if topics.is_empty() && ctx.api_version < NULL_IS_ALL_FROM => {
-            image.topics().map(|topic| view.topic(topic)).collect()
+            view.all_topics()
         }
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_nil()) => {
             view.topics_by_id(topics)
         }
-        Some(topics) => view.topics_by_name(topics),
+        Some(topics) => view.topics_by_name(topics, || creates_topics(part, request)),
     };
     let brokers = nodes.into_iter().map(|node| {
         MetadataResponseBroker::default()
@@ -120,7 +121,7 @@ fn describe(
     if request.include_cluster_authorized_operations
         && CLUSTER_OPERATIONS_VERSIONS.contains(&ctx.api_version)
     {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = part.authorizer.operations(ctx, Resource::Cluster);
     }
     response
 }
@@ -162,6 +163,7 @@ fn refuse(ctx: &RequestContext, request: &MetadataRequest, error: ResponseError)
 /// The image as one client sees it.
 struct View<'a> {
     ctx: &'a RequestContext,
+    authorizer: &'a Authorizer,
     image: &'a Arc<ClusterImage>,
     /// Brokers that this client can reach.
     reachable: HashSet<highwater_storage::BrokerId>,
@@ -169,61 +171,98 @@ struct View<'a> {
 }
 
 impl View<'_> {
+    fn all_topics(&self) -> Vec<MetadataResponseTopic> {
+        let is_seen = |name| {
+            self.authorizer
+                .permits(self.ctx, Purpose::Entry, Resource::Topic(name))
+        };
+        let seen = self.image.topics().filter(|topic| is_seen(&topic.name));
+        seen.map(|topic| self.topic(topic)).collect()
+    }
+
     fn topics_by_id(&self, topics: &[MetadataRequestTopic]) -> Vec<MetadataResponseTopic> {
         let mut asked = HashSet::new();
         let ids = topics
             .iter()
             .map(|topic| topic.topic_id)
             .filter(|id| !id.is_nil() && asked.insert(*id));
-        let (mut unknown, mut known) = (Vec::new(), Vec::new());
+        let (mut unknown, mut known, mut denied) = (Vec::new(), Vec::new(), Vec::new());
         for id in ids {
-            match self.image.topic_by_id(TopicId(id)) {
-                Some(topic) => known.push(self.topic(topic)),
-                None => {
-                    let topic = MetadataResponseTopic::default()
-                        .with_name(None)
-                        .with_topic_id(id);
-                    unknown.push(topic.with_error_code(ResponseError::UnknownTopicId.code()));
-                }
+            let nameless = |error: ResponseError| {
+                MetadataResponseTopic::default()
+                    .with_name(None)
+                    .with_topic_id(id)
+                    .with_error_code(error.code())
+            };
+            let Some(topic) = self.image.topic_by_id(TopicId(id)) else {
+                unknown.push(nameless(ResponseError::UnknownTopicId));
+                continue;
+            };
+            match self
+                .authorizer
+                .check(self.ctx, Resource::Topic(&topic.name))
+            {
+                Ok(()) => known.push(self.topic(topic)),
+                Err(error) => denied.push(nameless(error)),
             }
         }
         unknown.append(&mut known);
+        unknown.append(&mut denied);
         unknown
     }
 
-    fn topics_by_name(&self, topics: &[MetadataRequestTopic]) -> Vec<MetadataResponseTopic> {
+    fn topics_by_name(
+        &self,
+        topics: &[MetadataRequestTopic],
+        creates_topics: impl Fn() -> bool,
+    ) -> Vec<MetadataResponseTopic> {
         let mut asked = HashSet::new();
         let names = topics
             .iter()
             .filter_map(|topic| topic.name.as_ref())
             .filter(|name| asked.insert(name.as_str()));
-        let (mut known, mut absent) = (Vec::new(), Vec::new());
+        let (mut known, mut absent, mut denied) = (Vec::new(), Vec::new(), Vec::new());
         for name in names {
+            let resource = Resource::Topic(name);
+            let refused = |error: ResponseError| {
+                MetadataResponseTopic::default()
+                    .with_error_code(error.code())
+                    .with_name(Some(name.clone()))
+            };
+            if let Err(error) = self.authorizer.check(self.ctx, resource) {
+                denied.push(refused(error));
+                continue;
+            }
             if let Some(topic) = self.image.topic(name) {
                 known.push(self.topic(topic));
+                continue;
+            }
+            let absent_topic =
+                |error| refused(error).with_is_internal(topic_name::is_internal(name));
+            if creates_topics()
+                && let Err(error) = self
+                    .authorizer
+                    .require(self.ctx, Purpose::AutoCreate, resource)
+            {
+                denied.push(absent_topic(error));
                 continue;
             }
             let error = match topic_name::validate(name) {
                 Err(_) => ResponseError::InvalidTopicException,
                 Ok(()) => ResponseError::UnknownTopicOrPartition,
             };
-            absent.push(self.absent_topic(name, error));
+            absent.push(self.with_operations(name, absent_topic(error)));
         }
         known.append(&mut absent);
+        known.append(&mut denied);
         known
     }
 
-    fn absent_topic(&self, name: &TopicName, error: ResponseError) -> MetadataResponseTopic {
-        let topic = MetadataResponseTopic::default()
-            .with_error_code(error.code())
-            .with_name(Some(name.clone()))
-            .with_is_internal(topic_name::is_internal(name));
-        self.with_operations(topic)
-    }
-
-    fn with_operations(&self, topic: MetadataResponseTopic) -> MetadataResponseTopic {
+    fn with_operations(&self, name: &str, topic: MetadataResponseTopic) -> MetadataResponseTopic {
         match self.with_operations {
-            true => topic.with_topic_authorized_operations(ALL_TOPIC_OPERATIONS),
+            true => topic.with_topic_authorized_operations(
+                self.authorizer.operations(self.ctx, Resource::Topic(name)),
+            ),
             false => topic,
         }
     }
@@ -241,7 +280,7 @@ impl View<'_> {
                     .map(|(index, partition)| self.partition(index as i32, partition))
                     .collect(),
             );
-        self.with_operations(response)
+        self.with_operations(&topic.name, response)
     }
 
     fn partition(&self, index: i32, partition: &PartitionImage) -> MetadataResponsePartition {

@@ -1,5 +1,6 @@
 //! Topics: describing, creating and deleting them.
 
+mod authorization;
 mod create_partitions;
 mod create_topics;
 mod delete_topics;

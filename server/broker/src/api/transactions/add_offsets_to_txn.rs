@@ -1,9 +1,10 @@
 //! AddOffsetsToTxn (key 25): adds a group's partition of `__consumer_offsets` to a transaction.
 
+use highwater_authorizer::Resource;
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_storage::TopicPartition;
-use highwater_transactions::ProducerIdAndEpoch;
+use highwater_transactions::{Answer, ProducerIdAndEpoch};
 use highwater_wire::Reply;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
@@ -24,9 +25,16 @@ pub(super) fn handle(
     };
     let partition =
         TopicPartition::new(OFFSETS_TOPIC, part.groups.partition_for(&request.group_id));
-    let answer =
-        part.transactions
-            .add_partitions(&request.transactional_id, producer, &[partition], 0);
+    let check = |resource| part.authorizer.check(ctx, resource);
+    let id = &request.transactional_id;
+    let allowed = check(Resource::TransactionalId(id))
+        .and_then(|()| check(Resource::Group(&request.group_id)));
+    let answer = match allowed {
+        Ok(()) => part
+            .transactions
+            .add_partitions(id, producer, &[partition], 0),
+        Err(error) => Answer::Ready(Err(error)),
+    };
     reply(ctx, answer, |ctx, added| {
         let code = producer_code(ctx, added.err(), PRODUCER_FENCED);
         ctx.encode(&AddOffsetsToTxnResponse::default().with_error_code(code))

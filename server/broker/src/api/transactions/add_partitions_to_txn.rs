@@ -1,5 +1,6 @@
 //! AddPartitionsToTxn (key 24): a client adds partitions to its transaction, or their leader adds or verifies them.
 
+use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::TopicPartition;
@@ -59,21 +60,43 @@ pub(super) fn handle(
     })
 }
 
+/// The response to a broker that lacks ClusterAction.
+pub(super) fn refused(
+    _: &AddPartitionsToTxnRequest,
+    error: ResponseError,
+    _version: i16,
+) -> AddPartitionsToTxnResponse {
+    AddPartitionsToTxnResponse::default().with_error_code(error.code())
+}
+
 fn add(
     part: &TransactionsPart,
     ctx: &RequestContext,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Answer<Results> {
     let is_from_client = ctx.api_version < BATCH;
+    // A broker has asked for its client's rights itself.
+    let check = |resource| match is_from_client {
+        true => part.authorizer.check(ctx, resource),
+        false => Ok(()),
+    };
+    let id = &transaction.transactional_id;
+    if let Err(error) = check(Resource::TransactionalId(id)) {
+        let count = transaction
+            .topics
+            .iter()
+            .map(|topic| topic.partitions.len());
+        return Answer::Ready(vec![Err(error); count.sum()]);
+    }
     let image = part.controller.image();
     let (mut partitions, mut refusals) = (Vec::new(), Vec::new());
     for topic in &transaction.topics {
         let known = image.topic(&topic.name);
+        let is_denied = (is_from_client && is_internal(&topic.name))
+            || check(Resource::Topic(&topic.name)).is_err();
         for &index in &topic.partitions {
             refusals.push(Err(match known {
-                _ if is_from_client && is_internal(&topic.name) => {
-                    ResponseError::TopicAuthorizationFailed
-                }
+                _ if is_denied => ResponseError::TopicAuthorizationFailed,
                 Some(known) if known.partition(index).is_some() => {
                     partitions.push(TopicPartition::new(known.name.clone(), index));
                     ResponseError::OperationNotAttempted
@@ -86,7 +109,6 @@ fn add(
     if count < refusals.len() {
         return Answer::Ready(refusals);
     }
-    let id = &transaction.transactional_id;
     let producer = ProducerIdAndEpoch {
         id: transaction.producer_id.0,
         epoch: transaction.producer_epoch,

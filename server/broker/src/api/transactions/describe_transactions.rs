@@ -1,5 +1,6 @@
 //! DescribeTransactions (key 65): the producer and the latest transaction of transactional ids.
 
+use highwater_authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
 use highwater_transactions::TransactionMetadata;
 use highwater_wire::Reply;
@@ -18,10 +19,15 @@ pub(super) fn handle(
     request: DescribeTransactionsRequest,
 ) -> Reply {
     let states = request.transactional_ids.into_iter().map(|id| {
-        let state = match part.transactions.describe(&id) {
+        let allowed = part.authorizer.check(ctx, Resource::TransactionalId(&id));
+        let mut state = match allowed.and_then(|()| part.transactions.describe(&id)) {
             Ok(metadata) => described(&metadata),
             Err(error) => TransactionState::default().with_error_code(code(ctx, Some(error))),
         };
+        state.topics.retain(|each| {
+            part.authorizer
+                .permits(ctx, Purpose::See, Resource::Topic(&each.topic))
+        });
         state.with_transactional_id(id)
     });
     let response =

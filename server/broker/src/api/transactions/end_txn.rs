@@ -1,7 +1,8 @@
 //! EndTxn (key 26): commits or aborts a transaction.
 
+use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
-use highwater_transactions::{EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
+use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_wire::Reply;
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 
@@ -27,12 +28,13 @@ pub(super) fn handle(
     } else {
         0
     };
-    let answer = part.transactions.end_transaction(
-        &request.transactional_id,
-        producer,
-        request.committed,
-        version,
-    );
+    let id = &request.transactional_id;
+    let answer = match part.authorizer.check(ctx, Resource::TransactionalId(id)) {
+        Ok(()) => part
+            .transactions
+            .end_transaction(id, producer, request.committed, version),
+        Err(error) => Answer::Ready(Err(error)),
+    };
     reply(ctx, answer, |ctx, outcome| {
         let next = outcome.unwrap_or(ProducerIdAndEpoch::NONE);
         let response = EndTxnResponse::default()

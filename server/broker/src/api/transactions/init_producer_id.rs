@@ -1,5 +1,6 @@
 //! InitProducerId (key 22): an id and an epoch for an idempotent or a transactional producer.
 
+use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_transactions::{Answer, ProducerIdAndEpoch, ProducerIdSource};
 use highwater_wire::Reply;
@@ -18,7 +19,12 @@ pub(super) async fn handle(
     ctx: RequestContext,
     request: InitProducerIdRequest,
 ) -> Reply {
-    let answer = match (known_producer(&request), &request.transactional_id) {
+    let allowed = match &request.transactional_id {
+        Some(id) => part.authorizer.check(&ctx, Resource::TransactionalId(id)),
+        None => part.authorizer.check_any_topic(&ctx),
+    };
+    let known = allowed.and_then(|()| known_producer(&request));
+    let answer = match (known, &request.transactional_id) {
         (Err(error), _) => Answer::Ready(Err(error)),
         (Ok(known), Some(id)) => {
             part.transactions

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use highwater_authorizer::{Purpose, Resource};
 use highwater_host::clock::now_ms;
 use highwater_network::RequestContext;
 use highwater_transactions::TransactionState;
@@ -27,8 +28,12 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: ListTransactionsRequest,
 ) -> Reply {
-    let response = list(part, &request).unwrap_or_else(|error| {
+    let mut response = list(part, &request).unwrap_or_else(|error| {
         ListTransactionsResponse::default().with_error_code(code(ctx, Some(error)))
+    });
+    response.transaction_states.retain(|listed| {
+        let id = Resource::TransactionalId(&listed.transactional_id);
+        part.authorizer.permits(ctx, Purpose::See, id)
     });
     ctx.encode(&response).into()
 }

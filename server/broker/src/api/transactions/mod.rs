@@ -15,7 +15,7 @@ use super::table::{ApiEntry, api_table};
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
         async InitProducerId(InitProducerIdRequest) => init_producer_id::handle;
-        sync AddPartitionsToTxn(AddPartitionsToTxnRequest) => add_partitions_to_txn::handle;
+        sync AddPartitionsToTxn(AddPartitionsToTxnRequest) => add_partitions_to_txn::handle, refused_by add_partitions_to_txn::refused;
         sync AddOffsetsToTxn(AddOffsetsToTxnRequest) => add_offsets_to_txn::handle;
         sync EndTxn(EndTxnRequest) => end_txn::handle;
         sync DescribeTransactions(DescribeTransactionsRequest) => describe_transactions::handle;

@@ -56,7 +56,7 @@ impl Change<'_> {
         let assignment_due_in_ms = self.update_target(&timing);
         let owned = request.owned.as_ref();
         let progress = self.reconcile(&member_id, is_new_subscription, owned)?;
-        self.search_regexes_if_due();
+        self.search_regexes_if_due(&request.visible_topics);
 
         let member = self.group.stored.members.get(&member_id);
         let rebalance_timeout_ms = member.map_or(0, |member| member.rebalance_timeout_ms);

@@ -30,7 +30,7 @@ pub(super) use embedded::subscribed_topics;
 pub(super) use group::ConsumerGroup;
 pub(super) use metadata_hash::TopicHashes;
 pub use request::{ConsumerHeartbeat, HeartbeatReply, Refusal};
-pub use search::{RegexMatches, RegexSearch};
+pub use search::{RegexMatches, RegexSearch, VisibleTopics};
 pub(super) use sessions::Sessions;
 pub use stored::ConsumerGroupState;
 pub(super) use stored::StoredGroup;

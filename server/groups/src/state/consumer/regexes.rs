@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::describe::named;
-use super::search::{RegexMatches, RegexSearch, RegexSearches};
+use super::search::{RegexMatches, RegexSearch, RegexSearches, VisibleTopics};
 use crate::records::ConsumerRecord;
 use crate::records::consumer::{ResolvedRegex, TopicNames};
 use crate::state::change::Change;
@@ -24,13 +24,14 @@ impl GroupShard {
 }
 
 impl Change<'_> {
-    pub(super) fn search_regexes_if_due(&mut self) {
+    pub(super) fn search_regexes_if_due(&mut self, visible: &VisibleTopics) {
         if self.is_search_due() {
             self.group.searches.is_running = true;
             self.effects.actions.push(Action::Search(RegexSearch {
                 group_id: self.id.clone(),
                 regexes: self.group.index.regexes.keys().cloned().collect(),
                 cluster: self.cluster.clone(),
+                visible: visible.clone(),
             }));
         }
     }

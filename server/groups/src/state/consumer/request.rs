@@ -6,6 +6,7 @@ use highwater_config::settings::ConsumerGroupConfig;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
+use super::search::VisibleTopics;
 use crate::ids::{GroupId, MemberId, Partitions};
 use crate::records::consumer::TopicNames;
 
@@ -39,6 +40,8 @@ pub struct ConsumerHeartbeat {
     pub regex: Option<Arc<str>>,
     /// Why `regex` is none, if it is none.
     pub regex_error: Option<String>,
+    /// What regular expressions may match.
+    pub visible_topics: VisibleTopics,
     /// The assignor that the member asks for.
     pub assignor: Option<Arc<str>>,
     /// What the member owns. Only this acknowledges that it has given up a partition.

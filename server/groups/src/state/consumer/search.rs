@@ -1,5 +1,6 @@
 //! The search for the topics that a group's regular expressions match.
 
+use std::fmt;
 use std::sync::Arc;
 
 use highwater_wire::re2::Pattern;
@@ -24,12 +25,37 @@ impl RegexSearches {
     }
 }
 
+/// The topics that a member may know of; by default all.
+#[derive(Clone, Default)]
+pub struct VisibleTopics(Option<Arc<IsVisible>>);
+
+type IsVisible = dyn Fn(&str) -> bool + Send + Sync;
+
+impl VisibleTopics {
+    /// Only those whose name passes. It is asked during a search, away from the shard's lock.
+    pub fn only(is_visible: impl Fn(&str) -> bool + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(is_visible)))
+    }
+
+    fn contains(&self, topic: &str) -> bool {
+        self.0.as_ref().is_none_or(|is_visible| is_visible(topic))
+    }
+}
+
+impl fmt::Debug for VisibleTopics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.0.is_some() { "some" } else { "all" })
+    }
+}
+
 /// All regular expressions of a group, to be matched against all topics away from the shard's lock.
 #[derive(Debug)]
 pub struct RegexSearch {
     pub(super) group_id: GroupId,
     pub(super) regexes: Vec<Arc<str>>,
     pub(super) cluster: Arc<Cluster>,
+    /// Those of the member whose heartbeat began the search count for the whole group, as in Apache Kafka.
+    pub(super) visible: VisibleTopics,
 }
 
 /// The result of a [`RegexSearch`].
@@ -49,7 +75,7 @@ impl RegexSearch {
                 Ok(pattern) => {
                     let names = image.topics().map(|topic| &topic.name);
                     names
-                        .filter(|name| pattern.matches(name))
+                        .filter(|name| pattern.matches(name) && self.visible.contains(name))
                         .cloned()
                         .collect()
                 }

@@ -12,6 +12,7 @@ use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
+use super::authorization::Denials;
 use crate::api::partitions;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
 use crate::part::RecordsPart;
@@ -70,8 +71,8 @@ pub(super) struct Entry {
 #[derive(Debug)]
 pub(super) struct ReadFailure {
     pub error: ResponseError,
-    /// Whether it ends the wait of the whole fetch. What this broker does not know at all does
-    /// not: the entries beside it may still get data.
+    /// Whether it ends the wait of the whole fetch. What this broker does not know at all, or may not
+    /// show, does not: the entries beside it may still get data.
     pub ends_wait: bool,
 }
 
@@ -177,12 +178,13 @@ pub(super) fn evaluate(
     reader: &Reader,
     limits: &Limits,
     targets: &[FetchTarget],
+    denials: &Denials,
     pass: Pass,
 ) -> Evaluation {
     let mut evaluation = Evaluation::default();
     evaluation.entries.reserve_exact(targets.len());
     let mut left = limits.max_bytes;
-    for target in targets {
+    for (place, target) in targets.iter().enumerate() {
         let max_bytes = usize::try_from(target.max_bytes).unwrap_or(0).min(left);
         let request = PartitionReadRequest {
             fetch_offset: target.fetch_offset,
@@ -196,7 +198,14 @@ pub(super) fn evaluate(
             leader_only: reader.leader_only,
             may_wait: pass == Pass::Again { may_wait: true },
         };
-        let (partition, outcome) = match find(part, target) {
+        let found = match denials.get(place) {
+            Some(error) => Err(ReadFailure {
+                error,
+                ends_wait: false,
+            }),
+            None => find(part, target),
+        };
+        let (partition, outcome) = match found {
             Err(failure) => (None, Err(failure)),
             Ok(partition) => {
                 let outcome = read(part, &partition, reader, target, request, pass);

@@ -4,6 +4,7 @@
 //! error, or when it need not wait; else it parks on the offset watches of its partitions and is
 //! evaluated again whenever one of them moves. Nothing polls.
 
+mod authorization;
 mod evaluate;
 mod response;
 mod splice;
@@ -23,6 +24,7 @@ use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use self::authorization::Denials;
 use self::evaluate::{Evaluation, Limits, Pass, Reader};
 use crate::fetch_session::context::SessionError;
 use crate::fetch_session::{
@@ -53,10 +55,11 @@ pub fn decode_and_handle(
 
 /// Handles a Fetch request.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
-    let fetch = Fetch {
+    let mut fetch = Fetch {
         part: Arc::clone(part),
         ctx: ctx.clone(),
         reader: reader(&request, ctx.api_version),
+        denials: Denials::default(),
         limits: limits(part, &request),
         deadline: clock::now()
             + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into()),
@@ -75,6 +78,12 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         Ok(context) => context,
         Err(error) => return Reply::Ready(refuse_session(ctx, error)),
     };
+    let is_replica = fetch.reader.follower.is_some();
+    fetch.denials = Denials::of(part, ctx, is_replica, context.targets());
+    if !fetch.denials.is_empty() {
+        // A replica's session could evict those of consumers.
+        fetch.reader.follower = None;
+    }
     let evaluation = fetch.evaluate(&context, Pass::First);
     let park = wait && !evaluation.is_due(&fetch.limits);
     if !park && !evaluation.is_cold() {
@@ -98,6 +107,7 @@ struct Fetch {
     part: Arc<RecordsPart>,
     ctx: RequestContext,
     reader: Reader,
+    denials: Denials,
     limits: Limits,
     deadline: Instant,
 }
@@ -109,6 +119,7 @@ impl Fetch {
             &self.reader,
             &self.limits,
             context.targets(),
+            &self.denials,
             pass,
         )
     }

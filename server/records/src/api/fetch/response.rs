@@ -127,6 +127,7 @@ fn partition_data(ctx: &RequestContext, entry: Entry) -> PartitionData {
                 ResponseError::UnknownTopicOrPartition
                     | ResponseError::UnknownTopicId
                     | ResponseError::InconsistentTopicId
+                    | ResponseError::TopicAuthorizationFailed
             );
             data.with_error_code(error.code())
                 .with_aborted_transactions(unknown.then(Vec::new))

@@ -16,7 +16,7 @@ use crate::part::RecordsPart;
 /// The first version that accepts zstd (KIP-110).
 const ZSTD_FROM: i16 = 7;
 /// The first version that names topics by id.
-const TOPIC_IDS_FROM: i16 = 13;
+pub(super) const TOPIC_IDS_FROM: i16 = 13;
 /// The client id with which Kafka's own tools may write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 

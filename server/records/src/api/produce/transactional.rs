@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::TxnWrite;
 use highwater_storage::TxnCheck;
@@ -12,6 +13,7 @@ use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use super::admission::admit;
+use super::authorization::denials;
 use super::refusal::Refusal;
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
@@ -42,10 +44,15 @@ pub(super) async fn verify(
     let Some(transactional_id) = &request.transactional_id else {
         return refuse_all(ResponseError::TransactionalIdAuthorizationFailed);
     };
-    let (mut checks, mut only_producer) = (Checks::new(), None);
+    let id = Resource::TransactionalId(transactional_id);
+    if let Err(error) = part.authorizer.check(ctx, id) {
+        return refuse_all(error);
+    }
+    let (mut checks, mut only_producer) = (denials(part, ctx, request), None);
     let (mut indexes, mut batches) = (Vec::new(), Vec::new());
     for (index, topic, data) in entries(request) {
-        let Some(header) = transactional_header(data).filter(BatchHeader::has_producer_id) else {
+        let header = transactional_header(data).filter(BatchHeader::has_producer_id);
+        let Some(header) = header.filter(|_| !checks.contains_key(&index)) else {
             continue;
         };
         let producer = ProducerIdAndEpoch {

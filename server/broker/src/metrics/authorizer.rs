@@ -1,0 +1,17 @@
+//! What the authorizer has refused.
+
+use std::fmt;
+
+use super::families::Families;
+use crate::node::Broker;
+
+pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    let Some(denials) = broker.authorizer.denials() else {
+        return Ok(());
+    };
+    families.counters(
+        "highwater_authorizer_denials",
+        "Rights that requests needed and did not have, by the type of the resource.",
+        denials.map(|(resource_type, count)| ([("resource_type", resource_type)], count)),
+    )
+}

@@ -1,15 +1,18 @@
 //! One connection: requests in the order they are sent, responses in the same order.
 
 use std::future::{Future, poll_fn};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
+use highwater_host::clock::{self, Instant};
 use highwater_host::net::Stream;
 use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::endpoint::Endpoint;
@@ -17,25 +20,50 @@ use super::request::{EncodedRequest, api, decode_response};
 use super::state::State;
 use super::{ClientConfig, ClientError};
 
+/// Held until a request is in line, by a session that must know when none is about to be.
+pub(crate) type Turn = Option<OwnedMutexGuard<Option<Instant>>>;
+
 /// A connection to one node. Requests are pipelined; a response that is late or out of order closes it for all.
 pub struct Connection {
     endpoint: Endpoint,
     permits: Arc<Semaphore>,
     state: Mutex<State>,
+    /// Until when the node said it reads nothing (KIP-219).
+    muted_until: Mutex<Option<Instant>>,
 }
 
 impl Connection {
     /// Takes over a connected socket. `address` is what errors call the node.
     pub fn new(stream: TcpStream, address: Arc<str>, config: Arc<ClientConfig>) -> Self {
-        Self::over(stream.into(), address, config)
+        Self::over(stream.into(), Endpoint { address, config })
     }
 
-    pub(crate) fn over(stream: Stream, address: Arc<str>, config: Arc<ClientConfig>) -> Self {
+    pub(crate) fn over(stream: Stream, endpoint: Endpoint) -> Self {
         Connection {
-            permits: Arc::new(Semaphore::new(config.max_in_flight)),
-            endpoint: Endpoint { address, config },
+            permits: Arc::new(Semaphore::new(endpoint.config.max_in_flight)),
+            endpoint,
             state: Mutex::new(State::new(stream)),
+            muted_until: Mutex::new(None),
         }
+    }
+
+    pub(crate) fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// The stream of a connection that has nothing on its way.
+    pub(crate) fn into_stream(self) -> Result<Stream, ClientError> {
+        let stream = self.state.into_inner().into_stream();
+        stream.ok_or_else(|| self.endpoint.closed_error("it ended before it was used"))
+    }
+
+    pub(crate) fn mute(&self, time: Duration) {
+        let mut end = self.muted_until.lock();
+        *end = (*end).max(Some(clock::now() + time));
+    }
+
+    pub(crate) fn muted_until(&self) -> Option<Instant> {
+        self.muted_until.lock().filter(|end| *end > clock::now())
     }
 
     /// Sends a request in a version and waits for its response.
@@ -50,7 +78,16 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<R::Response, ClientError> {
-        let frame = self.exchange(request, version).await?;
+        self.call_in(None, request, version).await
+    }
+
+    pub(crate) async fn call_in<R: Request>(
+        &self,
+        turn: Turn,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, ClientError> {
+        let frame = self.exchange_in(turn, request, version).await?;
         decode_response::<R>(frame, version).map_err(|reason| {
             self.close(&format!("a response of {} does not parse", api::<R>()));
             ClientError::Decode {
@@ -67,8 +104,18 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<Bytes, ClientError> {
+        self.exchange_in(None, request, version).await
+    }
+
+    pub(crate) async fn exchange_in<R: Request>(
+        &self,
+        turn: Turn,
+        request: &R,
+        version: i16,
+    ) -> Result<Bytes, ClientError> {
         let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
-        self.within_limit(api::<R>(), self.send(encoded)).await
+        self.within_limit(api::<R>(), pin!(self.send(turn, encoded)))
+            .await
     }
 
     /// Sends a request that the node never answers: Produce with `acks=0`. Ends when the operating system has taken its
@@ -85,10 +132,20 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<(), ClientError> {
+        self.send_unanswered_in(None, request, version).await
+    }
+
+    pub(crate) async fn send_unanswered_in<R: Request>(
+        &self,
+        turn: Turn,
+        request: &R,
+        version: i16,
+    ) -> Result<(), ClientError> {
         let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
         let writing = async {
             let _permit = self.permit().await?;
             let ticket = self.state.lock().begin_unanswered(encoded)?;
+            drop(turn);
             let mut writing = Writing {
                 connection: self,
                 ticket,
@@ -96,25 +153,33 @@ impl Connection {
             };
             poll_fn(|cx| writing.poll(cx)).await
         };
-        self.within_limit(api::<R>(), writing).await
+        self.within_limit(api::<R>(), pin!(writing)).await
     }
 
-    /// Waits no longer than a request may take; then nothing is to be had from this connection any more.
+    /// Waits no longer than a request may take once the node reads again; then nothing is to be had from this connection
+    /// any more.
     async fn within_limit<T>(
         &self,
         api: &'static str,
-        work: impl Future<Output = Result<T, ClientError>>,
+        mut work: Pin<&mut impl Future<Output = Result<T, ClientError>>>,
     ) -> Result<T, ClientError> {
         let limit = self.endpoint.config.request_timeout;
-        match timeout(limit, work).await {
-            Ok(result) => result,
-            Err(_) => {
+        let mut left = limit;
+        loop {
+            if let Ok(result) = timeout(left, work.as_mut()).await {
+                return result;
+            }
+            let muted_until = *self.muted_until.lock();
+            left = muted_until.map_or(Duration::ZERO, |end| {
+                (end + limit).saturating_duration_since(clock::now())
+            });
+            if left.is_zero() {
                 self.close(&format!("{api} timed out"));
-                Err(ClientError::TimedOut {
+                return Err(ClientError::TimedOut {
                     address: self.endpoint.address.clone(),
                     api,
                     timeout: limit,
-                })
+                });
             }
         }
     }
@@ -124,9 +189,10 @@ impl Connection {
         permit.map_err(|_| self.endpoint.closed_error("it takes no more requests"))
     }
 
-    async fn send(&self, request: EncodedRequest) -> Result<Bytes, ClientError> {
+    async fn send(&self, turn: Turn, request: EncodedRequest) -> Result<Bytes, ClientError> {
         let permit = self.permit().await?;
         let correlation_id = self.state.lock().begin(request, permit)?;
+        drop(turn);
         let mut pending = Pending {
             connection: self,
             correlation_id,

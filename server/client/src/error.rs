@@ -14,6 +14,16 @@ pub enum ClientError {
         /// What the operating system says.
         reason: Arc<str>,
     },
+    /// TLS or the login failed. That lasts until somebody changes a setting, a certificate or a user.
+    #[error("{} {address} failed: {reason}", failure.action())]
+    Authentication {
+        /// Host and port.
+        address: Arc<str>,
+        /// What failed.
+        failure: AuthenticationFailure,
+        /// In the node's words, if it gave a reason.
+        reason: Arc<str>,
+    },
     /// The connection ended before the response came. Whether the request took effect is not known.
     #[error("the connection to {address} was closed: {reason}")]
     Closed {
@@ -66,7 +76,34 @@ pub enum ClientError {
     },
 }
 
+/// What failed of a connection's authentication.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AuthenticationFailure {
+    /// One side refused the other's certificate, versions or cipher suites.
+    Tls,
+    /// The node refused the credentials, did not prove itself, or there is no token to show.
+    Login,
+    /// The listener does not have the mechanism.
+    Mechanism,
+    /// The listener expects no login.
+    Unexpected,
+}
+
+impl AuthenticationFailure {
+    fn action(self) -> &'static str {
+        match self {
+            Self::Tls => "the TLS handshake with",
+            Self::Login | Self::Mechanism | Self::Unexpected => "the login at",
+        }
+    }
+}
+
 impl ClientError {
+    /// Whether TLS or the login failed. A tool gives up then; a node tries again, as the other may be changed.
+    pub fn is_authentication(&self) -> bool {
+        matches!(self, ClientError::Authentication { .. })
+    }
+
     /// Whether the request may never have left, or may have taken effect without an answer: asking again, perhaps
     /// another node, may help.
     pub fn is_retriable(&self) -> bool {

@@ -11,9 +11,9 @@ use highwater_host::net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWrite};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::ClientError;
 use super::endpoint::Endpoint;
 use super::request::EncodedRequest;
-use super::{ClientConfig, ClientError};
 
 /// Bytes of a response's length prefix.
 const LENGTH_BYTES: usize = 4;
@@ -114,7 +114,7 @@ impl State {
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), ClientError>> {
         if let Err(error) = self.flush(cx) {
-            self.close(endpoint.closed_error(&error.to_string()));
+            self.close(endpoint.io_error(&error));
         }
         if self.written >= ticket {
             if !self.unsent.is_empty() {
@@ -154,9 +154,9 @@ impl State {
         cx: &mut Context<'_>,
     ) -> Poll<Result<Bytes, ClientError>> {
         if !self.has_arrived(correlation_id)
-            && let Err(reason) = self.drive(correlation_id, &endpoint.config, cx)
+            && let Err(error) = self.drive(correlation_id, endpoint, cx)
         {
-            self.close(endpoint.closed_error(&reason));
+            self.close(error);
         }
         if let Some(response) = self.take(correlation_id) {
             self.hand_over(correlation_id);
@@ -243,13 +243,15 @@ impl State {
     fn drive(
         &mut self,
         correlation_id: i32,
-        config: &ClientConfig,
+        endpoint: &Endpoint,
         cx: &mut Context<'_>,
-    ) -> Result<(), String> {
-        self.flush(cx).map_err(|error| error.to_string())?;
+    ) -> Result<(), ClientError> {
+        let closed = |reason: String| endpoint.closed_error(&reason);
+        let max_bytes = endpoint.config.max_response_bytes;
+        self.flush(cx).map_err(|error| endpoint.io_error(&error))?;
         loop {
-            while let Some(frame) = self.next_frame(config.max_response_bytes)? {
-                self.deliver(frame, correlation_id)?;
+            while let Some(frame) = self.next_frame(max_bytes).map_err(closed)? {
+                self.deliver(frame, correlation_id).map_err(closed)?;
             }
             if self.has_arrived(correlation_id) {
                 return Ok(());
@@ -263,9 +265,9 @@ impl State {
             }
             let reading = pin!(stream.read_buf(&mut self.read_buffer));
             match reading.poll(cx) {
-                Poll::Ready(Ok(0)) => return Err("the node closed it".to_owned()),
+                Poll::Ready(Ok(0)) => return Err(endpoint.closed_error("the node closed it")),
                 Poll::Ready(Ok(_)) => {}
-                Poll::Ready(Err(error)) => return Err(error.to_string()),
+                Poll::Ready(Err(error)) => return Err(endpoint.io_error(&error)),
                 Poll::Pending => return Ok(()),
             }
         }
@@ -377,6 +379,11 @@ impl State {
         for (_, waker) in self.writers.drain(..) {
             waker.wake();
         }
+    }
+
+    /// The stream, unless the connection has ended.
+    pub(super) fn into_stream(self) -> Option<Stream> {
+        self.stream
     }
 
     /// Whether the connection has ended.

@@ -14,7 +14,7 @@ use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
 use crate::roles::QuorumConfig;
 use crate::security::{SecurityConfig, listener_prefix};
-use crate::settings::{ConsumerGroupConfig, ListenerLimits};
+use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
 use crate::static_config::StaticConfig;
 
 macro_rules! broker_config {
@@ -53,6 +53,10 @@ macro_rules! broker_config {
             pub listener_limits: BTreeMap<String, ListenerLimits>,
             /// `None` without `authorizer.class.name`.
             pub authorizer: Option<AuthorizerConfig>,
+            /// How this node connects to brokers. Plain until its stores are read; the same through every dynamic change.
+            pub inter_broker_security: ClientSecurity,
+            /// The same for controllers.
+            pub controller_security: ClientSecurity,
         }
 
         /// Keys that have a field of their own.
@@ -79,6 +83,8 @@ macro_rules! broker_config {
                     topic_defaults: derived.topic_defaults,
                     consumer_groups: consumer_group_config(layers)?,
                     authorizer: authorizer_config(layers)?,
+                    inter_broker_security: ClientSecurity::default(),
+                    controller_security: ClientSecurity::default(),
                 })
             }
         }

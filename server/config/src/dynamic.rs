@@ -88,10 +88,15 @@ impl DynamicConfig {
         this_broker: &Entries,
     ) -> Result<BrokerConfig, ConfigError> {
         let base = self.base.entries();
-        let bounds = &self.current().consumer_groups;
+        let current = self.current();
+        let bounds = &current.consumer_groups;
         let [this, all] =
             [this_broker, all_brokers].map(|entries| within_bounds(entries.clone(), bounds));
-        let config = BrokerConfig::from_layers(&Layers(vec![&this, &all, base]))?;
+        let config = BrokerConfig {
+            inter_broker_security: current.inter_broker_security.clone(),
+            controller_security: current.controller_security.clone(),
+            ..BrokerConfig::from_layers(&Layers(vec![&this, &all, base]))?
+        };
         if LISTENER_KEYS
             .iter()
             .any(|key| this_broker.contains_key(*key))

@@ -81,6 +81,7 @@ fn settings() -> ControllerSettings {
             retry_backoff: Duration::from_millis(20),
             snapshot_max_bytes: 1 << 20,
             max_bytes_between_snapshots: u64::MAX,
+            security: Default::default(),
         },
         min_insync_replicas: 1,
     }

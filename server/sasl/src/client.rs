@@ -6,9 +6,11 @@ use std::sync::Arc;
 use crate::error::{LoginError, SaslError};
 use crate::jaas::{self, JaasEntry};
 use crate::mechanism::Mechanism;
+use crate::oauth::client::{ACKNOWLEDGEMENT, OAuthClient};
 use crate::plain;
 use crate::scram::client::{Begun, Proven, ScramClient};
 use crate::settings::{self, CLIENT_HANDLER, LOGIN_CLASS, LOGIN_HANDLER, Settings};
+use crate::step::for_log;
 
 /// How a client logs in. Clones share what is derived or fetched for it.
 #[derive(Clone)]
@@ -21,6 +23,7 @@ pub struct ClientLogin {
 enum Kind {
     Plain(Arc<[u8]>),
     Scram(Arc<ScramClient>),
+    OAuth(Arc<OAuthClient>),
 }
 
 impl ClientLogin {
@@ -35,12 +38,7 @@ impl ClientLogin {
     ) -> Result<Self, SaslError> {
         let entries = jaas::entries(mechanism, settings, jaas_section)?;
         let kind = match mechanism {
-            Mechanism::OAuthBearer => {
-                return Err(SaslError::new(
-                    "sasl.mechanism",
-                    "OAUTHBEARER is not supported",
-                ));
-            }
+            Mechanism::OAuthBearer => Kind::OAuth(Arc::new(OAuthClient::new(settings, &entries)?)),
             _ => Self::by_password(mechanism, settings, &entries)?,
         };
         Ok(Self { mechanism, kind })
@@ -80,6 +78,7 @@ impl ClientLogin {
     pub async fn begin(&self) -> Result<(ClientExchange, Vec<u8>), LoginError> {
         let (state, token) = match &self.kind {
             Kind::Plain(message) => (State::Over, message.to_vec()),
+            Kind::OAuth(oauth) => (State::Shown, oauth.message().await?),
             Kind::Scram(scram) => {
                 let (begun, token) = scram.begin();
                 (State::Begun(scram.clone(), begun), token)
@@ -101,6 +100,10 @@ pub struct ClientExchange(State);
 enum State {
     Begun(Arc<ScramClient>, Begun),
     Proven(Proven),
+    /// A bearer token is out.
+    Shown,
+    /// The server refused it with this text, and owes the error.
+    Refused(String),
     Over,
 }
 
@@ -117,6 +120,12 @@ impl ClientExchange {
                 Ok(Some(token))
             }
             State::Proven(proven) => proven.check(answer).map(|()| None),
+            State::Shown if answer.is_empty() => Ok(None),
+            State::Shown => {
+                self.0 = State::Refused(for_log(&String::from_utf8_lossy(answer)));
+                Ok(Some(ACKNOWLEDGEMENT.to_vec()))
+            }
+            State::Refused(text) => Err(LoginError(text)),
             State::Over => Ok(None),
         }
     }

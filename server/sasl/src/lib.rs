@@ -11,6 +11,7 @@ mod error;
 mod gs2;
 mod jaas;
 mod mechanism;
+mod oauth;
 mod plain;
 pub mod scram;
 mod server;

@@ -9,6 +9,7 @@ use crate::credentials::Credentials;
 use crate::error::SaslError;
 use crate::jaas::{self, JaasEntry};
 use crate::mechanism::Mechanism;
+use crate::oauth::server::OAuthServer;
 use crate::plain::PlainServer;
 use crate::scram::server::{Challenged, ScramServer};
 use crate::settings::{self, SERVER_HANDLER, Settings};
@@ -25,6 +26,7 @@ pub struct ServerMechanism {
 enum Kind {
     Plain(Arc<PlainServer>),
     Scram(Arc<ScramServer>),
+    OAuth(Arc<OAuthServer>),
 }
 
 impl ServerMechanism {
@@ -54,12 +56,7 @@ impl ServerMechanism {
                 }
                 Kind::Plain(Arc::new(PlainServer::new(jaas::users(mechanism, &entries))))
             }
-            None => {
-                return Err(SaslError::new(
-                    "sasl.enabled.mechanisms",
-                    "OAUTHBEARER is not supported",
-                ));
-            }
+            None => Kind::OAuth(Arc::new(OAuthServer::new(settings, &entries)?)),
         };
         Ok(Self { mechanism, kind })
     }
@@ -76,6 +73,7 @@ impl ServerMechanism {
                 "nobody can log in with PLAIN: its JAAS entry has no option user_NAME=\"PASSWORD\""
                     .to_owned(),
             ],
+            Kind::OAuth(oauth) => oauth.warning().into_iter().collect(),
             _ => Vec::new(),
         }
     }
@@ -89,6 +87,7 @@ impl ServerMechanism {
         match &self.kind {
             Kind::Plain(_) => {}
             Kind::Scram(scram) => drop(scram.slow_work(None).map(task::spawn_blocking)),
+            Kind::OAuth(oauth) => oauth.prepare().await?,
         }
         Ok(())
     }
@@ -117,6 +116,8 @@ pub struct ServerExchange {
 enum State {
     First,
     Challenged(Box<Challenged>),
+    /// The client was told why, and has to acknowledge it.
+    Failing(Step),
     Over,
 }
 
@@ -132,6 +133,12 @@ impl ServerExchange {
                 step
             }
             (Kind::Scram(scram), State::Challenged(login)) => scram.finish(&login, token, now_ms),
+            (Kind::OAuth(oauth), State::First) => {
+                let (step, failure) = oauth.step(token, now_ms);
+                self.state = failure.map_or(State::Over, State::Failing);
+                step
+            }
+            (_, State::Failing(failure)) => failure,
             _ => Step::invalid(self.server.mechanism, "a token after the last", None),
         }
     }

@@ -1,6 +1,8 @@
 //! Kafka's `sasl.*` keys.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use crate::error::SaslError;
 
@@ -12,6 +14,7 @@ pub(crate) const SERVER_HANDLER: &str = "sasl.server.callback.handler.class";
 pub(crate) const CLIENT_HANDLER: &str = "sasl.client.callback.handler.class";
 pub(crate) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
 pub(crate) const LOGIN_CLASS: &str = "sasl.login.class";
+pub(crate) const JWT_VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
 
 /// The keys that this crate acts on. Of the classes it takes those of Apache Kafka whose work it does.
 pub const KEYS: &[&str] = &[
@@ -20,6 +23,7 @@ pub const KEYS: &[&str] = &[
     CLIENT_HANDLER,
     LOGIN_HANDLER,
     LOGIN_CLASS,
+    JWT_VALIDATOR,
     "sasl.login.connect.timeout.ms",
     "sasl.login.read.timeout.ms",
     "sasl.login.refresh.buffer.seconds",
@@ -41,7 +45,6 @@ pub const KEYS: &[&str] = &[
     "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
     "sasl.oauthbearer.jwks.endpoint.url",
     "sasl.oauthbearer.jwt.retriever.class",
-    "sasl.oauthbearer.jwt.validator.class",
     "sasl.oauthbearer.scope",
     "sasl.oauthbearer.scope.claim.name",
     "sasl.oauthbearer.sub.claim.name",
@@ -51,6 +54,35 @@ pub const KEYS: &[&str] = &[
 /// The value of `key` without blanks around it, unless it is empty.
 pub(crate) fn text<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {
     (settings.get(key).map(|value| value.trim())).filter(|value| !value.is_empty())
+}
+
+pub(crate) fn flag(settings: &Settings, key: &str) -> Result<bool, SaslError> {
+    let parsed = text(settings, key).map_or(Ok(false), |text| text.to_ascii_lowercase().parse());
+    parsed.map_err(|_| SaslError::new(key, "true or false is expected"))
+}
+
+pub(crate) fn count(settings: &Settings, key: &str, default: u64) -> Result<u64, SaslError> {
+    (text(settings, key).map_or(Ok(default), str::parse))
+        .map_err(|_| SaslError::new(key, "a whole number of 0 or more is expected"))
+}
+
+pub(crate) fn millis(settings: &Settings, key: &str, default: u64) -> Result<Duration, SaslError> {
+    count(settings, key, default).map(Duration::from_millis)
+}
+
+pub(crate) fn within(
+    settings: &Settings,
+    key: &str,
+    default: f64,
+    range: RangeInclusive<f64>,
+) -> Result<f64, SaslError> {
+    let number = text(settings, key).map_or(Some(default), |text| text.parse().ok());
+    number
+        .filter(|number| range.contains(number))
+        .ok_or_else(|| {
+            let (least, most) = range.into_inner();
+            SaslError::new(key, format!("a number from {least} to {most} is expected"))
+        })
 }
 
 /// Which of Kafka's classes `known`, given without their package, `key` names.

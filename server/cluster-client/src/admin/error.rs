@@ -1,6 +1,6 @@
 //! The errors of the client, in Kafka's words.
 
-use highwater_client::ClientError;
+use highwater_client::{AuthenticationFailure, ClientError};
 use highwater_wire::kafka_names::constant_name;
 use kafka_protocol::ResponseError;
 
@@ -94,6 +94,12 @@ impl From<ClientError> for KafkaError {
     fn from(error: ClientError) -> Self {
         let class = match &error {
             ClientError::Connect { .. } | ClientError::TimedOut { .. } => "TimeoutException",
+            ClientError::Authentication { failure, .. } => match failure {
+                AuthenticationFailure::Tls => "SslAuthenticationException",
+                AuthenticationFailure::Login => "SaslAuthenticationException",
+                AuthenticationFailure::Mechanism => "UnsupportedSaslMechanismException",
+                AuthenticationFailure::Unexpected => "IllegalSaslStateException",
+            },
             ClientError::Closed { .. } => "DisconnectException",
             ClientError::UnsupportedVersion { .. } | ClientError::Encode { .. } => {
                 "UnsupportedVersionException"
@@ -104,6 +110,12 @@ impl From<ClientError> for KafkaError {
             ClientError::UnsupportedVersion { api, .. } => {
                 format!("The node does not support {}", constant_name(api))
             }
+            ClientError::Authentication {
+                failure: AuthenticationFailure::Tls,
+                address,
+                reason,
+            } => format!("SSL handshake failed: {reason} ({address})"),
+            ClientError::Authentication { reason, .. } => reason.to_string(),
             _ => error.to_string(),
         };
         KafkaError {

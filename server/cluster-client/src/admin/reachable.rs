@@ -50,6 +50,7 @@ async fn first_reachable(clients: &[Arc<Client>]) -> Result<usize, ClientError> 
         let is_last = untried.len() == 0;
         tokio::select! {
             Some(attempt) = attempts.next() => match attempt {
+                Err(error) if error.is_authentication() => return Err(error),
                 Err(error) if is_last && attempts.is_empty() => return Err(error),
                 Err(_) => {}
                 Ok(index) => return Ok(index),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use kafka_protocol::protocol::StrBytes;
 
 use super::backoff::Backoff;
+use super::client_security::ClientSecurity;
 
 /// How a client connects, how long it waits and how much it takes.
 #[derive(Debug, Clone)]
@@ -24,6 +25,8 @@ pub struct ClientConfig {
     pub reconnect_backoff: Backoff,
     /// SO_RCVBUF; `None` leaves it to the operating system (-1 in the configuration).
     pub socket_receive_buffer_bytes: Option<usize>,
+    /// TLS and the login, which count as connecting.
+    pub security: ClientSecurity,
 }
 
 impl ClientConfig {
@@ -37,6 +40,7 @@ impl ClientConfig {
             max_in_flight: 100,
             reconnect_backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1)),
             socket_receive_buffer_bytes: None,
+            security: ClientSecurity::default(),
         }
     }
 }

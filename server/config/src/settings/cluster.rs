@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use super::client_security::ClientSecurity;
 use crate::roles::{QuorumVoter, names_one_controller};
 
 /// How the quorum is made up and how patient it is.
@@ -33,6 +34,8 @@ pub struct QuorumSettings {
     pub snapshot_max_bytes: u64,
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub max_bytes_between_snapshots: u64,
+    /// How the other controllers are reached.
+    pub security: ClientSecurity,
 }
 
 impl QuorumSettings {
@@ -65,6 +68,8 @@ pub struct ObserverSettings {
     pub fetch_snapshot_max_bytes: i32,
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub max_bytes_between_snapshots: u64,
+    /// How the controllers are reached.
+    pub security: ClientSecurity,
 }
 
 /// The settings of the life cycle.

@@ -142,6 +142,7 @@ impl BrokerConfig {
             max_bytes_between_snapshots: self
                 .metadata_log_max_record_bytes_between_snapshots
                 .unsigned_abs(),
+            security: self.controller_security.clone(),
         }
     }
 
@@ -154,6 +155,7 @@ impl BrokerConfig {
                 .ok(),
             // The first batch comes whatever its size; it would be refused again and again.
             max_response_bytes: i32::MAX as usize,
+            security: self.inter_broker_security.clone(),
             ..ClientConfig::named(StrBytes::from_string(format!(
                 "broker-{}-fetcher",
                 self.node_id
@@ -166,16 +168,17 @@ impl BrokerConfig {
         ClientConfig {
             request_timeout: millis(self.controller_socket_timeout_ms.into()),
             connection_setup_timeout: millis(self.socket_connection_setup_timeout_ms),
+            security: self.controller_security.clone(),
             ..ClientConfig::named(StrBytes::from_string(self.node_id.to_string()))
         }
     }
 
     /// How the console of this node connects to brokers.
     pub fn console_client(&self) -> ClientConfig {
-        ClientConfig::named(StrBytes::from_string(format!(
-            "broker-{}-console",
-            self.node_id
-        )))
+        ClientConfig {
+            security: self.inter_broker_security.clone(),
+            ..ClientConfig::named(format!("broker-{}-console", self.node_id))
+        }
     }
 
     /// The settings of a broker's registration and heartbeats.
@@ -202,6 +205,7 @@ impl BrokerConfig {
             max_bytes_between_snapshots: self
                 .metadata_log_max_record_bytes_between_snapshots
                 .unsigned_abs(),
+            security: self.controller_security.clone(),
         }
     }
 

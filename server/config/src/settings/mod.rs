@@ -2,6 +2,7 @@
 
 mod backoff;
 mod client;
+mod client_security;
 mod cluster;
 mod consumer_groups;
 mod from_config;
@@ -11,6 +12,7 @@ mod transactions;
 
 pub use backoff::Backoff;
 pub use client::ClientConfig;
+pub use client_security::{ClientSecurity, SecurityLayers};
 pub use cluster::{LifecycleSettings, ObserverSettings, QuorumSettings};
 pub(crate) use consumer_groups::{ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT};
 pub use consumer_groups::{

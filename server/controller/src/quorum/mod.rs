@@ -4,6 +4,7 @@
 //! of it goes to the controller's thread as [`QuorumEvent`]s, in the order in which it happened.
 
 mod announce;
+mod dialer;
 mod disk_space;
 mod election;
 mod event;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_client::resolver::{Fallback, prefetch, resolve};
+use highwater_client::resolver::prefetch;
 use highwater_host::clock;
 use highwater_host::clock::now_ms;
-use highwater_host::net::{self, Stream};
+use highwater_host::net::Stream;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
@@ -18,6 +18,7 @@ use openraft::raft::{
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 
+use super::dialer::{Dialer, Line};
 use super::history_check::Trailer;
 use super::lease::Lease;
 use super::log_store::LogStore;
@@ -45,6 +46,7 @@ pub(super) struct QuorumNetwork {
     pub(super) store: LogStore,
     /// `controller.quorum.retry.backoff.ms`: the first backoff after a failure.
     pub(super) retry_backoff: Duration,
+    pub(super) dialer: Dialer,
     pub(super) reachable: Reachable,
     /// What this node may do while it leads.
     pub(super) lease: Arc<Lease>,
@@ -68,7 +70,7 @@ impl QuorumNetwork {
             network: self.clone(),
             leader: None,
             answered: None,
-            stream: None,
+            line: None,
             correlation_id: 0,
         }
     }
@@ -93,7 +95,7 @@ pub(super) struct QuorumClient {
     answered: Option<Instant>,
     /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
     /// the answer to the next.
-    stream: Option<Stream>,
+    line: Option<Line>,
     correlation_id: i32,
 }
 
@@ -157,17 +159,17 @@ impl QuorumClient {
         };
         let body = postcard::to_stdvec(&(envelope, trailer, sender))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-        let (mut stream, is_reused) = match self.stream.take() {
-            Some(stream) => (stream, true),
+        let (mut line, is_reused) = match self.line.take().filter(Line::is_usable) {
+            Some(line) => (line, true),
             None => (self.connect().await.map_err(CallError)?, false),
         };
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = request_frame(self.correlation_id, &body);
-        let answer = match exchange(&mut stream, &frame, self.correlation_id).await {
+        let answer = match exchange(&mut line.stream, &frame, self.correlation_id).await {
             Err(error) if is_reused && is_closed(&error) => {
                 // The other one has been started again meanwhile.
-                stream = self.connect().await.map_err(CallError)?;
-                exchange(&mut stream, &frame, self.correlation_id).await
+                line = self.connect().await.map_err(CallError)?;
+                exchange(&mut line.stream, &frame, self.correlation_id).await
             }
             result => result,
         };
@@ -185,13 +187,13 @@ impl QuorumClient {
                 let (profile, leader) = responder.map(|it| (it.profile, it.leader)).unzip();
                 self.network.roster.on_answer(self.target, profile);
                 self.leader = leader.flatten();
-                self.stream = Some(stream);
+                self.line = Some(line);
                 Ok(answer)
             }
         }
     }
 
-    async fn connect(&self) -> io::Result<Stream> {
+    async fn connect(&self) -> io::Result<Line> {
         let known = || self.network.roster.address(self.target);
         let (host, port) = self.address.clone().or_else(known).ok_or_else(|| {
             io::Error::new(
@@ -199,10 +201,7 @@ impl QuorumClient {
                 format!("no address of controller {} is known", self.target),
             )
         })?;
-        let addresses = resolve(&host, port, Fallback::LastKnown).await?;
-        let stream = net::connect(&addresses, None).await?;
-        stream.enable_nodelay()?;
-        Ok(stream)
+        self.network.dialer.dial((host, port)).await
     }
 
     /// Makes the two nodes known to each other. Returns the active controller, if the other one knows it.

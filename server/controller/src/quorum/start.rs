@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::announce::announce;
+use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
 use super::election::{Contact, ElectionTimer, Electorate, send_heartbeats};
 use super::lease::Lease;
@@ -89,6 +90,7 @@ impl Quorum {
             view: Arc::clone(view),
             store: store.clone(),
             retry_backoff: settings.retry_backoff.max(Duration::from_millis(1)),
+            dialer: Dialer::new(settings),
             reachable: Reachable::default(),
             lease: Arc::clone(&lease),
         };

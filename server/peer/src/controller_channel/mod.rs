@@ -9,7 +9,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Client, ClientConfig, ClientError};
+use highwater_client::{Client, ClientConfig, ClientError, log_missing_right};
 use highwater_controller::ControllerNode;
 use highwater_host::clock;
 pub use local::{LocalController, LocalError};
@@ -205,9 +205,14 @@ impl ControllerChannel {
                 }
             }
         } else {
-            match self.client_of(node).call(request).await {
+            let client = self.client_of(node);
+            match client.call(request).await {
+                Ok(response) if R::lacks_cluster_action(&response) => {
+                    log_missing_right(client.address(), R::NAME);
+                    response
+                }
                 Ok(response) => response,
-                Err(error) if error.is_retriable() => {
+                Err(error) if error.is_retriable() || error.is_authentication() => {
                     return Ok(Attempt::TryAgain(error.to_string().into()));
                 }
                 Err(error) => return Err(ChannelError::Client(error)),

@@ -15,6 +15,11 @@ pub trait ControllerRequest: Request {
 
     /// Whether the response says that another controller is to be asked.
     fn is_not_controller(response: &Self::Response) -> bool;
+
+    /// Whether the response says that this node may not act as a member of the cluster.
+    fn lacks_cluster_action(_: &Self::Response) -> bool {
+        false
+    }
 }
 
 fn is_not_controller(error_code: i16) -> bool {
@@ -28,6 +33,10 @@ macro_rules! controller_requests {
 
             fn is_not_controller(response: &Self::Response) -> bool {
                 is_not_controller(response.error_code)
+            }
+
+            fn lacks_cluster_action(response: &Self::Response) -> bool {
+                response.error_code == ResponseError::ClusterAuthorizationFailed.code()
             }
         })*
     };

@@ -133,6 +133,9 @@ impl LeaderEndpoint for PeerEndpoint {
                 .call_within(request::FETCH_VERSIONS, |_| request::fetch(request))
                 .await;
             let (_, fetched) = fetched.map_err(|error| disconnected(&error))?;
+            if response::is_unauthorized(&fetched) {
+                highwater_client::log_missing_right(client.address(), "a follower's Fetch");
+            }
             response::fetch(fetched)
         })
     }

@@ -43,6 +43,13 @@ fn check(error_code: i16) -> Result<(), LeaderEndpointError> {
     }
 }
 
+/// Whether the leader does not take this node for a broker. It says so of every partition that it could look up.
+pub(super) fn is_unauthorized(response: &messages::FetchResponse) -> bool {
+    let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
+    response.error_code == ResponseError::ClusterAuthorizationFailed.code()
+        || partitions.any(|it| it.error_code == ResponseError::TopicAuthorizationFailed.code())
+}
+
 pub(super) fn fetch(
     response: messages::FetchResponse,
 ) -> Result<FetchResponse, LeaderEndpointError> {

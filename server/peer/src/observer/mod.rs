@@ -139,6 +139,7 @@ impl Observer {
             connection_setup_timeout: settings.request_timeout,
             // One attempt at each node in turn; the backoff in between is the observer's.
             reconnect_backoff: Backoff::new(settings.retry_backoff, settings.retry_backoff),
+            security: settings.security.clone(),
             ..ClientConfig::named(StrBytes::from_string(client_id))
         };
         let uncommitted = nothing_beyond(&replica);
@@ -212,7 +213,11 @@ impl Observer {
             }
             Err(error) => {
                 tracing::debug!(%error, "no answer from a controller");
-                self.ask_another(self.settings.retry_backoff).await;
+                let backoff = match error.is_authentication() {
+                    true => FAILURE_BACKOFF,
+                    false => self.settings.retry_backoff,
+                };
+                self.ask_another(backoff).await;
                 return Ok(());
             }
         };
@@ -336,6 +341,10 @@ impl Observer {
                 if !found_leader {
                     self.ask_another(self.settings.retry_backoff).await;
                 }
+            }
+            Some(ResponseError::ClusterAuthorizationFailed) => {
+                highwater_client::log_missing_right(client.address(), "the fetch of the metadata");
+                self.ask_another(FAILURE_BACKOFF).await;
             }
             _ => {
                 let error = error.map(|error| error.to_string());

@@ -79,6 +79,7 @@ impl Fixture {
             fetch_max_bytes: 1 << 20,
             fetch_snapshot_max_bytes: 50,
             max_bytes_between_snapshots: 2_000,
+            security: Default::default(),
         };
         let (failed, failure) = oneshot::channel();
         let observer = MetadataObserver::start(

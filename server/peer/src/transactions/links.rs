@@ -46,6 +46,10 @@ pub(super) trait Call: Sized + Send + Sync + 'static {
         calls: &[Self],
         response: &<Self::Request as Request>::Response,
     ) -> Vec<Self::Outcome>;
+    /// Whether the broker refused because this node may not act as a member of the cluster.
+    fn lacks_cluster_action(_: &Self::Outcome) -> bool {
+        false
+    }
 }
 
 type Queued<C> = (C, oneshot::Sender<<C as Call>::Outcome>);
@@ -173,11 +177,19 @@ async fn exchange<C: Call>(client: &Client, batch: VecDeque<Queued<C>>) {
     match answered {
         Ok((_, response)) => {
             for (reply, outcome) in replies.into_iter().zip(C::outcomes(&calls, &response)) {
+                if C::lacks_cluster_action(&outcome) {
+                    highwater_client::log_missing_right(
+                        client.address(),
+                        "a transaction's request",
+                    );
+                }
                 // The caller may have given up.
                 let _ = reply.send(outcome);
             }
         }
-        Err(error) if error.is_retriable() => tracing::debug!(%error, "no response from a broker"),
+        Err(error) if error.is_retriable() || error.is_authentication() => {
+            tracing::debug!(%error, "no response from a broker")
+        }
         Err(error) => tracing::warn!(%error, "a broker cannot take part in transactions"),
     }
 }

@@ -27,6 +27,10 @@ impl Call for MarkerCall {
 
     const VERSIONS: RangeInclusive<i16> = 1..=2;
 
+    fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
+        matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))
+    }
+
     fn key(&self) -> Self::Key {
         (self.marker.producer.id, self.partition.clone())
     }

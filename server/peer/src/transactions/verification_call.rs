@@ -51,6 +51,10 @@ impl Call for VerificationCall {
 
     const VERSIONS: RangeInclusive<i16> = 4..=5;
 
+    fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
+        matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))
+    }
+
     fn key(&self) -> StrBytes {
         self.transactional_id.clone()
     }

@@ -231,11 +231,12 @@ pub(crate) fn entries(
 
 /// The error for a mechanism that lacks its entry, which would have `options`.
 pub(crate) fn missing(mechanism: Mechanism, options: &str) -> SaslError {
+    let entry = format!("{} required {options}", mechanism.login_module());
     SaslError::new(
         JAAS_CONFIG,
         format!(
-            "{mechanism} needs an entry like `{} required {options};`, here or in the JAAS file that KAFKA_OPTS names",
-            mechanism.login_module()
+            "{mechanism} needs an entry like `{};`, here or in the JAAS file that KAFKA_OPTS names",
+            entry.trim_end()
         ),
     )
 }

@@ -239,6 +239,7 @@ impl Cluster {
                 retry_backoff: Duration::from_millis(20),
                 snapshot_max_bytes: 1_000,
                 max_bytes_between_snapshots: u64::MAX,
+                security: Default::default(),
             },
             min_insync_replicas: 1,
         };

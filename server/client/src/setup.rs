@@ -1,0 +1,131 @@
+//! What comes before a connection's first request: TLS, the node's versions and the login.
+
+use std::sync::Arc;
+
+use highwater_config::settings::SecurityLayers;
+use highwater_host::net::Stream;
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafka_protocol::protocol::StrBytes;
+use tokio::time::{Instant, timeout};
+
+use crate::endpoint::Endpoint;
+use crate::error::AuthenticationFailure;
+use crate::login::Login;
+use crate::request::{api, decode_response};
+use crate::versions::{api_versions_version, is_unsupported_version};
+use crate::{ApiVersionRanges, ClientConfig, ClientError, Connection, complaints};
+
+/// A connection that is ready for requests.
+pub(crate) struct Ready {
+    pub(crate) connection: Connection,
+    pub(crate) versions: ApiVersionRanges,
+    /// When to log in again, if the session has a lifetime.
+    pub(crate) renew_at: Option<Instant>,
+}
+
+/// Does TLS and the login of `config` on a new stream to `host`, for a caller that has its own frames. Returns the stream,
+/// and when to give it up if its session has a lifetime. Without security nothing is sent.
+///
+/// # Errors
+/// When the node refuses, or takes longer than `connection_setup_timeout`.
+pub async fn secure(
+    stream: Stream,
+    host: &str,
+    port: u16,
+    config: &Arc<ClientConfig>,
+) -> Result<(Stream, Option<Instant>), ClientError> {
+    let layers = config.security.current();
+    if layers.is_plain() {
+        return Ok((stream, None));
+    }
+    let endpoint = Endpoint {
+        address: format!("{host}:{port}").into(),
+        config: Arc::clone(config),
+    };
+    let ready = secured(&endpoint, host, &layers, async { Ok(stream) }).await?;
+    Ok((ready.connection.into_stream()?, ready.renew_at))
+}
+
+/// Sets up the connection that `open` makes, within `connection_setup_timeout`.
+pub(crate) async fn secured(
+    endpoint: &Endpoint,
+    host: &str,
+    layers: &SecurityLayers,
+    open: impl Future<Output = Result<Stream, ClientError>>,
+) -> Result<Ready, ClientError> {
+    let setting_up = async {
+        // A provider of tokens has time limits of its own, and the node should not wait for it.
+        let login = match &layers.login {
+            Some(login) => Some(Login::begin(login, endpoint).await?),
+            None => None,
+        };
+        let mut awaited = "no connection";
+        let connecting = async {
+            let mut stream = open.await?;
+            if let Some(tls) = &layers.tls {
+                awaited = "no TLS handshake";
+                let shaken = tls.connect(host, stream).await;
+                stream = shaken
+                    .map_err(|error| match error.is_fatal() {
+                        true => endpoint.refusal(AuthenticationFailure::Tls, &error.to_string()),
+                        false => endpoint.connect_error(&format!(
+                            "the TLS handshake broke off ({error}); the listener may not have TLS"
+                        )),
+                    })?
+                    .into_stream();
+            }
+            awaited = "no answer to ApiVersions";
+            let connection = Connection::over(stream, endpoint.clone());
+            let versions = api_versions(&connection).await?;
+            awaited = "no login";
+            let renew_at = match login {
+                Some(login) => login.finish(&connection, &versions).await?,
+                None => None,
+            };
+            Ok(Ready {
+                connection,
+                versions,
+                renew_at,
+            })
+        };
+        let connected = timeout(endpoint.config.connection_setup_timeout, connecting).await;
+        connected.map_err(|_| endpoint.connect_error(&format!("{awaited} in time")))?
+    };
+    // Boxed, since it would be part of the future of every request.
+    (Box::pin(setting_up).await).inspect_err(complaints::log_if_refused)
+}
+
+/// Asks which versions the node serves; a node that is older than the question names its own version of it (KIP-511).
+pub(crate) async fn api_versions(connection: &Connection) -> Result<ApiVersionRanges, ClientError> {
+    const CORRELATION_ID_BYTES: usize = 4;
+    let endpoint = connection.endpoint();
+    let mut refusal = None;
+    loop {
+        let version = api_versions_version(refusal.as_ref());
+        let mut request = ApiVersionsRequest::default();
+        if version >= 3 {
+            request = request
+                .with_client_software_name(StrBytes::from_static_str("highwater"))
+                .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+        }
+        let frame = connection.exchange(&request, version).await?;
+        let is_refused = frame
+            .get(CORRELATION_ID_BYTES..)
+            .is_some_and(is_unsupported_version);
+        let encoded_in = if is_refused { 0 } else { version };
+        let decode = decode_response::<ApiVersionsRequest>(frame, encoded_in);
+        let response: ApiVersionsResponse = decode.map_err(|reason| ClientError::Decode {
+            address: endpoint.address.clone(),
+            api: api::<ApiVersionsRequest>(),
+            reason,
+        })?;
+        match (response.error_code, refusal.is_some()) {
+            (0, _) => return Ok(ApiVersionRanges::new(&response)),
+            (_, false) if is_refused => refusal = Some(response),
+            (error_code, _) => {
+                let reason = format!("ApiVersions is answered with error {error_code}");
+                return Err(endpoint.connect_error(&reason));
+            }
+        }
+    }
+}

@@ -1,0 +1,285 @@
+//! A URL from the settings: a file, or an HTTP server that is asked within bounds of time and size.
+
+use std::io::{self, Read};
+use std::path::PathBuf;
+use std::pin::pin;
+use std::time::Duration;
+
+use highwater_host::net::{self, Stream};
+use highwater_host::{fs, task};
+use highwater_tls::ClientTls;
+use http_body_util::{BodyExt, Limited};
+use hyper::{Request, StatusCode, Uri, header};
+use hyper_util::rt::TokioIo;
+use tokio::time::{sleep, timeout};
+
+use crate::error::SaslError;
+use crate::jaas::JaasEntry;
+use crate::settings::{self, JAAS_CONFIG, Settings};
+use crate::step::for_log;
+
+const MAX_BYTES: usize = 1 << 20;
+/// For connecting and for the answer, where Kafka would wait for ever.
+const DEFAULT_TIMEOUT_MS: u64 = 10_000;
+
+pub(super) enum Endpoint {
+    File(PathBuf),
+    Http(Box<HttpServer>),
+}
+
+pub(super) struct HttpServer {
+    uri: Uri,
+    tls: Option<ClientTls>,
+    connect_timeout: Duration,
+    read_timeout: Duration,
+}
+
+/// A form to post.
+pub(super) struct Form {
+    pub(super) authorization: String,
+    pub(super) body: String,
+}
+
+/// Pauses between attempts, which double until together they reach `total`.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Retries {
+    first: Duration,
+    pub(super) total: Duration,
+}
+
+struct Failure {
+    reason: String,
+    may_pass: bool,
+}
+
+impl Retries {
+    /// By the keys `<prefix>.retry.backoff.ms` and `.max.ms`.
+    pub(super) fn new(settings: &Settings, prefix: &str) -> Result<Self, SaslError> {
+        let millis = |end, default| {
+            settings::millis(settings, &format!("{prefix}.retry.backoff.{end}"), default)
+        };
+        Ok(Self {
+            first: millis("ms", 100)?.max(Duration::from_millis(1)),
+            total: millis("max.ms", 10_000)?,
+        })
+    }
+}
+
+impl Endpoint {
+    /// The URL in `key`. As in Kafka, the options `ssl.*` of the JAAS entry say whom HTTPS trusts.
+    pub(super) fn new(
+        settings: &Settings,
+        key: &str,
+        entry: Option<&JaasEntry>,
+    ) -> Result<Self, SaslError> {
+        let wrong = |reason: &str| SaslError::new(key, reason);
+        let url = settings::text(settings, key).ok_or_else(|| wrong("it is not set"))?;
+        if let Some(path) = url.strip_prefix("file:") {
+            return Ok(Self::File(path.strip_prefix("//").unwrap_or(path).into()));
+        }
+        let uri = (url.parse::<Uri>().ok())
+            .filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
+            .ok_or_else(|| wrong("a URL with https://, http:// or file: is expected"))?;
+        if (uri.authority()).is_none_or(|authority| authority.as_str().contains('@')) {
+            return Err(wrong("the URL must have a host, and no user or password"));
+        }
+        let tls = || {
+            let options = entry.iter().flat_map(|entry| entry.options_with("ssl."));
+            let options = options.map(|(key, value)| (format!("ssl.{key}"), value.to_owned()));
+            ClientTls::new(&options.collect())
+                .map_err(|error| SaslError::new(JAAS_CONFIG, format!("for {key}: {error}")))
+        };
+        let limit = |key| {
+            // For Java, 0 is no limit.
+            let limit = settings::millis(settings, key, DEFAULT_TIMEOUT_MS)?;
+            Ok(Some(limit)
+                .filter(|limit| !limit.is_zero())
+                .unwrap_or(Duration::from_millis(DEFAULT_TIMEOUT_MS)))
+        };
+        Ok(Self::Http(Box::new(HttpServer {
+            tls: (uri.scheme_str() == Some("https")).then(tls).transpose()?,
+            uri,
+            connect_timeout: limit("sasl.login.connect.timeout.ms")?,
+            read_timeout: limit("sasl.login.read.timeout.ms")?,
+        })))
+    }
+
+    /// Whether what it says can be changed on the way.
+    pub(super) fn is_unprotected(&self) -> bool {
+        let Self::Http(server) = self else {
+            return false;
+        };
+        let is_local = match server.host().parse::<std::net::IpAddr>() {
+            Ok(address) => address.is_loopback(),
+            Err(_) => server.host() == "localhost",
+        };
+        server.tls.is_none() && !is_local
+    }
+
+    /// The file, or the answer to a GET or to `form`. The error begins with the place.
+    pub(super) async fn fetch(
+        &self,
+        form: Option<&Form>,
+        retries: Retries,
+    ) -> Result<Vec<u8>, String> {
+        let fetched = match self {
+            Self::File(path) => read_file(path.clone()).await.map_err(|e| e.to_string()),
+            Self::Http(server) => server.ask_with_retries(form, retries).await,
+        };
+        fetched.map_err(|reason| format!("{self}: {reason}"))
+    }
+}
+
+/// Without the query, which may hold a secret.
+impl std::fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::File(path) => path.display().fmt(f),
+            Self::Http(server) => {
+                let scheme = server.uri.scheme_str().unwrap_or_default();
+                write!(f, "{scheme}://{}{}", server.authority(), server.uri.path())
+            }
+        }
+    }
+}
+
+impl HttpServer {
+    fn authority(&self) -> &str {
+        self.uri.authority().map_or("", |it| it.as_str())
+    }
+
+    fn host(&self) -> &str {
+        self.uri.host().unwrap_or_default().trim_matches(['[', ']'])
+    }
+
+    async fn ask_with_retries(
+        &self,
+        form: Option<&Form>,
+        retries: Retries,
+    ) -> Result<Vec<u8>, String> {
+        let started = highwater_host::clock::now();
+        let mut pause = retries.first;
+        loop {
+            let failure = match self.ask(form).await {
+                Ok(body) => return Ok(body),
+                Err(failure) => failure,
+            };
+            let left = retries.total.saturating_sub(started.elapsed());
+            if !failure.may_pass || left.is_zero() {
+                return Err(failure.reason);
+            }
+            sleep(pause.min(left)).await;
+            pause = pause.saturating_mul(2);
+        }
+    }
+
+    async fn ask(&self, form: Option<&Form>) -> Result<Vec<u8>, Failure> {
+        let stream = (timeout(self.connect_timeout, self.connect()).await)
+            .map_err(|_| passing("no connection in time"))??;
+        let (status, body) = (timeout(self.read_timeout, self.exchange(stream, form)).await)
+            .map_err(|_| passing("no answer in time"))??;
+        if status.is_success() {
+            return Ok(body);
+        }
+        // Only the code of RFC 6749: a description may repeat what was sent.
+        let json: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+        let code = json["error"]
+            .as_str()
+            .map(|code| format!(" ({})", for_log(code)));
+        Err(Failure {
+            reason: format!("the answer is {status}{}", code.unwrap_or_default()),
+            may_pass: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
+        })
+    }
+
+    async fn connect(&self) -> Result<Stream, Failure> {
+        let host = self.host().to_owned();
+        let port = (self.uri.port_u16()).unwrap_or(if self.tls.is_some() { 443 } else { 80 });
+        let resolved = task::spawn_blocking(move || net::resolve(&host, port)).await;
+        let addresses = resolved.map_err(passing)?.map_err(passing)?;
+        let stream = net::connect(&addresses, None).await.map_err(passing)?;
+        let Some(tls) = &self.tls else {
+            return Ok(stream);
+        };
+        match tls.connect(self.host(), stream).await {
+            Ok(stream) => Ok(stream.into_stream()),
+            Err(error) => Err(Failure {
+                may_pass: !error.is_fatal(),
+                reason: error.to_string(),
+            }),
+        }
+    }
+
+    async fn exchange(
+        &self,
+        stream: Stream,
+        form: Option<&Form>,
+    ) -> Result<(StatusCode, Vec<u8>), Failure> {
+        let request = Request::builder()
+            .uri(self.uri.path_and_query().map_or("/", |it| it.as_str()))
+            .header(header::HOST, self.authority())
+            .header(header::USER_AGENT, "highwater")
+            .header(header::ACCEPT, "application/json")
+            .header(header::CACHE_CONTROL, "no-cache")
+            .header(header::CONNECTION, "close");
+        let request = match form {
+            None => request.body(String::new()),
+            Some(form) => (request.method("POST"))
+                .header(header::AUTHORIZATION, &form.authorization)
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(form.body.clone()),
+        };
+        let request = request.map_err(lasting)?;
+        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
+        let (mut sender, connection) = handshake.await.map_err(passing)?;
+        let mut answer = pin!(async {
+            let response = sender.send_request(request).await.map_err(passing)?;
+            let status = response.status();
+            match Limited::new(response.into_body(), MAX_BYTES)
+                .collect()
+                .await
+            {
+                Ok(body) => Ok((status, body.to_bytes().to_vec())),
+                Err(error) if error.is::<hyper::Error>() => Err(passing(error)),
+                Err(_) => Err(lasting(too_large())),
+            }
+        });
+        tokio::select! {
+            biased;
+            answer = &mut answer => return answer,
+            // Its errors reach the answer.
+            _ = connection => {}
+        }
+        answer.await
+    }
+}
+
+async fn read_file(path: PathBuf) -> io::Result<Vec<u8>> {
+    let read = move || {
+        let mut bytes = Vec::new();
+        (fs::open(path)?.take(MAX_BYTES as u64 + 1)).read_to_end(&mut bytes)?;
+        if bytes.len() > MAX_BYTES {
+            return Err(too_large());
+        }
+        Ok((bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes)).to_vec())
+    };
+    task::spawn_blocking(read).await?
+}
+
+fn too_large() -> io::Error {
+    io::Error::other(format!("it has more than {MAX_BYTES} bytes"))
+}
+
+fn passing(reason: impl ToString) -> Failure {
+    Failure {
+        reason: reason.to_string(),
+        may_pass: true,
+    }
+}
+
+fn lasting(reason: impl ToString) -> Failure {
+    Failure {
+        may_pass: false,
+        ..passing(reason)
+    }
+}

@@ -1,0 +1,121 @@
+//! A provider's keys, kept fresh.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use highwater_host::{clock, task};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, sleep_until};
+
+use super::endpoint::{Endpoint, Retries};
+use super::jwks::Jwks;
+use super::jwt::Jwt;
+use crate::error::SaslError;
+use crate::jaas::JaasEntry;
+use crate::settings::{self, Settings};
+
+pub(super) const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+
+/// The least time between two fetches that unknown keys cause: any stranger can name one.
+const PAUSE: Duration = Duration::from_secs(10);
+/// The least time between two fetches that the clock causes.
+const MIN_REFRESH: Duration = Duration::from_millis(100);
+
+pub(super) struct KeySet {
+    shared: Arc<Shared>,
+    refreshing: OnceLock<JoinHandle<()>>,
+}
+
+struct Shared {
+    endpoint: Endpoint,
+    retries: Retries,
+    refresh: Duration,
+    keys: Mutex<Arc<Jwks>>,
+    /// A token named a key that is not there.
+    missed: Notify,
+}
+
+impl KeySet {
+    pub(super) fn new(settings: &Settings, entry: Option<&JaasEntry>) -> Result<Self, SaslError> {
+        let refresh = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
+        Ok(Self {
+            shared: Arc::new(Shared {
+                endpoint: Endpoint::new(settings, JWKS_URL, entry)?,
+                retries: Retries::new(settings, "sasl.oauthbearer.jwks.endpoint")?,
+                refresh: settings::millis(settings, refresh, 3_600_000)?.max(MIN_REFRESH),
+                keys: Mutex::default(),
+                missed: Notify::new(),
+            }),
+            refreshing: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn endpoint(&self) -> &Endpoint {
+        &self.shared.endpoint
+    }
+
+    /// Fetches the keys, and goes on doing so until this is dropped.
+    pub(super) async fn start(&self) -> Result<(), SaslError> {
+        (self.shared.fetch().await).map_err(|reason| SaslError::new(JWKS_URL, reason))?;
+        (self.refreshing).get_or_init(|| task::spawn(self.shared.clone().keep_fresh()));
+        Ok(())
+    }
+
+    /// Checks the signature with the keys that are here now.
+    pub(super) fn verify(&self, jwt: &Jwt<'_>) -> Result<(), String> {
+        let keys = self.shared.keys.lock().clone();
+        keys.verify(jwt).map_err(|unverified| {
+            if unverified.is_key_unknown {
+                self.shared.missed.notify_one();
+            }
+            unverified.reason
+        })
+    }
+}
+
+impl Drop for KeySet {
+    fn drop(&mut self) {
+        if let Some(refreshing) = self.refreshing.get() {
+            refreshing.abort();
+        }
+    }
+}
+
+impl Shared {
+    async fn fetch(&self) -> Result<(), String> {
+        let json = self.endpoint.fetch(None, self.retries).await?;
+        let keys = Jwks::read(&json).map_err(|reason| format!("{}: {reason}", self.endpoint))?;
+        *self.keys.lock() = Arc::new(keys);
+        Ok(())
+    }
+
+    async fn keep_fresh(self: Arc<Self>) {
+        let mut paused_until = clock::now();
+        let mut wait = self.refresh;
+        loop {
+            let missed = async {
+                sleep_until(paused_until).await;
+                self.missed.notified().await;
+            };
+            let is_missed = tokio::select! {
+                biased;
+                () = missed => true,
+                () = sleep(wait) => false,
+            };
+            wait = self.refresh;
+            if let Err(reason) = self.fetch().await {
+                tracing::warn!(
+                    reason,
+                    "the keys of {JWKS_URL} are not renewed; the old ones stay"
+                );
+                // A withdrawn key should not count for another whole period.
+                wait = wait.min(6 * PAUSE);
+            }
+            if is_missed {
+                paused_until = clock::now() + PAUSE;
+            }
+        }
+    }
+}

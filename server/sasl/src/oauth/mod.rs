@@ -1,0 +1,12 @@
+//! OAUTHBEARER (RFC 7628): JSON web tokens, unsecured or signed by a provider.
+
+pub(crate) mod client;
+mod endpoint;
+mod jwks;
+mod jwt;
+mod key_set;
+mod message;
+mod provider;
+pub(crate) mod server;
+mod signed;
+mod unsecured;

@@ -1,0 +1,131 @@
+//! The server's side of OAUTHBEARER.
+
+use super::jwt::{Bearer, Jwt};
+use super::key_set::{JWKS_URL, KeySet};
+use super::message;
+use super::signed::ClaimRules;
+use super::unsecured::UnsecuredValidator;
+use crate::error::SaslError;
+use crate::jaas::{self, JaasEntry};
+use crate::mechanism::Mechanism;
+use crate::settings::{self, SERVER_HANDLER, Settings};
+use crate::step::{Step, for_log};
+
+const SIGNED_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
+const UNSECURED_HANDLER: &str = "OAuthBearerUnsecuredValidatorCallbackHandler";
+
+pub(crate) struct OAuthServer(Validator);
+
+enum Validator {
+    Unsecured(UnsecuredValidator),
+    Signed(KeySet, ClaimRules),
+}
+
+/// Why a token does not count.
+struct Refusal {
+    /// For the client.
+    json: String,
+    reason: String,
+}
+
+impl OAuthServer {
+    /// Where Kafka would ignore a JWKS for want of its handler class and take forged tokens, this uses it.
+    pub(crate) fn new(settings: &Settings, entries: &[JaasEntry]) -> Result<Self, SaslError> {
+        let entry = (entries.iter()).find(|entry| entry.is_for(Mechanism::OAuthBearer));
+        let handlers = [SIGNED_HANDLER, UNSECURED_HANDLER];
+        let is_signed = match settings::class(settings, SERVER_HANDLER, &handlers)? {
+            Some(handler) => handler == SIGNED_HANDLER,
+            None => settings::text(settings, JWKS_URL).is_some(),
+        };
+        if !is_signed {
+            let entry = entry.ok_or_else(|| jaas::missing(Mechanism::OAuthBearer, ""))?;
+            return Ok(Self(Validator::Unsecured(UnsecuredValidator::new(entry)?)));
+        }
+        let validators = ["DefaultJwtValidator", "BrokerJwtValidator"];
+        settings::class(settings, settings::JWT_VALIDATOR, &validators)?;
+        Ok(Self(Validator::Signed(
+            KeySet::new(settings, entry)?,
+            ClaimRules::new(settings)?,
+        )))
+    }
+
+    pub(crate) fn warning(&self) -> Option<String> {
+        match &self.0 {
+            Validator::Unsecured(_) => Some(format!(
+                "OAUTHBEARER takes UNSECURED tokens: ANYBODY CAN LOG IN AS ANY USER. That is for development only; set {JWKS_URL} to take signed tokens"
+            )),
+            Validator::Signed(keys, _) => keys.endpoint().is_unprotected().then(|| {
+                format!("{JWKS_URL} is not https: whoever can answer for it can log in as any user")
+            }),
+        }
+    }
+
+    pub(crate) async fn prepare(&self) -> Result<(), SaslError> {
+        match &self.0 {
+            Validator::Unsecured(_) => Ok(()),
+            Validator::Signed(keys, _) => keys.start().await,
+        }
+    }
+
+    /// Answers the client's message. A bad token is first answered with a challenge that says so; the second step is the
+    /// failure that follows whatever the client sends then.
+    pub(crate) fn step(&self, message: &[u8], now_ms: i64) -> (Step, Option<Step>) {
+        let Some((identity, token)) = message::read(message) else {
+            let reason = "the message is not one of OAUTHBEARER";
+            return (Step::invalid(Mechanism::OAuthBearer, reason, None), None);
+        };
+        let bearer = match self.check(token, now_ms) {
+            Ok(bearer) => bearer,
+            Err(Refusal { json, reason }) => {
+                let failure = Step::failed(&json, &reason, identity.as_deref());
+                return (Step::Challenge(json.into_bytes()), Some(failure));
+            }
+        };
+        let Bearer {
+            name,
+            expires_at_ms,
+        } = bearer;
+        let step = match identity.filter(|identity| *identity != name) {
+            None => Step::done(
+                Vec::new(),
+                format!("User:{name}"),
+                false,
+                Some(expires_at_ms),
+            ),
+            Some(other) => Step::failed(
+                &format!(
+                    "Authentication failed: Client requested an authorization id ({}) that is different from the token's principal name ({})",
+                    for_log(&other),
+                    for_log(&name)
+                ),
+                "the authorization id is not the token's subject",
+                Some(&name),
+            ),
+        };
+        (step, None)
+    }
+
+    fn check(&self, token: &str, now_ms: i64) -> Result<Bearer, Refusal> {
+        let invalid = |reason| Refusal {
+            json: r#"{"status":"invalid_token"}"#.to_owned(),
+            reason,
+        };
+        let jwt = Jwt::read(token).map_err(invalid)?;
+        match &self.0 {
+            Validator::Signed(keys, rules) => {
+                keys.verify(&jwt).map_err(invalid)?;
+                rules.check(&jwt, now_ms).map_err(invalid)
+            }
+            Validator::Unsecured(validator) => {
+                let bearer = validator.check(&jwt, now_ms).map_err(invalid)?;
+                validator.lacking_scope(&jwt).map_or(Ok(bearer), |scope| {
+                    let scope = serde_json::Value::from(scope);
+                    Err(Refusal {
+                        json: format!(r#"{{"status":"insufficient_scope", "scope":{scope}}}"#),
+                        reason: format!("the token lacks a part of the scope {scope}"),
+                    })
+                })
+            }
+        }
+    }
+}

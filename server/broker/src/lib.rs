@@ -11,5 +11,6 @@ pub mod console;
 pub mod log_dirs;
 pub mod metrics;
 mod node;
+mod security;
 
 pub use highwater_records::{fetch_session, refusals};

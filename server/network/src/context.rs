@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use highwater_quotas::{Allowance, QuotaKind};
+use highwater_quotas::{Allowance, QuotaKind, Stopwatch};
 use highwater_wire::reply::{ResponseBody, ResponseWriter, response_header_version};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
@@ -74,6 +74,7 @@ impl RequestContext {
     }
 
     /// Mutes the connection for the longest wait that one of `kinds` asks for, and returns it for the response.
+    #[inline]
     pub fn throttle(&self, kinds: &[QuotaKind]) -> i32 {
         let allowance = self.allowance.as_ref();
         let throttle_ms = allowance.map_or(0, |allowance| allowance.report(kinds));
@@ -81,11 +82,10 @@ impl RequestContext {
         highwater_wire::throttle::on_the_wire(throttle_ms)
     }
 
-    /// Runs `work`, and counts its time against the client's request quota.
+    /// Counts the time until it is dropped against the client's request quota, if there is one.
     #[inline]
-    pub fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
-        let _stopwatch = self.allowance.as_deref().and_then(Allowance::stopwatch);
-        work()
+    pub fn stopwatch(&self) -> Option<Stopwatch<'_>> {
+        self.allowance.as_deref()?.stopwatch()
     }
 
     /// A writer behind the header of a `Response`, for a response whose record bytes are spliced in.

@@ -73,6 +73,7 @@ impl Session {
     }
 
     /// Has the connection handle no further request for so long (KIP-219).
+    #[inline]
     pub fn mute(&self, throttle_ms: u32) {
         if throttle_ms > 0 {
             let until = clock::now() + Duration::from_millis(throttle_ms.into());

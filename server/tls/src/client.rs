@@ -22,6 +22,7 @@ use crate::verifier::{Demand, Verifier};
 const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
 /// The TLS of a client, as its files were when it was made.
+#[derive(Clone)]
 pub struct ClientTls {
     offer: Offer,
     identity: Option<Identity>,

@@ -18,6 +18,7 @@ const RSA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01";
 const EC: &[u8] = b"\x2a\x86\x48\xce\x3d\x02\x01";
 const WARNING_DAYS: i64 = 30;
 
+#[derive(Clone)]
 pub(crate) struct Identity {
     /// Never empty; the key's own certificate is first.
     chain: Vec<Certificate>,

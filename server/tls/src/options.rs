@@ -73,6 +73,7 @@ fn list<'a>(settings: &'a Settings, key: &str) -> Vec<&'a str> {
 }
 
 /// What one side offers.
+#[derive(Clone)]
 pub(crate) struct Offer {
     pub(crate) provider: Arc<CryptoProvider>,
     pub(crate) versions: Vec<&'static SupportedProtocolVersion>,

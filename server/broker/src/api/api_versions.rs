@@ -2,6 +2,7 @@
 
 use highwater_controller::{ControllerHandle, finalized_features, supported_features};
 use highwater_network::RequestContext;
+use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::records::FeatureRange;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -39,6 +40,10 @@ pub(crate) fn handle(
         supported_features(),
         finalized_features(&controller.image()),
     );
+    let response = match ctx.api_version {
+        0 => response,
+        _ => response.with_throttle_time_ms(ctx.throttle(&[QuotaKind::Request])),
+    };
     ctx.encode(&response).into()
 }
 

@@ -4,18 +4,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use highwater_authorizer::{Operation, ResourceType};
 use highwater_controller::{QUORUM_API_KEY, QuorumServer};
 use highwater_network::context::RequestContext;
 use highwater_network::{ListenerKind, RequestHandler};
+use highwater_replication::cluster::acls::CLUSTER_NAME;
 use highwater_wire::Dispatched;
 use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
 use highwater_wire::request_shape::take_client_id;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
-use super::api_versions;
 use super::registry::api;
 use super::table::{ApiEntry, DecodeError};
+use super::{api_versions, metering};
 use crate::node::Broker;
 
 /// Bytes of the api key, the api version and the correlation id.
@@ -60,6 +62,10 @@ fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) ->
         return close(ctx, CloseReason::MalformedHeader, &error);
     }
     ctx.metrics.count_request(ctx.api_key);
+    metering::admit(&broker.quotas, ctx, |ctx| is_of_cluster(broker, ctx));
+    let ctx = &*ctx;
+    let timed = metering::timed(ctx);
+    let _stopwatch = timed.and_then(|allowance| allowance.stopwatch());
     let handle = || match forward {
         Some(forward) => forward(broker, ctx, whole, frame),
         None => match broker.authorizer.admit(ctx) {
@@ -68,11 +74,27 @@ fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) ->
         },
     };
     match catch_unwind(AssertUnwindSafe(handle)) {
-        Ok(Ok(dispatched)) => dispatched,
+        Ok(Ok(dispatched)) => match timed {
+            None => dispatched,
+            Some(allowance) => metering::time_rest(allowance, dispatched),
+        },
         Ok(Err(error)) => close(ctx, CloseReason::MalformedRequest, &error.to_string()),
         // The panic hook has logged the message and the place.
         Err(_) => close(ctx, CloseReason::Internal, "handler panicked"),
     }
+}
+
+/// Whether a request is one that only the cluster's nodes send, and comes from somebody who may.
+fn is_of_cluster(broker: &Broker, ctx: &RequestContext) -> bool {
+    let line = highwater_authorizer::line(ctx.api_key);
+    let right = line.and_then(|line| line.for_request(ctx.listener.kind, ctx.api_version));
+    right.is_some_and(|right| right.operation == Operation::ClusterAction)
+        && broker.authorizer.allows_quietly(
+            ctx,
+            Operation::ClusterAction,
+            ResourceType::Cluster,
+            CLUSTER_NAME,
+        )
 }
 
 /// Answers a request that lacks its right on the cluster.

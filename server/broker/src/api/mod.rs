@@ -12,6 +12,7 @@ mod configs;
 mod controller;
 mod groups;
 mod records;
+mod sasl;
 mod topics;
 mod transactions;
 
@@ -22,6 +23,7 @@ mod envelope;
 mod forwarded_principal;
 mod forwarding;
 mod from_broker;
+mod metering;
 mod registry;
 pub mod table;
 

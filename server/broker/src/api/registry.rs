@@ -10,7 +10,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
 use super::{
-    acls, api_versions, cluster, configs, controller, envelope, groups, records, topics,
+    acls, api_versions, cluster, configs, controller, envelope, groups, records, sasl, topics,
     transactions,
 };
 use crate::node::Broker;
@@ -22,6 +22,7 @@ const FAMILIES: &[&[ApiEntry]] = &[
     topics::APIS,
     configs::APIS,
     acls::APIS,
+    sasl::APIS,
     cluster::APIS,
     controller::APIS,
     PROTOCOL,

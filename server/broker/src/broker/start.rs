@@ -19,6 +19,7 @@ use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
+use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
@@ -33,12 +34,13 @@ use super::metadata_source::MetadataSource;
 use super::start_error::StartError;
 use super::wiring::{
     apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
-    group_coordinator, own_voter, recover_metadata, registration,
+    group_coordinator, not_started, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
 use crate::node::{
     Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag, TransactionsPart,
 };
+use crate::security::{NodeSecurity, Reloading, quotas};
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
@@ -83,6 +85,7 @@ pub struct RunningBroker {
     background: Option<Background>,
     /// A broker whose metadata is not current yet, so that it has not opened the logs of its partitions.
     is_catching_up: bool,
+    _reloading: Reloading,
 }
 
 impl RunningBroker {
@@ -129,11 +132,15 @@ impl RunningBroker {
         server.settings().replace(current.network());
         server.settings().set_listeners(current.network_listeners());
         logs.reconfigure(current.log_manager());
+        let security = NodeSecurity::start(&config, server.settings())
+            .await
+            .map_err(|error| not_started(&logs, StartError::Security(error)))?;
 
         let own = own_voter(id, server.listeners());
         let directory_id = metadata_directory_id.0;
         let metadata = MetadataSource::start(replica, &current, own, directory_id)?;
         let controller = metadata.handle().clone();
+        let reloading = security.follow(controller.publisher());
         let log_dirs = logs.log_dirs().into_iter().map(|dir| dir.path);
         let ids = log_dirs.zip(directory_ids.iter().map(|id| id.0)).collect();
         let replicas = ReplicaManager::new(id, logs, current.topic_defaults.clone());
@@ -152,14 +159,21 @@ impl RunningBroker {
             controller,
             channels,
             config,
+            Arc::clone(&security),
         );
         local.open(&broker);
+        quotas::follow(
+            broker.controller.publisher(),
+            &broker.quotas,
+            server.settings(),
+        );
         let follow_config = config_subscriber(
             id,
             &broker.replicas,
             &broker.groups,
             &broker.config,
             server.settings(),
+            security,
         );
         // From the image that the configuration above was taken from, so that no change is missed. Before all others: the
         // default of min.insync.replicas is to be known before a smaller ISR is.
@@ -180,6 +194,7 @@ impl RunningBroker {
             membership: None,
             background: None,
             is_catching_up: current.quorum.roles.broker,
+            _reloading: reloading,
         };
         if current.quorum.roles.broker {
             let registration = registration(
@@ -280,6 +295,7 @@ impl RunningBroker {
             membership,
             background,
             is_catching_up,
+            _reloading,
         } = self;
         if let Some(membership) = &membership {
             membership.leave(&broker).await;
@@ -331,6 +347,7 @@ fn broker(
     controller: ControllerHandle,
     controllers: ControllerChannels,
     config: Arc<DynamicConfig>,
+    security: Arc<NodeSecurity>,
 ) -> Arc<Broker> {
     let current = config.current();
     let session_timeout_ms = current.broker_session_timeout_ms.into();
@@ -399,6 +416,7 @@ fn broker(
             controller: controller.clone(),
             broker_sessions: Arc::clone(&broker_sessions),
             config: Arc::clone(&config),
+            security: Arc::clone(&security),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),
             stop: stop.clone(),
@@ -430,6 +448,8 @@ fn broker(
         controllers,
         forwarding,
         judging_controller: Default::default(),
+        quotas: ClientQuotas::new(current.quota_windows()),
+        security,
         stop,
         parts,
     })

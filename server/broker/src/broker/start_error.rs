@@ -22,6 +22,9 @@ pub enum StartError {
     /// The controllers do not take this broker.
     #[error(transparent)]
     Lifecycle(#[from] LifecycleEnded),
+    /// A key store, a JAAS entry or another setting of TLS or SASL cannot be used.
+    #[error("{0}")]
+    Security(String),
     /// The node's controller has failed, or the node cannot follow the cluster's metadata.
     #[error("{0}")]
     MetadataSource(Arc<str>),

@@ -25,6 +25,7 @@ use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
 use highwater_transactions::TransactionCoordinator;
 
 use super::start_error::StartError;
+use crate::security::NodeSecurity;
 
 /// What this run of the broker says of itself.
 pub(super) struct BrokerRegistration {
@@ -79,12 +80,15 @@ pub(super) fn recover_metadata(
         }
         Ok(replica)
     });
-    opened.map_err(|error| {
-        if let Err(error) = logs.leave_unchanged() {
-            tracing::warn!(%error, "the next start will recover the logs");
-        }
-        error.into()
-    })
+    opened.map_err(|error| not_started(logs, error.into()))
+}
+
+/// Leaves the directories as they were found.
+pub(super) fn not_started(logs: &LogManager, error: StartError) -> StartError {
+    if let Err(error) = logs.leave_unchanged() {
+        tracing::warn!(%error, "the next start will recover the logs");
+    }
+    error
 }
 
 /// What this run of the broker registers with.
@@ -204,6 +208,7 @@ pub(super) fn config_subscriber(
     groups: &Arc<GroupCoordinator>,
     config: &Arc<DynamicConfig>,
     network: NetworkSettings,
+    security: Arc<NodeSecurity>,
 ) -> MetadataSubscriber {
     let (replicas, config) = (Arc::clone(replicas), Arc::clone(config));
     let groups = Arc::clone(groups);
@@ -226,6 +231,9 @@ pub(super) fn config_subscriber(
         }
         if now.consumer_groups != before.consumer_groups {
             groups.set_consumer_config(now.consumer_groups());
+        }
+        if now.security != before.security {
+            security.look_again();
         }
         network.replace(now.network());
         network.set_listeners(now.network_listeners());

@@ -8,6 +8,7 @@ mod families;
 mod groups;
 mod network;
 mod process;
+mod security;
 mod transactions;
 
 use std::fmt;
@@ -39,6 +40,7 @@ impl Collector for BrokerCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let mut families = Families(encoder);
         network::encode(&mut families, &self.0.network_metrics)?;
+        security::encode(&mut families, &self.0)?;
         broker::encode(&mut families, &self.0)?;
         authorizer::encode(&mut families, &self.0)?;
         groups::encode(&mut families, &self.0)?;

@@ -14,6 +14,7 @@ use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannel, ControllerChannels};
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_peer::transactions::{MarkerChannel, TxnVerifier};
+use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
@@ -22,6 +23,7 @@ use highwater_transactions::TransactionCoordinator;
 use parking_lot::Mutex;
 
 use super::parts::Parts;
+use crate::security::NodeSecurity;
 
 /// The components of a node, built by `RunningBroker::start`. A request handler sees only some of them.
 pub struct Broker {
@@ -61,6 +63,9 @@ pub struct Broker {
     pub forwarding: ControllerChannel,
     /// The last active controller that was found to have an authorizer.
     pub(crate) judging_controller: Mutex<Option<ControllerNode>>,
+    /// What clients may use, and have used.
+    pub quotas: Arc<ClientQuotas>,
+    pub(crate) security: Arc<NodeSecurity>,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,
 }

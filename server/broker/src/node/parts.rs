@@ -14,6 +14,8 @@ use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_transactions::TransactionCoordinator;
 
+use crate::security::NodeSecurity;
+
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
 pub(crate) struct Parts {
     pub(crate) records: Arc<RecordsPart>,
@@ -48,6 +50,7 @@ pub(crate) struct ClusterPart {
     pub(crate) controller: ControllerHandle,
     pub(crate) broker_sessions: Arc<BrokerSessions>,
     pub(crate) config: Arc<DynamicConfig>,
+    pub(crate) security: Arc<NodeSecurity>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,
     pub(crate) stop: StopFlag,

@@ -4,6 +4,7 @@ use bytes::{Buf, Bytes};
 use highwater_wire::reply::response_header_version;
 use highwater_wire::request_shape::take_client_id;
 use highwater_wire::{ResponseBody, ResponseWriter, decode};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 
@@ -73,6 +74,14 @@ pub(super) fn token(header: Option<Header>, token: Vec<u8>, lifetime_ms: i64) ->
         } else {
             0
         });
+    header.respond(&response)
+}
+
+/// The response that ends a login.
+pub(super) fn refusal(header: Header, message: String) -> ResponseBody {
+    let response = SaslAuthenticateResponse::default()
+        .with_error_code(ResponseError::SaslAuthenticationFailed.code())
+        .with_error_message(Some(message.into()));
     header.respond(&response)
 }
 

@@ -13,8 +13,8 @@ use highwater_sasl::{ServerExchange, Step};
 use highwater_wire::{CloseReason, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
-    SaslHandshakeRequest, SaslHandshakeResponse,
+    ApiKey, ApiVersionsResponse, SaslAuthenticateRequest, SaslHandshakeRequest,
+    SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
@@ -135,7 +135,7 @@ impl Login {
                 request.map(|(header, body)| self.on_token(&body.auth_bytes, Some(header), now))
             }
             State::Exchange { .. } => Ok(Self::out_of_turn(&frame)),
-            &mut State::OtherMechanism(asked) => Ok(self.other_mechanism(asked)),
+            &mut State::OtherMechanism(asked) => Ok(self.other_mechanism(asked, &frame)),
         };
         verdict.unwrap_or_else(|text| Verdict::Close(CloseReason::MalformedRequest, text))
     }
@@ -206,11 +206,8 @@ impl Login {
         };
         let name = self.name(mechanism);
         let failed = |message: String, reason, user| {
-            let response = SaslAuthenticateResponse::default()
-                .with_error_code(ResponseError::SaslAuthenticationFailed.code())
-                .with_error_message(Some(StrBytes::from_string(message)));
             Verdict::Failed(Failure {
-                response: header.map(|header| header.respond(&response)),
+                response: header.map(|header| frames::refusal(header, message)),
                 mechanism: Some(name),
                 user,
                 reason,
@@ -301,13 +298,20 @@ impl Login {
         })
     }
 
-    fn other_mechanism(&self, asked: usize) -> Verdict {
+    fn other_mechanism(&self, asked: usize, frame: &Bytes) -> Verdict {
         let current = self.current.as_ref();
+        let before = current.map(|current| self.name(current.mechanism));
+        let reason = format!(
+            "SASL mechanism '{}' requested by client is not supported for re-authentication of mechanism '{}'",
+            self.name(asked),
+            before.unwrap_or_default(),
+        );
+        let header = Header::of(frame).filter(|header| header.api_key == AUTHENTICATE);
         Verdict::Failed(Failure {
-            response: None,
+            response: header.map(|header| frames::refusal(header, reason.clone())),
             mechanism: Some(self.name(asked)),
             user: current.map(|current| current.principal.clone()),
-            reason: "the renewal is by another mechanism".to_owned(),
+            reason,
         })
     }
 }

@@ -1,6 +1,8 @@
 use highwater_host::clock;
 use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
-use kafka_protocol::messages::{MetadataRequest, RequestHeader, ResponseHeader};
+use kafka_protocol::messages::{
+    MetadataRequest, RequestHeader, ResponseHeader, SaslAuthenticateResponse,
+};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
 use proptest::prelude::*;
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_host::clock;
 use highwater_network::RequestContext;
+use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::partition::Appended;
@@ -58,7 +59,16 @@ pub fn decode_and_handle(
     ctx: &RequestContext,
     body: Bytes,
 ) -> Result<Dispatched, DecodeError> {
+    if let Some(allowance) = &ctx.allowance {
+        allowance.record(QuotaKind::Produce, request_bytes(ctx, &body) as f64);
+    }
     Ok(handle(part, ctx, decode(ctx.api_version, body)?))
+}
+
+/// The size of a request with its header.
+fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
+    const FIXED_HEADER_BYTES: usize = 10;
+    FIXED_HEADER_BYTES + ctx.client_id.as_ref().map_or(0, |id| id.len()) + body.len()
 }
 
 /// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
@@ -106,6 +116,14 @@ fn produce(
 ) -> Reply {
     let now_ms = clock::now_ms();
     let acks = Acks::from_wire(request.acks);
+    // As in Kafka, a request without a response counts by its bytes alone.
+    let (stopwatch, quotas) = match acks {
+        Some(Acks::None) => (None, &[QuotaKind::Produce][..]),
+        _ => (
+            ctx.stopwatch(),
+            &[QuotaKind::Produce, QuotaKind::Request][..],
+        ),
+    };
     let mut producing = Producing {
         part,
         ctx,
@@ -119,7 +137,10 @@ fn produce(
         .map(|(index, topic)| producing.topic(index, topic))
         .collect();
     let waits = producing.waits;
-    let response = ProduceResponse::default().with_responses(responses);
+    drop(stopwatch);
+    let response = ProduceResponse::default()
+        .with_responses(responses)
+        .with_throttle_time_ms(ctx.throttle(quotas));
     if acks == Some(Acks::None) {
         let failed = response
             .responses

@@ -9,7 +9,7 @@ use ring::digest::{Digest, SHA256, digest};
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// Remembers contents, not times: a mounted secret is replaced by a link, and a copy may keep its time.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Files(Vec<(PathBuf, Digest)>);
 
 impl Files {

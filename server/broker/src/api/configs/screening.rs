@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use highwater_config::LISTENER_KEYS;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ResourceType;
 use tokio::time::timeout;
 
-use super::config_changes::{Refusal, ResourceChange, check, repeated_resources};
+use super::config_changes::{Refusal, ResourceChange, check, is_of_listeners, repeated_resources};
 use crate::node::ClusterPart;
 
 /// How long a refusal is held back. A change may build on the one before it, which the controller has acknowledged
@@ -24,13 +23,7 @@ pub(super) async fn refusals(
     let repeated = repeated_resources(changes);
     let is_screened = |change: &ResourceChange| {
         // Nobody would check the listeners of another broker, so `check` gets to refuse them.
-        let has_listeners = || {
-            change
-                .change
-                .keys()
-                .iter()
-                .any(|key| LISTENER_KEYS.contains(key))
-        };
+        let has_listeners = || change.change.keys().iter().any(|key| is_of_listeners(key));
         change.resource_type == ResourceType::Broker.id()
             && (change.name.is_empty() || change.name.parse() == Ok(own) || has_listeners())
             && !repeated.contains(&(change.resource_type, change.name.clone()))

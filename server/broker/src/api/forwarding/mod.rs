@@ -115,9 +115,11 @@ async fn send_envelope(
     ctx: &RequestContext,
     frame: Bytes,
 ) -> Result<ResponseBody, ResponseError> {
-    exchange(channel, ctx, frame)
-        .await
-        .map(ResponseBody::from_frame)
+    let mut body = ResponseBody::from_frame(exchange(channel, ctx, frame).await?);
+    if ctx.allowance.is_some() {
+        ctx.throttle_response(&mut body);
+    }
+    Ok(body)
 }
 
 async fn exchange(

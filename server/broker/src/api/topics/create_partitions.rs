@@ -2,7 +2,7 @@
 
 use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions};
+use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions_within};
 use highwater_wire::Reply;
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
@@ -12,9 +12,13 @@ use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse
 use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::take_denied;
+use super::mutation_quota;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
 use crate::node::ClusterPart;
+
+/// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
+const QUOTA_REFUSALS_FROM: i16 = 3;
 
 /// Handles a CreatePartitions request.
 pub(super) async fn handle(
@@ -33,8 +37,9 @@ pub(super) async fn handle(
         },
     );
     let validate_only = request.validate_only;
+    let mut admit = mutation_quota::admitter(&ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
-        let (mut records, results) = create_partitions(image, &topics)?;
+        let (mut records, results) = create_partitions_within(image, &topics, &mut admit)?;
         if validate_only {
             records.clear();
         }
@@ -44,6 +49,10 @@ pub(super) async fn handle(
         Ok(results) => results,
         Err((error, text)) => return refuse(&ctx, &request, error, text),
     };
+    let errors = results
+        .iter()
+        .filter_map(|(_, result)| result.as_ref().err());
+    let throttle_ms = mutation_quota::throttle(&ctx, QUOTA_REFUSALS_FROM, errors);
     let response = |name| {
         CreatePartitionsTopicResult::default()
             .with_name(TopicName(StrBytes::from_string(name)))
@@ -69,8 +78,12 @@ pub(super) async fn handle(
             }
         }
     });
-    ctx.encode(&CreatePartitionsResponse::default().with_results(denied.chain(responses).collect()))
-        .into()
+    ctx.encode(
+        &CreatePartitionsResponse::default()
+            .with_throttle_time_ms(throttle_ms)
+            .with_results(denied.chain(responses).collect()),
+    )
+    .into()
 }
 
 fn more_partitions(topic: &CreatePartitionsTopic) -> MorePartitions {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_network::RequestContext;
-use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
+use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics_within};
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
 use highwater_wire::Reply;
@@ -20,6 +20,7 @@ use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicN
 use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::take_denied;
+use super::mutation_quota;
 use crate::api::config_entries::topic_config_entries;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
@@ -27,6 +28,8 @@ use crate::node::ClusterPart;
 
 /// From this version on the response reports what the topic got.
 const DETAILS_FROM: i16 = 5;
+/// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
+const QUOTA_REFUSALS_FROM: i16 = 6;
 
 /// Handles a CreateTopics request.
 pub(super) async fn handle(
@@ -51,9 +54,16 @@ pub(super) async fn handle(
     let (requested, validate_only) = (topics.clone(), request.validate_only);
     let defaults = topic_defaults(&part.config.current());
     let rules = ServerConfigRules::new(part.config.clone());
+    let mut admit = mutation_quota::admitter(&ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
-        let (mut records, results) =
-            create_topics(image, &requested, defaults, &rules, &mut TopicId::random)?;
+        let (mut records, results) = create_topics_within(
+            image,
+            &requested,
+            defaults,
+            &rules,
+            &mut TopicId::random,
+            &mut admit,
+        )?;
         if validate_only {
             records.clear();
         }
@@ -63,6 +73,10 @@ pub(super) async fn handle(
         Ok(results) => results,
         Err((error, text)) => return refuse(&ctx, &request, error, text),
     };
+    let errors = results
+        .iter()
+        .filter_map(|(_, result)| result.as_ref().err());
+    let throttle_ms = mutation_quota::throttle(&ctx, QUOTA_REFUSALS_FROM, errors);
     let image = part.controller.image();
     let by_name: HashMap<&str, &NewTopic> = topics
         .iter()
@@ -84,8 +98,12 @@ pub(super) async fn handle(
         let text = StrBytes::from_static_str("Authorization failed.");
         failed_topic(&ctx, StrBytes::from_string(name), error, Some(text))
     });
-    ctx.encode(&CreateTopicsResponse::default().with_topics(responses.chain(denied).collect()))
-        .into()
+    ctx.encode(
+        &CreateTopicsResponse::default()
+            .with_throttle_time_ms(throttle_ms)
+            .with_topics(responses.chain(denied).collect()),
+    )
+    .into()
 }
 
 fn new_topic(topic: &CreatableTopic) -> NewTopic {

@@ -4,7 +4,7 @@ use highwater_authorizer::{Purpose, Resource, denial_text};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::delete_topics::{
-    DeleteTopicResult, TopicToDelete, delete_topics,
+    DeleteTopicResult, TopicToDelete, delete_topics_within,
 };
 use highwater_storage::TopicId;
 use highwater_wire::Reply;
@@ -16,6 +16,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::authorization::take_denied;
+use super::mutation_quota;
 use crate::api::forwarding::Forwarded;
 use crate::api::metadata_change::{ChangeError, message, submit_within};
 use crate::node::ClusterPart;
@@ -24,6 +25,8 @@ use crate::node::ClusterPart;
 const DELETION_DISABLED_FROM: i16 = 3;
 /// From this version on topics are listed with name and id.
 const BY_ID_FROM: i16 = 6;
+/// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
+const QUOTA_REFUSALS_FROM: i16 = 5;
 
 /// Handles a DeleteTopics request.
 pub(super) async fn handle(
@@ -46,13 +49,18 @@ pub(super) async fn handle(
         |topic| (topic.name.clone(), topic.id),
         |topic| denial(part, &ctx, topic),
     );
+    let mut admit = mutation_quota::admitter(&ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
-        delete_topics(image, &requested)
+        delete_topics_within(image, &requested, &mut admit)
     });
     let results = match submitted.await.map_err(ChangeError::into_refusal) {
         Ok(results) => results,
         Err((error, text)) => return refuse(&ctx, topics, error, text),
     };
+    let errors = results
+        .iter()
+        .filter_map(|topic| topic.result.as_ref().err());
+    let throttle_ms = mutation_quota::throttle(&ctx, QUOTA_REFUSALS_FROM, errors);
     let responses =
         results
             .into_iter()
@@ -77,8 +85,12 @@ pub(super) async fn handle(
             .with_error_code(error.code())
             .with_error_message(text)
     });
-    ctx.encode(&DeleteTopicsResponse::default().with_responses(denied.chain(responses).collect()))
-        .into()
+    ctx.encode(
+        &DeleteTopicsResponse::default()
+            .with_throttle_time_ms(throttle_ms)
+            .with_responses(denied.chain(responses).collect()),
+    )
+    .into()
 }
 
 /// The topic as far as the client may know it, and why it stays. Only who may describe a topic learns whether it

@@ -6,6 +6,7 @@ mod create_topics;
 mod delete_topics;
 mod describe_topic_partitions;
 mod metadata;
+mod mutation_quota;
 
 use kafka_protocol::messages::*;
 

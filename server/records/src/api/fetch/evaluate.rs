@@ -88,6 +88,11 @@ pub(super) struct Evaluation {
 }
 
 impl Evaluation {
+    /// Bytes of records.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Whether the fetch is answered now rather than parked.
     pub(super) fn is_due(&self, limits: &Limits) -> bool {
         self.ends_wait || self.is_cold || !self.any_known || self.bytes >= limits.min_bytes

@@ -6,6 +6,7 @@
 
 mod authorization;
 mod evaluate;
+mod quota;
 mod response;
 mod splice;
 
@@ -15,6 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
+use highwater_quotas::QuotaKind;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
@@ -84,6 +86,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         // A replica's session could evict those of consumers.
         fetch.reader.follower = None;
     }
+    fetch.apply_quota();
     let evaluation = fetch.evaluate(&context, Pass::First);
     let park = wait && !evaluation.is_due(&fetch.limits);
     if !park && !evaluation.is_cold() {
@@ -113,7 +116,20 @@ struct Fetch {
 }
 
 impl Fetch {
+    /// Replication has no client quota. A consumer asks for no more than its own could ever let through.
+    fn apply_quota(&mut self) {
+        if self.reader.follower.is_some() {
+            self.ctx.allowance = None;
+        }
+        if let Some(allowance) = &self.ctx.allowance {
+            let limits = &mut self.limits;
+            limits.max_bytes = limits.max_bytes.min(allowance.max_fetch_bytes());
+            limits.min_bytes = limits.min_bytes.min(limits.max_bytes.max(1));
+        }
+    }
+
     fn evaluate(&self, context: &FetchContext, pass: Pass) -> Evaluation {
+        let _stopwatch = self.ctx.stopwatch();
         evaluate::evaluate(
             &self.part,
             &self.reader,
@@ -186,6 +202,33 @@ impl Fetch {
     }
 
     fn answer(&self, context: FetchContext, evaluation: Evaluation) -> ResponseBody {
+        let Some(allowance) = &self.ctx.allowance else {
+            return self.send(context, evaluation, 0);
+        };
+        let (_stopwatch, bytes) = (allowance.stopwatch(), evaluation.bytes());
+        let verdict = quota::judge(&self.ctx, allowance, bytes);
+        if !verdict.is_sent {
+            // The session is as before, but for its epoch.
+            let session_id = match context {
+                FetchContext::Incremental { id, .. } => id,
+                _ => 0,
+            };
+            let response = FetchResponse::default().with_session_id(session_id);
+            return self
+                .ctx
+                .encode(&response.with_throttle_time_ms(verdict.throttle_ms));
+        }
+        let body = self.send(context, evaluation, verdict.throttle_ms);
+        allowance.record(QuotaKind::Fetch, body.len().saturating_sub(bytes) as f64);
+        body
+    }
+
+    fn send(
+        &self,
+        context: FetchContext,
+        evaluation: Evaluation,
+        throttle_ms: i32,
+    ) -> ResponseBody {
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
         if from_follower {
@@ -198,7 +241,7 @@ impl Fetch {
             clock::now_ms(),
             response::random_session_id,
         );
-        response::encode(&self.part, &self.ctx, evaluation, &answer)
+        response::encode(&self.part, &self.ctx, evaluation, &answer, throttle_ms)
     }
 }
 

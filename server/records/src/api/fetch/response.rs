@@ -36,8 +36,9 @@ pub(super) fn encode(
     ctx: &RequestContext,
     evaluation: Evaluation,
     answer: &SessionAnswer,
+    throttle_ms: i32,
 ) -> ResponseBody {
-    let mut response = FetchResponse::default();
+    let mut response = FetchResponse::default().with_throttle_time_ms(throttle_ms);
     if ctx.api_version >= SESSIONS_FROM {
         response.session_id = answer.session_id;
     }

@@ -1,5 +1,7 @@
 //! Connections over real loopback sockets, with a handler that does what the first byte of each request asks for.
 
+mod limits;
+
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -33,6 +35,9 @@ enum Ask {
     Large,
     /// A response that cannot be encoded.
     Unencodable,
+    /// An answer to a client above its quota.
+    MuteBriefly,
+    MuteForLong,
 }
 
 const LARGE_BYTES: usize = 1 << 20;
@@ -59,6 +64,10 @@ impl RequestHandler for Script {
             answer(&own)
         };
         let is = |ask: Ask| asked == ask as u8;
+        if is(Ask::MuteBriefly) || is(Ask::MuteForLong) {
+            ctx.session
+                .mute(if is(Ask::MuteBriefly) { 5 } else { u32::MAX });
+        }
         if is(Ask::RunAsync) {
             return Dispatched::Running(Box::pin(async { gated.await.into() }));
         }
@@ -102,6 +111,11 @@ impl Served {
     }
 
     fn with(config: NetworkConfig) -> Self {
+        Self::on(&["PLAINTEXT"], config)
+    }
+
+    fn on(listeners: &[&str], config: NetworkConfig) -> Self {
+        let listeners: Vec<_> = listeners.iter().copied().map(listener).collect();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -113,8 +127,7 @@ impl Served {
         });
         let metrics = Arc::new(NetworkMetrics::default());
         let guard = runtime.enter();
-        let mut server =
-            SocketServer::bind(&[listener("PLAINTEXT")], config, metrics.clone()).unwrap();
+        let mut server = SocketServer::bind(&listeners, config, metrics.clone()).unwrap();
         server.start(&script);
         let address = server.listeners()[0].local_address;
         drop(guard);

@@ -1,0 +1,37 @@
+//! SaslHandshake and SaslAuthenticate where no login is due. A login's own requests never get here: the connection
+//! answers them.
+
+use highwater_network::RequestContext;
+use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+};
+
+use super::table::{ApiEntry, api_table};
+use crate::node::ClusterPart;
+
+pub(super) const APIS: &[ApiEntry] = api_table! {
+    on Both {
+        sync SaslHandshake(SaslHandshakeRequest) => handshake;
+        sync SaslAuthenticate(SaslAuthenticateRequest) => authenticate;
+    }
+};
+
+fn illegal_state(ctx: &RequestContext) -> i16 {
+    ctx.count_error(ResponseError::IllegalSaslState);
+    ResponseError::IllegalSaslState.code()
+}
+
+fn handshake(_: &ClusterPart, ctx: &RequestContext, _: SaslHandshakeRequest) -> Reply {
+    let response = SaslHandshakeResponse::default().with_error_code(illegal_state(ctx));
+    ctx.encode(&response).into()
+}
+
+fn authenticate(_: &ClusterPart, ctx: &RequestContext, _: SaslAuthenticateRequest) -> Reply {
+    let text = "SaslAuthenticate request received after successful authentication";
+    let response = SaslAuthenticateResponse::default()
+        .with_error_code(illegal_state(ctx))
+        .with_error_message(Some(text.into()));
+    ctx.encode(&response).into()
+}

@@ -1,0 +1,27 @@
+//! A consumer's quota on the bytes that it fetches.
+
+use highwater_network::RequestContext;
+use highwater_quotas::{Allowance, QuotaKind};
+
+/// What a response is to say, and whether it has its records.
+pub(super) struct Verdict {
+    pub(super) throttle_ms: i32,
+    pub(super) is_sent: bool,
+}
+
+/// Counts `bytes` of records, and takes them back if the consumer has to wait for them.
+pub(super) fn judge(ctx: &RequestContext, allowance: &Allowance, bytes: usize) -> Verdict {
+    // One batch that is above the quota by itself would never pass, as in Kafka. Here it is paid for afterwards.
+    let is_on_credit =
+        bytes > allowance.max_fetch_bytes() && allowance.throttle_ms(QuotaKind::Fetch) == 0;
+    allowance.record(QuotaKind::Fetch, bytes as f64);
+    let throttle_ms = ctx.throttle(&[QuotaKind::Fetch, QuotaKind::Request]);
+    let is_sent = throttle_ms == 0 || is_on_credit;
+    if !is_sent {
+        allowance.record(QuotaKind::Fetch, -(bytes as f64));
+    }
+    Verdict {
+        throttle_ms,
+        is_sent,
+    }
+}

@@ -1,0 +1,207 @@
+//! What bounds connections before their login, clients above a quota, and the memory of requests.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use highwater::config::settings::ListenerLimits;
+use highwater::network::{ListenerSasl, ListenerSecurity, OfferedMechanism};
+use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
+
+use super::*;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// A listener with PLAIN and frames of up to 100 bytes before the login.
+fn with_sasl(config: NetworkConfig) -> Served {
+    let jaas = format!(
+        r#"{} required user_a="1";"#,
+        Mechanism::Plain.login_module()
+    );
+    let settings = [("sasl.jaas.config".to_owned(), jaas)].into();
+    let sasl = ListenerSasl {
+        mechanisms: vec![OfferedMechanism {
+            server: ServerMechanism::new(Mechanism::Plain, &settings, None).unwrap(),
+            max_lifetime_ms: None,
+        }],
+        credentials: Arc::new(NoCredentials),
+        max_frame_bytes: 100,
+    };
+    let security = ListenerSecurity {
+        tls: None,
+        sasl: Some(Arc::new(sasl)),
+    };
+    let served = Served::with(config);
+    let settings = served.server.as_ref().unwrap().settings();
+    settings.set_security([("PLAINTEXT".to_owned(), security)].into());
+    served
+}
+
+impl Client {
+    fn write_frame(&mut self, frame: &[u8]) {
+        let length = u32::try_from(frame.len()).unwrap().to_be_bytes();
+        self.stream.write_all(&[&length, frame].concat()).unwrap();
+    }
+
+    /// SaslHandshake of version 0, then a bare token.
+    fn log_in(&mut self) {
+        self.write_frame(b"\0\x11\0\0\0\0\0\x07\xff\xff\0\x05PLAIN");
+        assert_eq!(self.receive(), 7);
+        self.write_frame(b"\0a\x001");
+        let mut empty_token = [1; 4];
+        self.stream.read_exact(&mut empty_token).unwrap();
+        assert_eq!(empty_token, [0; 4]);
+    }
+
+    fn expect_service(&mut self) {
+        let ids = self.send(&[Ask::Answer]);
+        assert_eq!([self.receive()], ids[..]);
+    }
+}
+
+/// A request of `bytes` that asks for an answer with the id 9.
+fn padded(bytes: usize) -> Vec<u8> {
+    let mut frame = vec![Ask::Answer as u8, 0, 0, 0, 9];
+    frame.resize(bytes, 0);
+    frame
+}
+
+#[test]
+fn a_secure_listener_without_its_keys_serves_nobody() {
+    let served = Served::with(NetworkConfig {
+        secure_listeners: ["PLAINTEXT".to_owned()].into(),
+        ..NetworkConfig::default()
+    });
+    served.connect().expect_end();
+}
+
+#[test]
+fn only_a_login_opens_the_way_to_the_handler_and_to_large_frames() {
+    let served = with_sasl(NetworkConfig::default());
+    let mut stranger = served.connect();
+    stranger.send(&[Ask::Answer]);
+    stranger.expect_end();
+    let mut stranger = served.connect();
+    stranger.stream.write_all(&101_i32.to_be_bytes()).unwrap();
+    stranger.expect_end();
+    assert_eq!(served.handled(), [0; 0]);
+    assert_eq!(served.metrics.refused(CloseReason::NotLoggedIn), 1);
+    assert_eq!(served.metrics.refused(CloseReason::InvalidFrameLength), 1);
+
+    let mut client = served.connect();
+    client.log_in();
+    client.write_frame(&padded(101));
+    assert_eq!(client.receive(), 9);
+}
+
+#[test]
+fn connections_that_do_not_log_in_are_few_and_leave_the_others_alone() {
+    let served = with_sasl(NetworkConfig {
+        max_connections_before_login: 2,
+        connections_max_login: HOUR,
+        ..NetworkConfig::default()
+    });
+    let mut client = served.connect();
+    client.log_in();
+    let silent = [served.connect(), served.connect()];
+    served.connect().expect_end();
+    assert_eq!(served.metrics.refused(CloseReason::TooManyLogins), 1);
+    client.expect_service();
+    drop(silent);
+    served.wait_until("they are gone", |served| served.connections() == 1);
+    served.connect().log_in();
+}
+
+#[test]
+fn a_login_that_is_not_finished_in_time_is_ended() {
+    let served = with_sasl(NetworkConfig {
+        connections_max_login: Duration::from_millis(20),
+        ..NetworkConfig::default()
+    });
+    served.connect().expect_end();
+    assert_eq!(served.metrics.refused(CloseReason::LoginTimedOut), 1);
+}
+
+#[test]
+fn a_muted_connection_is_answered_at_once_and_then_not_read() {
+    let served = Served::start();
+    let mut client = served.connect();
+    let ids = client.send(&[Ask::MuteBriefly, Ask::Answer, Ask::MuteForLong, Ask::Answer]);
+    assert_eq!(client.receive_many(3), ids[..3]);
+    served.connect().expect_service();
+    assert_eq!(served.handled(), [1, 2, 3, 1]);
+}
+
+#[test]
+fn a_muted_connection_ends_with_its_client() {
+    let served = Served::start();
+    let mut client = served.connect();
+    client.send(&[Ask::MuteForLong]);
+    client.receive();
+    drop(client);
+    served.wait_until("it is gone", |served| served.connections() == 0);
+}
+
+#[test]
+fn a_large_request_waits_for_memory_and_small_ones_do_not() {
+    const BYTES: usize = 100_000;
+    let served = Served::with(NetworkConfig {
+        queued_max_request_bytes: Some(BYTES),
+        ..NetworkConfig::default()
+    });
+    let request = [&(BYTES as u32).to_be_bytes()[..], &padded(BYTES)].concat();
+    let (begin, rest) = request.split_at(10);
+    let mut clients = [served.connect(), served.connect()];
+    for client in &mut clients {
+        client.stream.write_all(begin).unwrap();
+    }
+    served.wait_until("one waits", |served| {
+        served.metrics.memory_waits.load(Relaxed) == 1
+    });
+    served.connect().expect_service();
+    std::thread::scope(|scope| {
+        for client in &mut clients {
+            scope.spawn(|| {
+                client.stream.write_all(rest).unwrap();
+                assert_eq!(client.receive(), 9);
+            });
+        }
+    });
+}
+
+#[test]
+fn a_listener_at_its_own_limit_accepts_again_when_a_connection_ends() {
+    let limits = ListenerLimits {
+        max_connections: Some(1),
+        ..ListenerLimits::default()
+    };
+    let served = Served::with(NetworkConfig {
+        listener_limits: [("PLAINTEXT".to_owned(), limits)].into(),
+        ..NetworkConfig::default()
+    });
+    let mut first = served.connect();
+    first.expect_service();
+    let mut second = served.connect();
+    second.send(&[Ask::Answer]);
+    first.expect_service();
+    assert_eq!(served.metrics.connections_accepted.load(Relaxed), 1);
+    drop(first);
+    assert_eq!(second.receive(), 1);
+}
+
+#[test]
+fn a_broker_gets_in_at_the_limit_in_place_of_the_client_that_was_quiet_longest() {
+    let config = NetworkConfig {
+        max_connections: 2,
+        protected_listener: Some("BROKERS".to_owned()),
+        ..NetworkConfig::default()
+    };
+    let mut served = Served::on(&["PLAINTEXT", "BROKERS"], config);
+    let (mut quiet, mut busy) = (served.connect(), served.connect());
+    quiet.expect_service();
+    busy.expect_service();
+    served.address = served.server.as_ref().unwrap().listeners()[1].local_address;
+    let mut broker = served.connect();
+    broker.expect_service();
+    quiet.expect_end();
+    busy.expect_service();
+    assert_eq!(served.metrics.refused(CloseReason::MadeRoom), 1);
+}

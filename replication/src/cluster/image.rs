@@ -385,12 +385,12 @@ impl ClusterImage {
         user: &str,
         mechanism: ScramMechanism,
     ) -> Option<&UserScramCredentialRecord> {
-        self.scram_credentials.0.get(user)?.get(&mechanism.code())
+        self.scram_credentials.get(user, mechanism)
     }
 
-    /// All SCRAM credentials, by user and mechanism.
-    pub fn scram_credentials(&self) -> impl Iterator<Item = &UserScramCredentialRecord> {
-        self.scram_credentials.iter()
+    /// All SCRAM credentials.
+    pub fn scram_credentials(&self) -> &ScramCredentials {
+        &self.scram_credentials
     }
 
     /// The delegation token with this id. An expired one stays until the controller sweeps.
@@ -410,7 +410,7 @@ impl ClusterImage {
             (InertKind::ClientQuota, self.client_quotas.is_empty()),
             (
                 InertKind::UserScramCredential,
-                self.scram_credentials.0.is_empty(),
+                self.scram_credentials.is_empty(),
             ),
             (
                 InertKind::DelegationToken,

@@ -15,6 +15,7 @@ pub mod codec;
 pub mod configs;
 pub mod create_partitions;
 pub mod create_topics;
+pub mod delegation_tokens;
 pub mod delete_topics;
 pub mod delta;
 pub mod directories;

@@ -1,10 +1,16 @@
 //! The cluster's client quotas: limits by entity and key (KIP-546).
 
+mod alter;
+mod filter;
+
 use std::collections::BTreeMap;
+use std::fmt;
 
 use rpds::RedBlackTreeMapSync;
 
 use super::records::{ClientQuotaRecord, EntityData, Float64};
+pub use alter::{QuotaChange, QuotaResults, alter_client_quotas};
+pub use filter::{MATCH_ANY, MATCH_DEFAULT, MATCH_EXACT, QuotaFilter};
 
 /// The entity type of a principal's name, without `User:`.
 pub const USER: &str = "user";
@@ -52,6 +58,21 @@ impl QuotaEntity {
             value: Float64(value.unwrap_or_default()),
             remove: value.is_none(),
         }
+    }
+}
+
+/// As Kafka's messages name an entity.
+impl fmt::Display for QuotaEntity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts = self
+            .0
+            .iter()
+            .map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("null")));
+        write!(
+            f,
+            "ClientQuotaEntity(entries={{{}}})",
+            Vec::from_iter(parts).join(", ")
+        )
     }
 }
 

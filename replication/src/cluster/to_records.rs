@@ -78,7 +78,7 @@ impl ClusterImage {
         }
         records.extend(self.acls.iter().map(|(id, acl)| acl.to_record(id).into()));
         records.extend(self.client_quotas.to_records().map(Into::into));
-        records.extend(self.scram_credentials().cloned().map(Into::into));
+        records.extend(self.scram_credentials.iter().cloned().map(Into::into));
         records.extend(self.delegation_tokens().cloned().map(Into::into));
         records
     }

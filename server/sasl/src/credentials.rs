@@ -50,6 +50,12 @@ impl fmt::Debug for Token {
     }
 }
 
+/// Whether `candidate` is the [`token_hmac`] of `id`, compared in constant time.
+pub fn is_token_hmac(secret: impl AsRef<[u8]>, id: &str, candidate: &[u8]) -> bool {
+    let key = hmac::Key::new(hmac::HMAC_SHA512, secret.as_ref());
+    hmac::verify(&key, id.as_bytes(), candidate).is_ok()
+}
+
 /// The secret of the delegation token `id` under `delegation.token.secret.key`. In base64 it is the token's password.
 pub fn token_hmac(secret: impl AsRef<[u8]>, id: &str) -> Vec<u8> {
     let key = hmac::Key::new(hmac::HMAC_SHA512, secret.as_ref());

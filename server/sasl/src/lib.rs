@@ -19,7 +19,7 @@ mod settings;
 mod step;
 
 pub use client::{ClientExchange, ClientLogin};
-pub use credentials::{Credentials, NoCredentials, Token, token_hmac};
+pub use credentials::{Credentials, NoCredentials, Token, is_token_hmac, token_hmac};
 pub use error::{LoginError, SaslError};
 pub use jaas::{JaasEntry, JaasFile};
 pub use mechanism::Mechanism;

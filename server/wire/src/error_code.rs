@@ -1,6 +1,8 @@
 //! Errors as Kafka's error codes: here those of storage and replication. Crates above implement the trait for theirs.
 
 use highwater_replication::cluster::ClusterError;
+use highwater_replication::cluster::delegation_tokens::TokenError;
+use highwater_replication::cluster::scram::ScramError;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::state::fencing::EpochFence;
 use highwater_storage::{AppendError, ReadError, StorageError};
@@ -131,6 +133,29 @@ impl ErrorCode for ClusterError {
             Self::EligibleLeadersNotAvailable => ResponseError::EligibleLeadersNotAvailable,
             Self::NoReassignmentInProgress => ResponseError::NoReassignmentInProgress,
             Self::UnknownServerError(_) => ResponseError::UnknownServerError,
+        }
+    }
+}
+
+impl ErrorCode for ScramError {
+    fn error_code(&self) -> ResponseError {
+        match self {
+            Self::AlteredTwice => ResponseError::DuplicateResource,
+            Self::NothingToDelete => ResponseError::ResourceNotFound,
+            Self::UnknownMechanism => ResponseError::UnsupportedSaslMechanism,
+            Self::Unacceptable(_) => ResponseError::UnacceptableCredential,
+        }
+    }
+}
+
+impl ErrorCode for TokenError {
+    fn error_code(&self) -> ResponseError {
+        match self {
+            Self::NotFound => ResponseError::DelegationTokenNotFound,
+            Self::OwnerMismatch => ResponseError::DelegationTokenOwnerMismatch,
+            Self::Expired => ResponseError::DelegationTokenExpired,
+            Self::InvalidPrincipalType => ResponseError::InvalidPrincipalType,
+            Self::PrincipalTooLong => ResponseError::InvalidRequest,
         }
     }
 }

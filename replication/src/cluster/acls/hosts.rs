@@ -1,6 +1,6 @@
 //! The addresses that an ACL's host stands for.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use super::acl::WILDCARD;
 
@@ -23,7 +23,7 @@ impl Hosts {
             return Self::All;
         }
         let subnet = match host.contains('/') {
-            true => subnet(host),
+            true => subnet(host).ok(),
             false => {
                 let address = host.parse().ok();
                 let address = address.filter(|address| host_text(*address) == host);
@@ -51,11 +51,49 @@ fn width(address: IpAddr) -> u32 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
-fn subnet(text: &str) -> Option<(IpAddr, u32)> {
-    let (address, bits) = text.split_once('/')?;
-    let is_number = bits.bytes().all(|byte| byte.is_ascii_digit());
-    let (address, bits) = (address.parse().ok()?, bits.parse().ok()?);
-    (is_number && bits <= width(address)).then_some((address, bits))
+/// The address and the number of bits of `10.0.0.0/8` or `2001:db8::/32`, or why it is neither, in Kafka's words.
+pub(super) fn subnet(text: &str) -> Result<(IpAddr, u32), String> {
+    let (address, bits) = text.split_once('/').unwrap_or((text, ""));
+    let unreadable = |what: &str, why: &str| format!("Could not parse [{what}]{why}");
+    if text.contains(':') {
+        let bits: i32 = bits
+            .parse()
+            .map_err(|_| unreadable(text, " - invalid prefix length"))?;
+        let Ok(bits @ 0..=128) = u32::try_from(bits) else {
+            return Err(unreadable(
+                text,
+                " - prefix length must be between 0 and 128",
+            ));
+        };
+        let bare = address
+            .strip_prefix('[')
+            .and_then(|rest| rest.strip_suffix(']'));
+        return match bare
+            .unwrap_or(address)
+            .parse()
+            .map(|ip: IpAddr| ip.to_canonical())
+        {
+            Ok(ip @ IpAddr::V6(_)) => Ok((ip, bits)),
+            Ok(IpAddr::V4(_)) => Err(unreadable(address, " - not an IPv6 address")),
+            Err(_) => Err(unreadable(address, "")),
+        };
+    }
+    let number = |digits: &str, most: usize| {
+        let is_number = digits.len() <= most && digits.bytes().all(|byte| byte.is_ascii_digit());
+        digits.parse::<u32>().ok().filter(|_| is_number)
+    };
+    let octets: Option<Vec<u32>> = address.split('.').map(|octet| number(octet, 3)).collect();
+    let (Some(octets @ [_, _, _, _]), Some(bits)) = (octets.as_deref(), number(bits, 2)) else {
+        return Err(unreadable(text, ""));
+    };
+    let up_to = |value: u32, max: u32| match value <= max {
+        true => Ok(value),
+        false => Err(format!("Value [{value}] not in range [0,{max}]")),
+    };
+    let address = octets.iter().try_fold(0, |high, octet| {
+        up_to(*octet, 255).map(|low| high << 8 | low)
+    })?;
+    Ok((Ipv4Addr::from_bits(address).into(), up_to(bits, 32)?))
 }
 
 /// An address as Java writes it, and so as an ACL must name it: IPv6 with all eight groups, like `0:0:0:0:0:0:0:1`.

@@ -5,12 +5,15 @@
 
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use super::acl::{Acl, PatternType, WILDCARD_PRINCIPAL};
 use super::hosts::Hosts;
 
 /// An ACL, ready to be compared with requests.
 #[derive(Debug)]
 pub(super) struct Entry {
+    pub(super) id: Uuid,
     pub(super) acl: Acl,
     pub(super) hosts: Hosts,
 }
@@ -37,6 +40,10 @@ pub(super) struct Entries(Vec<(u64, Arc<Entry>)>);
 impl Entries {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Entry> {
+        self.0.iter().map(|(_, entry)| &**entry)
     }
 
     /// Those for everybody, and those whose principal has `key`.

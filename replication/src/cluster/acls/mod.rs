@@ -2,6 +2,8 @@
 //! users and `allow.everyone.if.no.acl.found` are settings of a node, and so the caller's business.
 
 mod acl;
+mod changes;
+mod filter;
 mod hosts;
 mod index;
 #[cfg(test)]
@@ -18,6 +20,8 @@ pub use acl::{
     Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
     WILDCARD_PRINCIPAL,
 };
+pub use changes::{Deleted, create_acls, delete_acls};
+pub use filter::AclFilter;
 use hosts::Hosts;
 pub use hosts::host_text;
 use index::{Entries, Entry, Node, principal_key};
@@ -64,7 +68,7 @@ impl<'a> Question<'a> {
         }
     }
 
-    fn is_subject_of(&self, Entry { acl, hosts }: &Entry) -> bool {
+    fn is_subject_of(&self, Entry { acl, hosts, .. }: &Entry) -> bool {
         acl.covers(self.operation)
             && hosts.contains(self.host)
             && (acl.principal == self.principal || acl.principal == WILDCARD_PRINCIPAL)
@@ -105,13 +109,10 @@ fn tree_index(resource_type: ResourceType) -> Option<usize> {
     }
 }
 
-/// The tree that has `acl`; one that covers no resource is in none.
-fn tree_of(acl: &Acl) -> Option<usize> {
-    let is_pattern = matches!(
-        acl.pattern_type,
-        PatternType::Literal | PatternType::Prefixed
-    );
-    tree_index(acl.resource_type).filter(|_| is_pattern)
+/// The tree that has the ACLs with such patterns; those that cover no resource are in none.
+fn tree_of(resource_type: ResourceType, pattern_type: PatternType) -> Option<usize> {
+    let is_pattern = matches!(pattern_type, PatternType::Literal | PatternType::Prefixed);
+    tree_index(resource_type).filter(|_| is_pattern)
 }
 
 impl Acls {
@@ -178,7 +179,7 @@ impl Acls {
         unlisted.is_allowed(allow_if_no_acl)
             || self.by_id.values().any(|entry| {
                 entry.acl.permission == Permission::Allow
-                    && tree_of(&entry.acl) == Some(tree)
+                    && tree_of(entry.acl.resource_type, entry.acl.pattern_type) == Some(tree)
                     && question.is_subject_of(entry)
                     && reaches_a_resource(&entry.acl)
             })
@@ -186,7 +187,7 @@ impl Acls {
 
     /// Whether exactly this ACL exists.
     pub fn contains(&self, acl: &Acl) -> bool {
-        let entries = tree_of(acl)
+        let entries = tree_of(acl.resource_type, acl.pattern_type)
             .and_then(|tree| self.by_name[tree].exactly(&acl.resource_name, acl.pattern_type));
         let key = principal_key(&acl.principal);
         entries.is_some_and(|entries| entries.near(key).any(|entry| entry.acl == *acl))
@@ -195,6 +196,20 @@ impl Acls {
     /// All ACLs in the order of their ids.
     pub fn iter(&self) -> impl Iterator<Item = (Uuid, &Acl)> {
         self.by_id.iter().map(|(id, entry)| (*id, &entry.acl))
+    }
+
+    /// The ACLs that `filter` selects, with their ids. One that names a single pattern looks at no other.
+    pub fn select<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = (Uuid, &'a Acl)> {
+        let tree = tree_of(filter.resource_type, filter.pattern_type);
+        let candidates: Box<dyn Iterator<Item = &Entry>> = match (tree, &filter.resource_name) {
+            (Some(tree), Some(name)) => {
+                let entries = self.by_name[tree].exactly(name, filter.pattern_type);
+                Box::new(entries.into_iter().flat_map(Entries::iter))
+            }
+            _ => Box::new(self.by_id.values().map(|entry| &**entry)),
+        };
+        let selected = candidates.filter(|entry| filter.matches(&entry.acl));
+        selected.map(|entry| (entry.id, &entry.acl))
     }
 
     /// How many there are.
@@ -210,8 +225,8 @@ impl Acls {
     pub(super) fn insert(&mut self, id: Uuid, acl: Acl) {
         self.remove(id);
         let hosts = Hosts::parse(&acl.host);
-        let entry = Arc::new(Entry { acl, hosts });
-        if let Some(tree) = tree_of(&entry.acl) {
+        let entry = Arc::new(Entry { id, acl, hosts });
+        if let Some(tree) = tree_of(entry.acl.resource_type, entry.acl.pattern_type) {
             Arc::make_mut(&mut self.by_name)[tree].insert(&entry);
         }
         self.by_id.insert_mut(id, entry);
@@ -221,7 +236,7 @@ impl Acls {
         let Some(entry) = self.by_id.get(&id).cloned() else {
             return;
         };
-        if let Some(tree) = tree_of(&entry.acl) {
+        if let Some(tree) = tree_of(entry.acl.resource_type, entry.acl.pattern_type) {
             Arc::make_mut(&mut self.by_name)[tree].remove(&entry);
         }
         self.by_id.remove_mut(&id);

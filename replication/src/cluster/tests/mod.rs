@@ -20,6 +20,7 @@ mod observers;
 mod placement;
 mod reassign;
 mod registration;
+mod security_changes;
 mod security_records;
 mod unclean_recovery;
 

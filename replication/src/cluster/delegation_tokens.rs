@@ -1,0 +1,168 @@
+//! The life of a delegation token (KIP-48): creation, renewal, expiry and removal as records.
+
+use super::image::ClusterImage;
+use super::records::{DelegationTokenRecord, MetadataRecord, RemoveDelegationTokenRecord};
+
+/// How long tokens live, in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TokenTimes {
+    /// `delegation.token.max.lifetime.ms`: in all.
+    pub max_lifetime_ms: i64,
+    /// `delegation.token.expiry.time.ms`: from its creation or a renewal.
+    pub expiry_time_ms: i64,
+}
+
+/// Why a request about a token is refused. Responses carry only the code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum TokenError {
+    /// DELEGATION_TOKEN_NOT_FOUND.
+    #[error("there is no such token")]
+    NotFound,
+    /// DELEGATION_TOKEN_OWNER_MISMATCH.
+    #[error("only the owner and the renewers may change a token")]
+    OwnerMismatch,
+    /// DELEGATION_TOKEN_EXPIRED.
+    #[error("the token has expired")]
+    Expired,
+    /// INVALID_PRINCIPAL_TYPE.
+    #[error("a renewer is not of type User")]
+    InvalidPrincipalType,
+    /// INVALID_REQUEST.
+    #[error("a principal is too long for a metadata record")]
+    PrincipalTooLong,
+}
+
+/// A token that is asked for. Principals have their type: `User:alice`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewToken {
+    /// A random id.
+    pub token_id: String,
+    /// Whom a login by it acts as.
+    pub owner: String,
+    /// Who asks.
+    pub requester: String,
+    /// Who else may renew and expire it.
+    pub renewers: Vec<String>,
+    /// How long it may live in all; 0 or less for as long as tokens may.
+    pub max_lifetime_ms: i64,
+}
+
+/// `limit`, or `asked` if that is a shorter time, after `now_ms`.
+fn after(now_ms: i64, asked: i64, limit: i64) -> i64 {
+    now_ms.saturating_add(if asked > 0 { asked.min(limit) } else { limit })
+}
+
+/// The record that creates `token`.
+///
+/// # Errors
+/// When it names a principal that it cannot have.
+pub fn create_token(
+    token: NewToken,
+    times: TokenTimes,
+    now_ms: i64,
+) -> Result<DelegationTokenRecord, TokenError> {
+    if !token
+        .renewers
+        .iter()
+        .all(|renewer| renewer.starts_with("User:"))
+    {
+        return Err(TokenError::InvalidPrincipalType);
+    }
+    // Type and name come as two strings, and are stored as one.
+    let is_too_long = |principal: &String| i16::try_from(principal.len()).is_err();
+    if token
+        .renewers
+        .iter()
+        .chain([&token.owner, &token.requester])
+        .any(is_too_long)
+    {
+        return Err(TokenError::PrincipalTooLong);
+    }
+    let max_timestamp = after(now_ms, token.max_lifetime_ms, times.max_lifetime_ms);
+    Ok(DelegationTokenRecord {
+        owner: token.owner,
+        requester: token.requester,
+        renewers: token.renewers,
+        issue_timestamp: now_ms,
+        max_timestamp,
+        expiration_timestamp: max_timestamp.min(now_ms.saturating_add(times.expiry_time_ms)),
+        token_id: token.token_id,
+    })
+}
+
+/// The record by which `principal` renews `token` for `period_ms` (0 or less: for as long as allowed), and the new expiry.
+///
+/// # Errors
+/// When the token has expired or is not the principal's to renew.
+pub fn renew_token(
+    token: &DelegationTokenRecord,
+    principal: &str,
+    period_ms: i64,
+    times: TokenTimes,
+    now_ms: i64,
+) -> Result<(MetadataRecord, i64), TokenError> {
+    token.check_alive(now_ms)?;
+    token.check_renewer(principal)?;
+    Ok(token.expiring_at(after(now_ms, period_ms, times.expiry_time_ms)))
+}
+
+/// The record by which `principal` lets `token` expire after `period_ms`, and the new expiry. A negative period removes it.
+///
+/// # Errors
+/// When the token is not the principal's to expire, or has expired and is not to be removed.
+pub fn expire_token(
+    token: &DelegationTokenRecord,
+    principal: &str,
+    period_ms: i64,
+    now_ms: i64,
+) -> Result<(MetadataRecord, i64), TokenError> {
+    token.check_renewer(principal)?;
+    if period_ms < 0 {
+        return Ok((token.removal(), now_ms));
+    }
+    token.check_alive(now_ms)?;
+    Ok(token.expiring_at(now_ms.saturating_add(period_ms)))
+}
+
+/// The records that remove at most `limit` of the tokens that have expired.
+pub fn sweep_tokens(image: &ClusterImage, limit: usize, now_ms: i64) -> Vec<MetadataRecord> {
+    let expired = image
+        .delegation_tokens()
+        .filter(|token| token.check_alive(now_ms).is_err());
+    expired
+        .take(limit)
+        .map(DelegationTokenRecord::removal)
+        .collect()
+}
+
+impl DelegationTokenRecord {
+    /// Whether `principal` is its owner, its requester or one of its renewers: those see it without an ACL.
+    pub fn concerns(&self, principal: &str) -> bool {
+        self.requester == principal || self.check_renewer(principal).is_ok()
+    }
+
+    fn check_renewer(&self, principal: &str) -> Result<(), TokenError> {
+        let may =
+            self.owner == principal || self.renewers.iter().any(|renewer| renewer == principal);
+        may.then_some(()).ok_or(TokenError::OwnerMismatch)
+    }
+
+    fn check_alive(&self, now_ms: i64) -> Result<(), TokenError> {
+        let is_alive = now_ms <= self.expiration_timestamp.min(self.max_timestamp);
+        is_alive.then_some(()).ok_or(TokenError::Expired)
+    }
+
+    fn expiring_at(&self, timestamp: i64) -> (MetadataRecord, i64) {
+        let expiration_timestamp = timestamp.min(self.max_timestamp);
+        let record = Self {
+            expiration_timestamp,
+            ..self.clone()
+        };
+        (record.into(), expiration_timestamp)
+    }
+
+    fn removal(&self) -> MetadataRecord {
+        let token_id = self.token_id.clone();
+        RemoveDelegationTokenRecord { token_id }.into()
+    }
+}

@@ -6,6 +6,7 @@
 
 mod checkpoint;
 pub mod errors;
+mod file_mode;
 pub mod index;
 mod leader_epoch_cache;
 pub mod log;

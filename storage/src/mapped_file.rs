@@ -32,6 +32,8 @@ use highwater_host::{fs, system};
 use memmap2::{Advice, Mmap, MmapOptions};
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
 
+use crate::file_mode::options_in;
+
 /// `mincore` is asked about this many pages at a time.
 const PAGES_PER_QUESTION: usize = 1024;
 /// Linux cuts a request to read ahead to the device's limit, which is rarely less than this.
@@ -73,7 +75,11 @@ impl MappedFile {
     /// Makes an empty file; whatever was there is gone. The descriptor is closed again.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.close();
-        fs::create(self.path()).map(drop)
+        fs::open_with(
+            self.path(),
+            options_in(&self.dir).create(true).truncate(true),
+        )
+        .map(drop)
     }
 
     /// The open file, for reading and writing.
@@ -99,9 +105,8 @@ impl MappedFile {
         if self.file.load().is_none() {
             let file = fs::open_with(
                 self.path(),
-                File::options()
+                options_in(&self.dir)
                     .read(true)
-                    .write(true)
                     .create(true)
                     .truncate(false),
             )?;

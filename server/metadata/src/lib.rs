@@ -10,6 +10,7 @@ mod history;
 mod inert;
 mod log;
 mod log_config;
+mod permissions;
 mod publisher;
 mod replica;
 pub mod snapshot;

@@ -10,6 +10,7 @@ use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{LeaderEpoch, Log};
 
 use super::batch::{decode_batch, split_batches};
+use super::permissions::make_private;
 use super::snapshot::{self, Content, SnapshotId};
 use super::{History, MetadataError, MetadataLog, RECOVERY_HINT};
 
@@ -52,6 +53,9 @@ impl MetadataReplica {
     /// # Errors
     /// When a file cannot be read, or holds what cannot be metadata.
     pub fn open(log: Arc<Log>, cluster_id: &str) -> Result<Self, MetadataError> {
+        if let Err(error) = make_private(&log.dir()) {
+            tracing::warn!(dir = %log.dir().display(), %error, "others may be able to read the metadata, with its credentials");
+        }
         let mut replica = Self {
             image: Arc::new(ClusterImage::empty(cluster_id)),
             replay: Replay::default(),

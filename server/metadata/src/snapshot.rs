@@ -126,7 +126,8 @@ pub(crate) fn remove_older(dir: &Path, newest: &SnapshotId) -> Result<(), Metada
     Ok(())
 }
 
-/// Writes a file so that its name stands for the old content or the whole new one, also after a crash.
+/// Writes a file so that its name stands for the old content or the whole new one, also after a crash. Only
+/// its owner may read it.
 pub fn write_durably(
     path: &Path,
     temporary_suffix: &str,
@@ -137,7 +138,7 @@ pub fn write_durably(
         let path = path.to_owned();
         move |error| StorageError::io(action, path, error)
     };
-    let file = fs::create(&temporary).map_err(io("create", &temporary))?;
+    let file = fs::create_private(&temporary).map_err(io("create", &temporary))?;
     fs::write_all(&file, content).map_err(io("write", &temporary))?;
     fs::sync_all(&file).map_err(io("flush", &temporary))?;
     fs::rename(&temporary, path).map_err(io("rename", &temporary))?;

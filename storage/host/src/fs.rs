@@ -3,11 +3,15 @@
 use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::SystemTime;
 
 use crate::host;
 pub use crate::host::Space;
+
+/// Read and write for the owner only.
+pub const PRIVATE_MODE: u32 = 0o600;
 
 /// Opens a file with these options.
 pub fn open_with(path: impl AsRef<Path>, options: &OpenOptions) -> io::Result<File> {
@@ -25,6 +29,13 @@ pub fn create(path: impl AsRef<Path>) -> io::Result<File> {
         path,
         File::options().write(true).create(true).truncate(true),
     )
+}
+
+/// As [`create`], for secrets: a new file gets [`PRIVATE_MODE`].
+pub fn create_private(path: impl AsRef<Path>) -> io::Result<File> {
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true);
+    open_with(path, options.mode(PRIVATE_MODE))
 }
 
 /// Creates a file that must not exist yet, and opens it for reading and writing.

@@ -11,6 +11,7 @@ use highwater_host::fs;
 use super::listing::remove;
 use super::old_format::refuse_old_format;
 use crate::errors::StorageError;
+use crate::file_mode::options_in;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
 use crate::segment::{LOG_LAST, Segment, file_name};
 
@@ -88,7 +89,8 @@ impl Damage {
     /// Truncates the segment at the damage, once a copy of the rest is on disk.
     pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
         let kept = unused_name(&segment.path())?;
-        let copied = fs::create_new(&kept).and_then(|file| {
+        let mut options = options_in(kept.parent().unwrap_or(&kept));
+        let copied = fs::open_with(&kept, options.create_new(true)).and_then(|file| {
             let mut from = fs::open(segment.path())?;
             from.seek(SeekFrom::Start(self.position.into()))?;
             fs::copy(&from, &file, u64::MAX)?;

@@ -15,6 +15,7 @@ use super::producers::Replay;
 use super::roll_clock::RollClock;
 use super::{Log, Writer};
 use crate::errors::{ReadError, StorageError};
+use crate::file_mode::options_in;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, LOG_FIRST, LOG_SUFFIX, Segment, file_name};
 
@@ -118,7 +119,8 @@ impl Log {
             .dir
             .join(format!("{name}{TEMPORARY_SUFFIX}"));
         let copy = || -> io::Result<()> {
-            let to = fs::create(&temporary)?;
+            let mut options = options_in(&self.location().dir);
+            let to = fs::open_with(&temporary, options.create(true).truncate(true))?;
             let copied = fs::copy(&fs::open(segment.path())?, &to, u64::from(end))?;
             if copied != u64::from(end) {
                 return Err(io::ErrorKind::UnexpectedEof.into());

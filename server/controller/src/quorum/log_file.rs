@@ -6,9 +6,10 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use highwater_host::fs;
+use highwater_host::fs::{self, PRIVATE_MODE};
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 
@@ -66,7 +67,8 @@ impl LogFile {
                 .read(true)
                 .write(true)
                 .create(true)
-                .truncate(false),
+                .truncate(false)
+                .mode(PRIVATE_MODE),
         )
         .map_err(failed)?;
         let len = file.metadata().map_err(failed)?.len();
@@ -193,7 +195,11 @@ impl LogFile {
             }
             fs::open_with(
                 &temporary,
-                OpenOptions::new().read(true).write(true).create_new(true),
+                OpenOptions::new()
+                    .read(true)
+                    .write(true)
+                    .create_new(true)
+                    .mode(PRIVATE_MODE),
             )
         };
         let mut new = Self {
@@ -228,7 +234,7 @@ impl LogFile {
     pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
         let backup = self.path.with_extension("backup");
         let copy = || {
-            let (source, target) = (fs::open(&self.path)?, fs::create(&backup)?);
+            let (source, target) = (fs::open(&self.path)?, fs::create_private(&backup)?);
             target.set_permissions(source.metadata()?.permissions())?;
             fs::copy(&source, &target, u64::MAX)?;
             fs::sync_all(&target)

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ pub(super) fn read(dir: &Path, cluster_id: &str) -> anyhow::Result<Option<Metada
     };
     let scratch = tempfile::tempdir().context("cannot create a temporary directory (TMPDIR)")?;
     let copy = metadata_dir(scratch.path());
-    fs::create_dir(&copy)?;
+    fs::DirBuilder::new().mode(0o700).create(&copy)?;
     for entry in entries {
         let entry = entry?;
         let path = entry.path();

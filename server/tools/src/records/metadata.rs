@@ -1,5 +1,6 @@
 //! Records of the metadata log.
 
+use highwater_config::keys;
 use highwater_wire::kafka_names::constant_name;
 use highwater_wire::primitives::Reader;
 
@@ -63,9 +64,10 @@ pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json, MetadataError> 
     let version = number(&mut reader, "version")?;
     let message =
         Message::find(schemas::METADATA, api_key).ok_or(MetadataError::UnknownType(api_key))?;
-    let data = message
+    let mut data = message
         .read(&mut reader, version)
         .map_err(|_: ReadError| MetadataError::Record(api_key))?;
+    hide_secrets(message.name, &mut data);
     match reader.remaining().len() {
         0 => Ok(Json::Object(vec![
             ("type", Json::Text(constant_name(message.name))),
@@ -74,6 +76,25 @@ pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json, MetadataError> 
         ])),
         count => Err(MetadataError::Garbage { count, api_key }),
     }
+}
+
+/// Unlike Kafka's tool, this one prints no salt, key or password.
+fn hide_secrets(record: &str, data: &mut Json) {
+    let fields: &[&str] = match (record, data.get("name")) {
+        ("UserScramCredentialRecord", _) => &["salt", "storedKey", "serverKey"],
+        ("ConfigRecord", Some(Json::Text(key))) if is_password(key) => &["value"],
+        _ => &[],
+    };
+    for field in fields {
+        if let Some(value) = data.get_mut(field).filter(|value| **value != Json::Null) {
+            *value = Json::Text("[hidden]".to_owned());
+        }
+    }
+}
+
+/// Whether `key` is that of a password, with or without the prefix of a listener and a mechanism.
+fn is_password(key: &str) -> bool {
+    keys::all().any(|known| known.is_sensitive() && key.ends_with(known.name))
 }
 
 fn number(reader: &mut Reader<'_>, what: &'static str) -> Result<i16, MetadataError> {
@@ -85,6 +106,11 @@ fn number(reader: &mut Reader<'_>, what: &'static str) -> Result<i16, MetadataEr
 
 #[cfg(test)]
 mod tests {
+    use highwater_replication::cluster::MetadataRecord;
+    use highwater_replication::cluster::records::{
+        ConfigRecord, SecretBytes, UserScramCredentialRecord,
+    };
+
     use super::*;
 
     #[test]
@@ -96,6 +122,38 @@ mod tests {
             json,
             r#"{"type":"FEATURE_LEVEL_RECORD","version":0,"data":{"name":"a","featureLevel":7}}"#
         );
+    }
+
+    #[test]
+    fn secrets_are_hidden() {
+        let print = |record: MetadataRecord| {
+            read_metadata_record(&record.encode())
+                .expect("a record")
+                .to_string()
+        };
+        let secret = SecretBytes(b"secret".to_vec());
+        let credential = UserScramCredentialRecord {
+            name: "a".into(),
+            mechanism: 1,
+            salt: secret.clone(),
+            stored_key: secret.clone(),
+            server_key: secret,
+            iterations: 4096,
+        };
+        let data =
+            r#""salt":"[hidden]","storedKey":"[hidden]","serverKey":"[hidden]","iterations":4096"#;
+        assert!(print(credential.into()).contains(data));
+        for (name, is_shown) in [
+            ("listener.name.a.plain.sasl.jaas.config", false),
+            ("retention.ms", true),
+        ] {
+            let config = ConfigRecord {
+                name: name.into(),
+                value: Some("secret".into()),
+                ..Default::default()
+            };
+            assert_eq!(print(config.into()).contains("secret"), is_shown, "{name}");
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
 use crate::roles::QuorumConfig;
+use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
 use crate::static_config::StaticConfig;
@@ -196,6 +197,11 @@ broker_config! {
     unclean_leader_election_interval_ms: i64 = "unclean.leader.election.interval.ms",
     unclean_recovery_timeout_ms: i64 = "unclean.recovery.timeout.ms",
 
+    delegation_token_secret_key: Option<Secret> = "delegation.token.secret.key",
+    delegation_token_max_lifetime_ms: i64 = "delegation.token.max.lifetime.ms",
+    delegation_token_expiry_time_ms: i64 = "delegation.token.expiry.time.ms",
+    delegation_token_expiry_check_interval_ms: i64 = "delegation.token.expiry.check.interval.ms",
+
     metadata_log_dir: Option<String> = "metadata.log.dir",
     metadata_log_segment_bytes: i32 = "metadata.log.segment.bytes",
     metadata_log_segment_ms: i64 = "metadata.log.segment.ms",
@@ -227,6 +233,12 @@ impl BrokerConfig {
     /// When a value is not allowed, or two keys contradict each other.
     pub fn from_static(config: &StaticConfig) -> Result<Self, ConfigError> {
         Self::from_layers(&Layers(vec![config.entries()])).map_err(|error| config.explain(error))
+    }
+
+    /// The secret of delegation tokens, if there are any: an empty one turns them off.
+    pub fn delegation_token_secret(&self) -> Option<&Secret> {
+        let secret = self.delegation_token_secret_key.as_ref();
+        secret.filter(|secret| !secret.expose().is_empty())
     }
 
     pub(super) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {

@@ -29,6 +29,7 @@ mod providers;
 mod reconfiguration;
 mod redact;
 mod roles;
+mod secret;
 mod security;
 pub mod settings;
 mod static_config;
@@ -51,6 +52,7 @@ pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
 pub use reconfiguration::LISTENER_KEYS;
 pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voters};
+pub use secret::Secret;
 pub use security::{
     ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
     SecuritySettings,

@@ -1,6 +1,6 @@
 //! What the active controller does by itself: it fences brokers that are silent, gives leaderships back to preferred
 //! leaders, elects unclean leaders where a topic allows it, and the most complete replica where all have crashed.
-//! After an upgrade it turns on the added features. A node that is not active does none of it.
+//! It removes expired delegation tokens, and after an upgrade turns on the added features. A node that is not active does none of it.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use highwater_config::DynamicConfig;
 use highwater_host::clock;
 use highwater_replication::cluster::broker_changes::fence_broker;
+use highwater_replication::cluster::delegation_tokens::sweep_tokens;
 use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
 use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
@@ -23,6 +24,9 @@ use super::{BrokerSessions, ControllerError, ControllerHandle, Decision, replica
 
 /// Elections of one pass, as in Kafka; when there may be more, the next pass follows at once.
 const MAX_ELECTIONS: usize = 1000;
+
+/// Expired tokens that one pass removes, as in Kafka.
+const MAX_SWEPT_TOKENS: usize = 1000;
 
 /// The periodic work of a controller. Dropping it ends the work.
 #[derive(Debug)]
@@ -60,6 +64,13 @@ impl ControllerBackground {
             tasks.spawn(every(millis(seconds.saturating_mul(1000)), {
                 let work = work.clone();
                 move || work.clone().run_elections("preferred", balance_leaders)
+            }));
+        }
+        if current.delegation_token_secret().is_some() {
+            let interval_ms = current.delegation_token_expiry_check_interval_ms;
+            tasks.spawn(every(millis(interval_ms), {
+                let work = work.clone();
+                move || work.clone().sweep_tokens()
             }));
         }
         let interval_ms = current.unclean_leader_election_interval_ms;
@@ -305,6 +316,23 @@ impl Work {
                     }
                 }
                 Err(error) => return log_failure(kind, &error),
+            }
+        }
+    }
+
+    async fn sweep_tokens(self) {
+        while self.controller.is_active() {
+            let swept = self.controller.submit(|image, now_ms| {
+                let records = sweep_tokens(image, MAX_SWEPT_TOKENS, now_ms);
+                Decision {
+                    response: records.len(),
+                    records,
+                }
+            });
+            match swept.await {
+                Ok(0) => return,
+                Ok(tokens) => tracing::info!(tokens, "removed expired delegation tokens"),
+                Err(error) => return log_failure("removing expired tokens", &error),
             }
         }
     }

@@ -4,6 +4,7 @@ use highwater_replication::cluster::records::ConfigRecord;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
 
 use super::features;
+use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 
 /// The key that leader and controller must agree on (KIP-966).
@@ -14,8 +15,10 @@ pub(super) fn first_records(
     image: &ClusterImage,
     min_insync_replicas: i32,
     initial: &InitialFeatures,
+    credentials: &InitialCredentials,
 ) -> Vec<MetadataRecord> {
     let mut records = features::feature_records(image, initial);
+    records.extend(credentials.pending(image).iter().cloned().map(Into::into));
     let default_broker = ConfigResource::default_broker();
     let is_set = image
         .configs(&default_broker)

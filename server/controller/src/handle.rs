@@ -5,10 +5,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use highwater_metadata::{MetadataLog, MetadataPublisher};
+use highwater_replication::cluster::records::UserScramCredentialRecord;
+use highwater_replication::cluster::scram::ScramMechanism;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::initial_credentials::InitialCredentials;
 use super::{ControllerError, ControllerNode, QuorumServer, QuorumStatus, QuorumView};
 
 /// The outcome of a request: the records to write and the response.
@@ -40,6 +43,7 @@ pub struct ControllerHandle {
     quorum: Arc<QuorumView>,
     broker_epoch: Arc<watch::Sender<BrokerEpoch>>,
     server: Option<Arc<QuorumServer>>,
+    initial_credentials: Arc<InitialCredentials>,
 }
 
 impl ControllerHandle {
@@ -52,6 +56,7 @@ impl ControllerHandle {
             quorum,
             broker_epoch: Arc::new(watch::Sender::new(BrokerEpoch(-1))),
             server: None,
+            initial_credentials: Arc::default(),
         }
     }
 
@@ -60,10 +65,12 @@ impl ControllerHandle {
         publisher: Arc<MetadataPublisher>,
         quorum: Arc<QuorumView>,
         server: Arc<QuorumServer>,
+        initial_credentials: Arc<InitialCredentials>,
     ) -> Self {
         Self {
             requests: Some(requests),
             server: Some(server),
+            initial_credentials,
             ..Self::without_controller(publisher, quorum)
         }
     }
@@ -71,6 +78,18 @@ impl ControllerHandle {
     /// The latest image.
     pub fn image(&self) -> Arc<ClusterImage> {
         self.publisher.image()
+    }
+
+    /// What a login of `user` is checked against. Until a new cluster has its first records, that is what this controller
+    /// was formatted with: the controllers may need it to log in to each other.
+    pub fn scram_credential(
+        &self,
+        user: &str,
+        mechanism: ScramMechanism,
+    ) -> Option<UserScramCredentialRecord> {
+        self.initial_credentials
+            .get(&self.image(), user, mechanism)
+            .cloned()
     }
 
     /// Who acts on changes of the image.

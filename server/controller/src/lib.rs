@@ -18,6 +18,7 @@ mod error;
 mod features;
 mod handle;
 mod initial_controllers;
+mod initial_credentials;
 mod initial_features;
 mod log_end_reports;
 mod process_probe;
@@ -40,6 +41,7 @@ pub use error::ControllerError;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
 pub use initial_controllers::InitialControllers;
+pub use initial_credentials::{InitialCredentials, scram_record};
 pub use initial_features::InitialFeatures;
 pub use log_end_reports::LogEndReports;
 pub use quorum::{

@@ -14,6 +14,7 @@ use highwater_storage::{BrokerEpoch, StorageError};
 use tokio::sync::{mpsc, watch};
 
 use super::handle::ControllerHandle;
+use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
@@ -60,7 +61,9 @@ impl Controller {
             min_insync_replicas,
         } = settings;
         let dir = replica.dir().to_owned();
-        let initial_features = InitialFeatures::read(dir.parent().unwrap_or(&dir))?;
+        let data_dir = dir.parent().unwrap_or(&dir);
+        let initial_features = InitialFeatures::read(data_dir)?;
+        let initial_credentials = Arc::new(InitialCredentials::read(data_dir)?);
         let image = Arc::clone(replica.image());
         let view = QuorumView::new(
             settings.node_id,
@@ -77,6 +80,7 @@ impl Controller {
             Arc::clone(&publisher),
             Arc::clone(&view),
             Arc::clone(quorum.server()),
+            Arc::clone(&initial_credentials),
         );
         let (activation, watched) = watch::channel(Activation::Inactive);
         let started_alone = quorum.started_alone;
@@ -87,6 +91,7 @@ impl Controller {
             image,
             min_insync_replicas,
             initial_features,
+            initial_credentials,
             activation,
             state: WriterState::default(),
         };

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::bootstrap::first_records;
 use super::handle::{ChangeRequest, Release};
+use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
@@ -43,6 +44,7 @@ pub(super) struct Writer {
     /// `min.insync.replicas` for a new cluster.
     pub(super) min_insync_replicas: i32,
     pub(super) initial_features: InitialFeatures,
+    pub(super) initial_credentials: Arc<InitialCredentials>,
     /// Tells who waits for it that this node is active, or cannot be.
     pub(super) activation: watch::Sender<Activation>,
     pub(super) state: WriterState,
@@ -408,6 +410,7 @@ impl Writer {
             &group.image,
             self.min_insync_replicas,
             &self.initial_features,
+            &self.initial_credentials,
         );
         group.add(&first, now_ms)
     }

@@ -65,15 +65,12 @@ fn settings(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::settings::SettingsArguments;
 
     fn arguments(log: Option<&str>, log_format: Option<LogFormat>) -> StartArguments {
         StartArguments {
-            settings: SettingsArguments::default(),
-            cluster_id: None,
             log: log.map(str::to_owned),
             log_format,
-            until_stdin_closes: false,
+            ..StartArguments::default()
         }
     }
 

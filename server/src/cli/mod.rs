@@ -1,5 +1,6 @@
 //! The command line: what may be asked for, and the way from there to a running broker.
 
+mod add_scram;
 mod cluster;
 mod completions;
 mod container;
@@ -92,6 +93,9 @@ pub struct StartArguments {
     /// Id of the cluster: an empty data directory gets it, one with another id is refused [env: CLUSTER_ID]
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster_id: Option<String>,
+
+    #[command(flatten)]
+    add_scram: add_scram::AddScram,
 
     /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: info]
     #[arg(long, value_name = "FILTER")]

@@ -12,7 +12,7 @@ use highwater_web::{BrokerSite, WebServer, WebSockets};
 
 use super::ready::Ready;
 use super::signals::StopSignals;
-use super::{StartArguments, container, failed, logging, print};
+use super::{StartArguments, add_scram, container, failed, logging, print};
 use crate::runtime;
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -82,6 +82,7 @@ async fn serve(
         signals.watch_stdin();
     }
     let current = config.current();
+    let credentials = arguments.add_scram.parse()?;
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;
     let web = WebSockets::bind(&current.http_listeners)?;
@@ -92,6 +93,7 @@ async fn serve(
     for dir in &dirs.formatted {
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
+    add_scram::store(&credentials, &current)?;
     on_opened()?;
     let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.

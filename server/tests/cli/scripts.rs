@@ -185,7 +185,7 @@ fn a_refused_format_writes_nothing() {
         "-s -f transaction.version=3",
         "No feature:transaction.version with feature level 3",
     );
-    refused("-s -S x", "--add-scram is not supported");
+    refused("-s -S x", "Failed to find equals sign in SCRAM argument");
     kafka.set("controller.quorum.voters=1@$CONTROLLER");
     refused("-s", "You cannot specify controller.quorum.voters");
     assert_eq!(

@@ -2,6 +2,7 @@
 
 mod authorizer;
 mod cluster;
+mod delegation_tokens;
 mod groups;
 mod log;
 mod metrics;
@@ -108,6 +109,10 @@ pub static GROUPS: &[KeyGroup] = &[
     KeyGroup {
         title: "Security",
         keys: unsupported::SECURITY,
+    },
+    KeyGroup {
+        title: "Delegation tokens",
+        keys: delegation_tokens::KEYS,
     },
     KeyGroup {
         title: "TLS",

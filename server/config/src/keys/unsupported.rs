@@ -156,9 +156,5 @@ table! {
     SECURITY {
         "principal.builder.class": Class = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", per_broker().refused_unless_default() => "Class that turns a login into a principal.";
         "security.providers": Text, refused_unless_default() => "Classes that add security algorithms.";
-        "delegation.token.secret.key": Password, refused_unless_default() => "Secret that signs delegation tokens.";
-        "delegation.token.max.lifetime.ms": Long = "604800000", at_least(1) => "Longest life of a delegation token.";
-        "delegation.token.expiry.time.ms": Long = "86400000", at_least(1) => "Life of a delegation token before it must be renewed.";
-        "delegation.token.expiry.check.interval.ms": Long = "3600000", at_least(1) => "How often expired delegation tokens are removed.";
     }
 }

@@ -11,6 +11,7 @@ use highwater_controller::InitialControllers;
 use highwater_storage::{MetaProperties, TopicId};
 
 use super::levels::{self, LevelArguments};
+use crate::cli::add_scram::AddScram;
 
 #[derive(Debug, Args)]
 pub(crate) struct FormatArguments {
@@ -37,9 +38,8 @@ pub(crate) struct FormatArguments {
     #[command(flatten)]
     levels: LevelArguments,
 
-    /// Refused, as SASL is not supported
-    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
-    add_scram: Vec<String>,
+    #[command(flatten)]
+    add_scram: AddScram,
 }
 
 impl FormatArguments {
@@ -70,10 +70,7 @@ pub(super) fn format(
     config: &BrokerConfig,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    ensure!(
-        arguments.add_scram.is_empty(),
-        "--add-scram is not supported: only PLAINTEXT is served."
-    );
+    let credentials = arguments.add_scram.parse()?;
     check_quorum(arguments, &config.quorum)?;
     let (wanted, features) = arguments
         .levels
@@ -109,6 +106,9 @@ pub(super) fn format(
         .find(|dir| settings.is_metadata_dir(dir))
     {
         features.write(dir)?;
+        if config.quorum.roles.controller {
+            credentials.add_to(dir)?;
+        }
         if let Some(initial) = arguments.initial() {
             initial.write(dir)?;
         }

@@ -34,6 +34,22 @@ impl ToolError {
         Err(Self::failed(text))
     }
 
+    /// Refuses `option` together with any of `others`, as Kafka's tools do. Each is a name and whether it is given.
+    pub(crate) fn exclude(
+        (name, is_given): (&str, bool),
+        others: &[(&str, bool)],
+    ) -> Result<(), Self> {
+        match others
+            .iter()
+            .find(|(_, is_also_given)| is_given && *is_also_given)
+        {
+            Some((other, _)) => Self::refuse(format!(
+                "Option \"[{name}]\" can't be used with option \"[{other}]\""
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// Writes a line to stderr; where stderr is gone, the line is lost.
     pub(crate) fn warn(text: &str) {
         let _ = writeln!(io::stderr().lock(), "{text}");
@@ -50,5 +66,32 @@ impl From<KafkaError> for ToolError {
 impl From<TextError> for ToolError {
     fn from(error: TextError) -> Self {
         ToolError::Failed(error.to_string())
+    }
+}
+
+/// Who failed: they are reported in different words.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    /// The cluster refused or did not answer.
+    Cluster(KafkaError),
+    /// Something here.
+    Tool(ToolError),
+}
+
+impl From<KafkaError> for Failure {
+    fn from(error: KafkaError) -> Self {
+        Failure::Cluster(error)
+    }
+}
+
+impl From<ToolError> for Failure {
+    fn from(error: ToolError) -> Self {
+        Failure::Tool(error)
+    }
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Failure::Tool(error.into())
     }
 }

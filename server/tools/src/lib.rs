@@ -3,6 +3,7 @@
 //! Every tool is a file or folder with its arguments and `async fn run(arguments, out)`. What a tool asks for and what
 //! it prints is worked out by functions without I/O; [`highwater_cluster_client`] sends the requests.
 
+mod acls;
 mod broker_api_versions;
 mod cluster_options;
 mod cluster_tool;
@@ -11,6 +12,8 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
+mod date;
+mod delegation_tokens;
 mod delete_records;
 mod dump_log;
 mod error;
@@ -25,6 +28,7 @@ mod lists;
 mod log_dirs;
 mod metadata_quorum;
 mod patterns;
+mod principal;
 mod producer_perf_test;
 mod properties;
 mod reassign;

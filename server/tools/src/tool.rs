@@ -10,9 +10,10 @@ use clap::Subcommand;
 
 use crate::error::ToolError;
 use crate::{
-    broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
-    consumer_groups, consumer_perf_test, delete_records, dump_log, features, get_offsets, groups,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign, topics, transactions,
+    acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
+    consumer_groups, consumer_perf_test, delegation_tokens, delete_records, dump_log, features,
+    get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
+    topics, transactions,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
@@ -28,7 +29,7 @@ pub enum Tool {
     #[command(display_order = 100)]
     Topics(topics::TopicsArguments),
 
-    /// Print and change settings of topics, brokers and groups
+    /// Print and change settings of topics, brokers and groups, quotas and SCRAM users
     #[command(display_order = 101)]
     Configs(configs::ConfigsArguments),
 
@@ -93,6 +94,14 @@ pub enum Tool {
     /// List the groups of all types
     #[command(display_order = 119)]
     Groups(groups::GroupsArguments),
+
+    /// Add, list and remove ACLs
+    #[command(display_order = 102)]
+    Acls(acls::AclsArguments),
+
+    /// Create, renew, expire and describe delegation tokens
+    #[command(display_order = 103)]
+    DelegationTokens(delegation_tokens::DelegationTokensArguments),
 }
 
 impl Tool {
@@ -145,6 +154,8 @@ impl Tool {
             Tool::Features(arguments) => features::run(arguments, out).await,
             Tool::Transactions(arguments) => transactions::run(arguments, out).await,
             Tool::Groups(arguments) => groups::run(arguments, out).await,
+            Tool::Acls(arguments) => acls::run(arguments, out).await,
+            Tool::DelegationTokens(arguments) => delegation_tokens::run(arguments, out).await,
             Tool::DumpLog(arguments) => dump_log::run(&arguments, out),
         }
     }

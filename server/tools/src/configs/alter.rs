@@ -1,85 +1,72 @@
 //! Changes of settings.
 
-use std::io;
 use std::io::Write;
 use std::path::Path;
 
-use highwater_cluster_client::admin::{Cluster, ConfigChanges, KafkaError, read_properties};
+use highwater_cluster_client::admin::{Cluster, ConfigChanges, read_properties};
 
 use super::arguments::ConfigsArguments;
-use super::entity::{Entity, EntityType};
+use super::clients;
+use super::entity::{Entity, EntityType, Whose, singular};
 use super::parse::{Settings, check_keys, parse_settings};
-use crate::error::ToolError;
-
-/// Who failed: they are reported in different words.
-#[derive(Debug)]
-pub(super) enum Failure {
-    /// The cluster refused or did not answer.
-    Cluster(KafkaError),
-    /// Something here.
-    Tool(ToolError),
-}
-
-impl From<KafkaError> for Failure {
-    fn from(error: KafkaError) -> Self {
-        Failure::Cluster(error)
-    }
-}
-
-impl From<ToolError> for Failure {
-    fn from(error: ToolError) -> Self {
-        Failure::Tool(error)
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Failure::Tool(error.into())
-    }
-}
+use crate::error::{Failure, ToolError};
 
 /// Sets and takes back what the options say.
 pub(super) async fn alter(
     arguments: &ConfigsArguments,
     cluster: &Cluster,
-    entity: &Entity,
+    whose: &Whose,
     out: &mut dyn Write,
 ) -> Result<(), Failure> {
-    let name = entity.name.as_deref().unwrap_or_default();
     let added = match (&arguments.add_config, &arguments.add_config_file) {
-        (Some(text), _) => parse_settings(text)?,
+        (Some(text), _) => parse_settings(text.expose())?,
         (None, Some(file)) => read_settings(file)?,
         (None, None) => Settings::new(),
     };
     let deleted = arguments.delete_config.iter().map(|key| key.trim());
     let deleted: Vec<_> = deleted.filter(|key| !key.is_empty()).collect();
-    if entity.kind == EntityType::BrokerLoggers {
-        check_loggers(
-            cluster,
-            name,
-            added
-                .keys()
-                .map(String::as_str)
-                .chain(deleted.iter().copied()),
-        )
-        .await?;
+    let (kind, name) = match whose {
+        Whose::Resource(entity) => {
+            alter_resource(cluster, entity, added, &deleted).await?;
+            (entity.kind.name(), &entity.name)
+        }
+        Whose::Clients(all) => {
+            clients::alter(cluster, all, &added, &deleted).await?;
+            (all[0].kind.name(), &all[0].name)
+        }
+    };
+    match name.as_deref().unwrap_or_default() {
+        "" => writeln!(
+            out,
+            "Completed updating default config for {kind} in the cluster."
+        )?,
+        name => writeln!(
+            out,
+            "Completed updating config for {} {name}.",
+            singular(kind)
+        )?,
     }
-    let resource = (name.to_owned(), changes(added, &deleted));
+    Ok(())
+}
+
+async fn alter_resource(
+    cluster: &Cluster,
+    entity: &Entity,
+    added: Settings,
+    deleted: &[&str],
+) -> Result<(), Failure> {
+    let name = entity.name.as_deref().unwrap_or_default();
+    if entity.kind == EntityType::BrokerLoggers {
+        let loggers = added
+            .keys()
+            .map(String::as_str)
+            .chain(deleted.iter().copied());
+        check_loggers(cluster, name, loggers).await?;
+    }
+    let resource = (name.to_owned(), changes(added, deleted));
     cluster
         .alter_configs(entity.kind.resource_type(), &[resource])
         .await?;
-    match name.is_empty() {
-        true => writeln!(
-            out,
-            "Completed updating default config for {} in the cluster.",
-            entity.kind.name()
-        )?,
-        false => writeln!(
-            out,
-            "Completed updating config for {} {name}.",
-            entity.kind.singular()
-        )?,
-    }
     Ok(())
 }
 

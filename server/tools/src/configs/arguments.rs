@@ -1,8 +1,10 @@
 //! The options of `configs`.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use highwater_config::Secret;
 
 use crate::cluster_options::EitherBootstrap;
 
@@ -28,9 +30,10 @@ pub struct ConfigsArguments {
     #[arg(long)]
     pub(super) all: bool,
 
-    /// Settings to set; brackets around a value with commas: k1=v1,k2=[v1,v2],k3=v3
+    /// Settings to set; brackets around a value with commas: k1=v1,k2=[v1,v2],k3=v3. For a user also
+    /// SCRAM-SHA-256=[iterations=8192,password=secret]
     #[arg(long, value_name = "KEY=VALUE,...")]
-    pub(super) add_config: Option<String>,
+    pub(super) add_config: Option<Secret>,
 
     /// Properties file with settings to set
     #[arg(long, value_name = "FILE")]
@@ -48,17 +51,12 @@ pub struct ConfigsArguments {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Whose settings")]
 pub(super) struct EntityOptions {
-    /// topics, brokers, broker-loggers, groups or client-metrics
+    /// topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips; users and clients may be combined
     #[arg(long, value_name = "TYPE")]
     pub(super) entity_type: Vec<String>,
 
-    /// Name of a topic, id of a broker and so on
-    #[arg(long, value_name = "NAME")]
-    pub(super) entity_name: Vec<String>,
-
-    /// The cluster-wide defaults of brokers
-    #[arg(long)]
-    pub(super) entity_default: bool,
+    #[command(flatten)]
+    pub(super) names: EntityNames,
 
     /// The topic with this name
     #[arg(long, value_name = "NAME")]
@@ -84,29 +82,74 @@ pub(super) struct EntityOptions {
     #[arg(long, value_name = "NAME")]
     pub(super) client_metrics: Option<String>,
 
-    /// Kafka's quotas of a client: not supported
-    #[arg(long, value_name = "ID", hide = true)]
+    /// The quotas of this client id
+    #[arg(long, value_name = "ID")]
     pub(super) client: Option<String>,
 
-    /// Kafka's quotas of all clients: not supported
-    #[arg(long, hide = true)]
+    /// The default quotas of client ids
+    #[arg(long)]
     pub(super) client_defaults: bool,
 
-    /// Kafka's quotas and credentials of a user: not supported
-    #[arg(long, value_name = "NAME", hide = true)]
+    /// The quotas and SCRAM credentials of this user
+    #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
 
-    /// Kafka's quotas of all users: not supported
-    #[arg(long, hide = true)]
+    /// The default quotas of users
+    #[arg(long)]
     pub(super) user_defaults: bool,
 
-    /// Kafka's quotas of an address: not supported
-    #[arg(long, value_name = "ADDRESS", hide = true)]
+    /// The quota of this address
+    #[arg(long, value_name = "ADDRESS")]
     pub(super) ip: Option<String>,
 
-    /// Kafka's quotas of all addresses: not supported
-    #[arg(long, hide = true)]
+    /// The default quota of addresses
+    #[arg(long)]
     pub(super) ip_defaults: bool,
+}
+
+const ENTITY_NAME: &str = "entity-name";
+const ENTITY_DEFAULT: &str = "entity-default";
+
+/// `--entity-name` and `--entity-default`, whose name is empty, in the order given: the nth belongs to the nth type.
+#[derive(Debug)]
+pub(super) struct EntityNames(pub(super) Vec<String>);
+
+impl Args for EntityNames {
+    fn augment_args(command: Command) -> Command {
+        let repeated = |name| Arg::new(name).long(name).action(ArgAction::Append);
+        let name = repeated(ENTITY_NAME)
+            .value_name("NAME")
+            .help("Name of a topic or user, id of a broker and so on");
+        let default = repeated(ENTITY_DEFAULT)
+            .num_args(0)
+            .default_missing_value("")
+            .help("In place of a name: the defaults of brokers, users, clients or ips");
+        command.arg(name).arg(default)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for EntityNames {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let given = |id| {
+            let values = matches.get_many::<String>(id).into_iter().flatten();
+            matches
+                .indices_of(id)
+                .into_iter()
+                .flatten()
+                .zip(values.cloned())
+        };
+        let by_position: BTreeMap<usize, String> =
+            given(ENTITY_NAME).chain(given(ENTITY_DEFAULT)).collect();
+        Ok(Self(by_position.into_values().collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|names| *self = names)
+    }
 }
 
 /// What is to be done.

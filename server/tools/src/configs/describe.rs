@@ -8,8 +8,8 @@ use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::alter::Failure;
 use super::entity::{Entity, EntityType};
+use crate::error::Failure;
 use crate::java_order::hash_map_order;
 
 /// Prints the settings of the entity, or of all of its type.

@@ -1,6 +1,7 @@
 //! Whose settings are asked for.
 
 use highwater_cluster_client::admin::ResourceType;
+use highwater_replication::cluster::quotas::{CLIENT_ID, IP, USER};
 
 use super::arguments::{Action, EntityOptions};
 use crate::error::ToolError;
@@ -35,10 +36,9 @@ impl EntityType {
         }
     }
 
-    /// The name without its last letter: one of them.
+    /// One of them.
     pub(super) fn singular(self) -> &'static str {
-        let name = self.name();
-        &name[..name.len() - 1]
+        singular(self.name())
     }
 
     /// As the protocol numbers it.
@@ -60,13 +60,122 @@ pub(super) struct Entity {
     pub(super) name: Option<String>,
 }
 
+/// The name of an entity type without its last letter.
+pub(super) fn singular(name: &str) -> &str {
+    &name[..name.len() - 1]
+}
+
+/// A kind of client, which has quotas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClientType {
+    Users,
+    Clients,
+    Ips,
+}
+
+impl ClientType {
+    fn from_name(name: &str) -> Option<Self> {
+        let mut all = [Self::Users, Self::Clients, Self::Ips].into_iter();
+        all.find(|kind| kind.name() == name)
+    }
+
+    /// As `--entity-type` names it.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Users => "users",
+            Self::Clients => "clients",
+            Self::Ips => "ips",
+        }
+    }
+
+    /// As the protocol names it.
+    pub(super) fn entity_type(self) -> &'static str {
+        match self {
+            Self::Users => USER,
+            Self::Clients => CLIENT_ID,
+            Self::Ips => IP,
+        }
+    }
+}
+
+/// A kind of client, and which one: no name is all of them, the empty name their default.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Client {
+    pub(super) kind: ClientType,
+    pub(super) name: Option<String>,
+}
+
+/// Whose settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Whose {
+    Resource(Entity),
+    /// One, or a user and a client id.
+    Clients(Vec<Client>),
+}
+
+const NAME_OR_DEFAULT: &str = "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips";
+
 /// Finds whose settings are asked for.
 ///
 /// # Errors
 /// In Kafka's words where the options do not say it or contradict each other.
-pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Entity, ToolError> {
-    let (kind, name) = chosen(options)?;
-    let kind = parse_type(&kind)?;
+pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Whose, ToolError> {
+    let (types, names) = chosen(options)?;
+    let clients: Option<Vec<_>> = types
+        .iter()
+        .map(|name| ClientType::from_name(name))
+        .collect();
+    match (&types[..], clients) {
+        ([], _) => ToolError::refuse("At least one entity type must be specified"),
+        ([kind], None) => {
+            let is_default = options.names.0.iter().any(String::is_empty);
+            resource(
+                parse_type(kind)?,
+                names.into_iter().next(),
+                is_default,
+                action,
+            )
+            .map(Whose::Resource)
+        }
+        (_, Some(kinds)) if kinds.len() == 1 || !kinds.contains(&ClientType::Ips) => {
+            named_clients(kinds, names, action).map(Whose::Clients)
+        }
+        _ => ToolError::refuse("Only 'users' and 'clients' entity types may be specified together"),
+    }
+}
+
+fn named_clients(
+    kinds: Vec<ClientType>,
+    names: Vec<String>,
+    action: Action,
+) -> Result<Vec<Client>, ToolError> {
+    match action {
+        Action::Alter if names.is_empty() => ToolError::refuse(NAME_OR_DEFAULT),
+        Action::Alter if names.len() != kinds.len() => {
+            ToolError::refuse("An entity name must be specified for every entity type")
+        }
+        _ if names.len() > kinds.len() => {
+            ToolError::refuse("More entity names specified than entity types")
+        }
+        _ => {
+            let mut names = names.into_iter();
+            Ok(kinds
+                .into_iter()
+                .map(|kind| Client {
+                    kind,
+                    name: names.next(),
+                })
+                .collect())
+        }
+    }
+}
+
+fn resource(
+    kind: EntityType,
+    name: Option<String>,
+    is_default: bool,
+    action: Action,
+) -> Result<Entity, ToolError> {
     let has_name = name.as_deref().is_some_and(|name| !name.is_empty());
     let is_broker = matches!(kind, EntityType::Brokers | EntityType::BrokerLoggers);
     if let Some(name) = name.as_deref().filter(|_| has_name && is_broker)
@@ -79,7 +188,7 @@ pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Entity, 
     }
     match action {
         Action::Describe => {
-            if kind != EntityType::Brokers && options.entity_default {
+            if kind != EntityType::Brokers && is_default {
                 return Err(ToolError::failed(format!(
                     "--entity-default must not be specified with --describe of {}",
                     kind.name()
@@ -93,9 +202,7 @@ pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Entity, 
             }
         }
         Action::Alter if kind == EntityType::Brokers && name.is_none() => {
-            return Err(ToolError::failed(
-                "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips",
-            ));
+            return ToolError::refuse(NAME_OR_DEFAULT);
         }
         Action::Alter if kind != EntityType::Brokers && !has_name => {
             return Err(ToolError::failed(format!(
@@ -108,8 +215,8 @@ pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Entity, 
     Ok(Entity { kind, name })
 }
 
-/// Type and name, from the general options or those of one type.
-fn chosen(options: &EntityOptions) -> Result<(String, Option<String>), ToolError> {
+/// Types and names, from the general options or those of one type.
+fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>), ToolError> {
     let named = [
         ("topics", &options.topic),
         ("clients", &options.client),
@@ -128,14 +235,12 @@ fn chosen(options: &EntityOptions) -> Result<(String, Option<String>), ToolError
     ];
     let named = named
         .into_iter()
-        .filter_map(|(kind, name)| Some((kind.to_owned(), Some(name.clone()?))));
+        .filter_map(|(kind, name)| Some((kind.to_owned(), name.clone()?)));
     let defaults = defaults.into_iter().filter(|(_, is_set)| *is_set);
-    let mut special: Vec<_> = named
-        .chain(defaults.map(|(kind, _)| (kind.to_owned(), Some(String::new()))))
+    let special: Vec<_> = named
+        .chain(defaults.map(|(kind, _)| (kind.to_owned(), String::new())))
         .collect();
-    let is_general = !options.entity_type.is_empty()
-        || !options.entity_name.is_empty()
-        || options.entity_default;
+    let is_general = !options.entity_type.is_empty() || !options.names.0.is_empty();
     let mut types = options
         .entity_type
         .iter()
@@ -155,34 +260,13 @@ fn chosen(options: &EntityOptions) -> Result<(String, Option<String>), ToolError
             "--entity-{type,name,default} should not be used in conjunction with specific entity flags",
         ));
     }
-    let types = options.entity_type.len() + special.len();
-    if types > 1 {
-        return Err(ToolError::failed(
-            "Only 'users' and 'clients' entity types may be specified together, and neither is supported",
-        ));
-    }
-    if let Some(special) = special.pop() {
-        return Ok(special);
-    }
-    let Some(kind) = options.entity_type.first() else {
-        return Err(ToolError::failed(
-            "At least one entity type must be specified",
-        ));
-    };
-    let name = match (options.entity_name.first(), options.entity_default) {
-        (Some(name), _) => Some(name.clone()),
-        (None, true) => Some(String::new()),
-        (None, false) => None,
-    };
-    Ok((kind.clone(), name))
+    Ok(match is_general {
+        true => (options.entity_type.clone(), options.names.0.clone()),
+        false => special.into_iter().unzip(),
+    })
 }
 
 fn parse_type(name: &str) -> Result<EntityType, ToolError> {
-    if ["users", "clients", "ips"].contains(&name) {
-        return Err(ToolError::failed(format!(
-            "Settings of {name} are not supported: Highwater has neither quotas nor credentials"
-        )));
-    }
     let mut types = EntityType::ALL.into_iter();
     types.find(|kind| kind.name() == name).ok_or_else(|| {
         ToolError::failed(format!(
@@ -204,11 +288,55 @@ mod tests {
         options: EntityOptions,
     }
 
-    fn chosen(line: &str, action: Action) -> Result<(EntityType, Option<String>), String> {
+    fn whose(line: &str, action: Action) -> Result<Whose, String> {
         let words = std::iter::once("x").chain(line.split_whitespace());
         let line = Line::try_parse_from(words).expect("parses");
-        let entity = choose(&line.options, action).map_err(|error| error.to_string())?;
-        Ok((entity.kind, entity.name))
+        choose(&line.options, action).map_err(|error| error.to_string())
+    }
+
+    fn chosen(line: &str, action: Action) -> Result<(EntityType, Option<String>), String> {
+        match whose(line, action)? {
+            Whose::Resource(entity) => Ok((entity.kind, entity.name)),
+            clients => panic!("{clients:?}"),
+        }
+    }
+
+    #[test]
+    fn names_and_defaults_belong_to_the_types_in_their_order() {
+        for (line, user, client) in [
+            (
+                "--entity-type users --entity-type clients --entity-default --entity-name c",
+                Some(""),
+                Some("c"),
+            ),
+            (
+                "--entity-type users --entity-name u --entity-type clients --entity-default",
+                Some("u"),
+                Some(""),
+            ),
+            (
+                "--entity-type users --entity-default --entity-type clients --entity-default",
+                Some(""),
+                Some(""),
+            ),
+            (
+                "--entity-type users --entity-name u --entity-type clients",
+                Some("u"),
+                None,
+            ),
+            ("--client-defaults --user u", Some("u"), Some("")),
+        ] {
+            let expected = [(ClientType::Users, user), (ClientType::Clients, client)];
+            let expected = expected.map(|(kind, name)| Client {
+                kind,
+                name: name.map(str::to_owned),
+            });
+            assert_eq!(
+                whose(line, Action::Describe),
+                Ok(Whose::Clients(expected.into())),
+                "{line}"
+            );
+        }
     }
 
     #[test]
@@ -274,9 +402,9 @@ mod tests {
             ),
             ("--entity-type nope", Describe, "Invalid entity type nope"),
             (
-                "--client c",
+                "--client c --ip 127.0.0.1",
                 Describe,
-                "Settings of clients are not supported",
+                "Only 'users' and 'clients'",
             ),
         ] {
             let error = chosen(line, action).expect_err(line);

@@ -1,40 +1,46 @@
-//! `configs`: the settings of topics, brokers and groups.
+//! `configs`: the settings of topics, brokers and groups, and the quotas and credentials of clients.
 
 mod alter;
 mod arguments;
+mod clients;
 mod describe;
 mod entity;
 mod parse;
+mod quotas;
+mod scram;
 
 use std::io::Write;
 
 pub(crate) use arguments::ConfigsArguments;
 
 use self::arguments::Action;
-use self::entity::Entity;
-use crate::error::ToolError;
+use self::entity::Whose;
+use crate::error::{Failure, ToolError};
 
 /// Runs the tool.
 pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
-    let (action, entity) = check(&arguments)?;
+    let (action, whose) = check(&arguments)?;
     let cluster = arguments
         .bootstrap
         .cluster(arguments.command_config.as_deref())?;
-    let result = match action {
-        Action::Describe => describe::describe(&cluster, &entity, arguments.all, out).await,
-        Action::Alter => alter::alter(&arguments, &cluster, &entity, out).await,
+    let result = match (action, &whose) {
+        (Action::Describe, Whose::Resource(entity)) => {
+            describe::describe(&cluster, entity, arguments.all, out).await
+        }
+        (Action::Describe, Whose::Clients(all)) => clients::describe(&cluster, all, out).await,
+        (Action::Alter, _) => alter::alter(&arguments, &cluster, &whose, out).await,
     };
     // What the cluster refuses is reported as Kafka's tool reports it.
     result.map_err(|error| match error {
-        alter::Failure::Cluster(error) => ToolError::failed(format!(
+        Failure::Cluster(error) => ToolError::failed(format!(
             "Error while executing config command: {}",
             error.in_full()
         )),
-        alter::Failure::Tool(error) => error,
+        Failure::Tool(error) => error,
     })
 }
 
-fn check(arguments: &ConfigsArguments) -> Result<(Action, Entity), ToolError> {
+fn check(arguments: &ConfigsArguments) -> Result<(Action, Whose), ToolError> {
     let action = match (arguments.describe, arguments.alter) {
         (true, false) => Action::Describe,
         (false, true) => Action::Alter,
@@ -45,15 +51,12 @@ fn check(arguments: &ConfigsArguments) -> Result<(Action, Entity), ToolError> {
         }
     };
     let has_changes = arguments.add_config.is_some() || !arguments.delete_config.is_empty();
-    if action == Action::Describe && has_changes {
-        let option = match arguments.add_config {
-            Some(_) => "add-config",
-            None => "delete-config",
-        };
-        let text = format!("Option \"[describe]\" can't be used with option \"[{option}]\"");
-        return Err(ToolError::failed(text));
-    }
-    let entity = entity::choose(&arguments.entity, action)?;
+    let changes = [
+        ("add-config", arguments.add_config.is_some()),
+        ("delete-config", !arguments.delete_config.is_empty()),
+    ];
+    ToolError::exclude(("describe", arguments.describe), &changes)?;
+    let whose = entity::choose(&arguments.entity, action)?;
     if action == Action::Alter {
         if arguments.add_config.is_some() && arguments.add_config_file.is_some() {
             return Err(ToolError::failed(
@@ -66,7 +69,7 @@ fn check(arguments: &ConfigsArguments) -> Result<(Action, Entity), ToolError> {
             ));
         }
     }
-    Ok((action, entity))
+    Ok((action, whose))
 }
 
 #[cfg(test)]
@@ -81,7 +84,7 @@ mod tests {
         arguments: ConfigsArguments,
     }
 
-    fn checked(line: &str) -> Result<(Action, Entity), String> {
+    fn checked(line: &str) -> Result<(Action, Whose), String> {
         let words = ["configs", "--bootstrap-server", "h:1"];
         let words = words.into_iter().chain(line.split_whitespace());
         let line = Line::try_parse_from(words).expect("parses");

@@ -7,7 +7,7 @@ use highwater_cluster_client::admin::ClientProperties;
 use highwater_cluster_client::consumer::Subscription;
 use highwater_host::random;
 
-use super::date::DateFormat;
+use crate::date::DateFormat;
 use crate::error::ToolError;
 use crate::patterns::included_topics;
 use crate::properties::client_properties;

@@ -1,7 +1,6 @@
 //! `consumer-perf-test`: how fast records are consumed, as `kafka-consumer-perf-test.sh` measures it.
 
 mod arguments;
-mod date;
 mod report;
 
 use std::io::Write;

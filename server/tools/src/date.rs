@@ -2,7 +2,7 @@
 
 /// A form: letters for parts of the time, and text between them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct DateFormat(Vec<Part>);
+pub(crate) struct DateFormat(Vec<Part>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Part {
@@ -13,7 +13,7 @@ enum Part {
 
 impl DateFormat {
     /// Reads a form; the text of an error is a sentence.
-    pub(super) fn parse(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
         let mut parts: Vec<Part> = Vec::new();
         let mut characters = pattern.chars().peekable();
         while let Some(character) = characters.next() {
@@ -50,7 +50,7 @@ impl DateFormat {
     }
 
     /// The text of a time in milliseconds since 1970.
-    pub(super) fn format(&self, millis: i64) -> String {
+    pub(crate) fn format(&self, millis: i64) -> String {
         let (day, of_day) = (millis.div_euclid(86_400_000), millis.rem_euclid(86_400_000));
         let (year, month, date) = civil(day);
         let hour = of_day / 3_600_000;

@@ -1,0 +1,176 @@
+//! The options of `acls`, and which of them go together.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use highwater_replication::cluster::acls::PatternType;
+
+use crate::cluster_options::EitherBootstrap;
+use crate::error::ToolError;
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+pub struct AclsArguments {
+    #[command(flatten)]
+    pub(super) bootstrap: EitherBootstrap,
+
+    /// Properties file of the client
+    #[arg(long, value_name = "FILE")]
+    pub(super) command_config: Option<PathBuf>,
+
+    /// Do not ask before removing
+    #[arg(long)]
+    pub(super) force: bool,
+
+    /// Create ACLs
+    #[arg(long, help_heading = "Action")]
+    add: bool,
+
+    /// Delete ACLs; without a principal, all of the resources
+    #[arg(long, help_heading = "Action")]
+    remove: bool,
+
+    /// Print ACLs; without a resource, all
+    #[arg(long, help_heading = "Action")]
+    list: bool,
+
+    /// A topic, or '*' for all
+    #[arg(long, value_name = "NAME", help_heading = "Resources")]
+    pub(super) topic: Vec<String>,
+
+    /// A group, or '*' for all
+    #[arg(long, value_name = "ID", help_heading = "Resources")]
+    pub(super) group: Vec<String>,
+
+    /// The cluster
+    #[arg(long, help_heading = "Resources")]
+    pub(super) cluster: bool,
+
+    /// A transactional id, or '*' for all
+    #[arg(long, value_name = "ID", help_heading = "Resources")]
+    pub(super) transactional_id: Vec<String>,
+
+    /// A delegation token, or '*' for all
+    #[arg(long, value_name = "ID", help_heading = "Resources")]
+    pub(super) delegation_token: Vec<String>,
+
+    /// The owner of delegation tokens, as User:alice
+    #[arg(long, value_name = "PRINCIPAL", help_heading = "Resources")]
+    pub(super) user_principal: Vec<String>,
+
+    /// literal or prefixed; with --list and --remove also any (either) or match (all that cover the name)
+    #[arg(long, value_name = "TYPE", default_value = "literal", value_parser = pattern_type, help_heading = "Resources")]
+    pub(super) resource_pattern_type: PatternType,
+
+    /// Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite,
+    /// CreateTokens, DescribeTokens, TwoPhaseCommit or All [default: All]
+    #[arg(long, value_name = "NAME", help_heading = "Rights")]
+    pub(super) operation: Vec<String>,
+
+    /// Write, Describe and Create on the topics; Write and Describe on the transactional ids
+    #[arg(long, help_heading = "Rights")]
+    pub(super) producer: bool,
+
+    /// With --producer: IdempotentWrite on the cluster
+    #[arg(long, help_heading = "Rights")]
+    pub(super) idempotent: bool,
+
+    /// Read and Describe on the topics; Read on the groups
+    #[arg(long, help_heading = "Rights")]
+    pub(super) consumer: bool,
+
+    /// Who is allowed, as User:alice, or 'User:*' for everybody
+    #[arg(long, value_name = "PRINCIPAL", help_heading = "Principals")]
+    pub(super) allow_principal: Vec<String>,
+
+    /// From where: an address or a subnet like 10.0.0.0/8 [default: *]
+    #[arg(long, value_name = "HOST", help_heading = "Principals")]
+    pub(super) allow_host: Vec<String>,
+
+    /// Who is denied, whatever other ACLs allow
+    #[arg(long, value_name = "PRINCIPAL", help_heading = "Principals")]
+    pub(super) deny_principal: Vec<String>,
+
+    /// From where: an address or a subnet [default: *]
+    #[arg(long, value_name = "HOST", help_heading = "Principals")]
+    pub(super) deny_host: Vec<String>,
+
+    /// With --list: only the ACLs of this principal
+    #[arg(long, value_name = "PRINCIPAL", help_heading = "Principals")]
+    pub(super) principal: Vec<String>,
+}
+
+fn pattern_type(name: &str) -> Result<PatternType, &'static str> {
+    let mut known = PatternType::KNOWN.iter().copied();
+    known
+        .find(|known| known.name().eq_ignore_ascii_case(name))
+        .ok_or("literal, prefixed, any or match is expected")
+}
+
+/// What is to be done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Add,
+    Remove,
+    List,
+}
+
+impl AclsArguments {
+    /// The action, if the options fit it and each other.
+    pub(super) fn action(&self) -> Result<Action, ToolError> {
+        let action = match (self.add, self.remove, self.list) {
+            (true, false, false) => Action::Add,
+            (false, true, false) => Action::Remove,
+            (false, false, true) => Action::List,
+            _ => {
+                return ToolError::refuse(
+                    "Command must include exactly one action: --list, --add, --remove. ",
+                );
+            }
+        };
+        let given = |name, values: &[String]| (name, !values.is_empty());
+        let (producer, consumer) = (("producer", self.producer), ("consumer", self.consumer));
+        let deny_host = given("deny-host", &self.deny_host);
+        let deny_principal = given("deny-principal", &self.deny_principal);
+        let allow_host = given("allow-host", &self.allow_host);
+        let allow_principal = given("allow-principal", &self.allow_principal);
+        let not_listed = [
+            producer,
+            consumer,
+            allow_host,
+            allow_principal,
+            deny_host,
+            deny_principal,
+        ];
+        ToolError::exclude(("list", self.list), &not_listed)?;
+        for role in [producer, consumer] {
+            ToolError::exclude(
+                role,
+                &[
+                    given("operation", &self.operation),
+                    deny_principal,
+                    deny_host,
+                ],
+            )?;
+        }
+        let is_for_producers = self.cluster || !self.transactional_id.is_empty();
+        if !self.principal.is_empty() && !self.list {
+            ToolError::refuse("The --principal option is only available if --list is set")
+        } else if self.producer && self.topic.is_empty() {
+            ToolError::refuse("With --producer you must specify a --topic")
+        } else if self.idempotent && !self.producer {
+            ToolError::refuse("The --idempotent option is only available if --producer is set")
+        } else if self.consumer
+            && (self.topic.is_empty()
+                || self.group.is_empty()
+                || (is_for_producers && !self.producer))
+        {
+            ToolError::refuse(
+                "With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id \
+                 option should be specified.",
+            )
+        } else {
+            Ok(action)
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! `acls`: who may do what.
+
+mod arguments;
+mod plan;
+mod requests;
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+
+use highwater_cluster_client::admin::Cluster;
+use highwater_replication::cluster::acls::PatternType;
+
+pub(crate) use self::arguments::AclsArguments;
+use self::arguments::Action;
+use self::plan::{Bindings, Entry};
+use crate::error::{Failure, ToolError};
+
+/// Runs the tool.
+pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+    let action = arguments.action()?;
+    let done = async {
+        let cluster = arguments
+            .bootstrap
+            .cluster(arguments.command_config.as_deref())?;
+        match action {
+            Action::Add => add(&arguments, &cluster, out).await,
+            Action::Remove => remove(&arguments, &cluster, out).await,
+            Action::List => list(&arguments, &cluster, out).await,
+        }
+    };
+    match done.await {
+        Ok(()) => Ok(()),
+        Err(Failure::Tool(error)) => Err(error),
+        Err(Failure::Cluster(error)) => {
+            writeln!(
+                out,
+                "Error while executing ACL command: {}",
+                error.in_full()
+            )?;
+            Err(ToolError::Exit(1))
+        }
+    }
+}
+
+async fn add(
+    arguments: &AclsArguments,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<(), Failure> {
+    let pattern_type = arguments.resource_pattern_type;
+    if !matches!(pattern_type, PatternType::Literal | PatternType::Prefixed) {
+        let text = format!(
+            "A '--resource-pattern-type' value of '{pattern_type}' is not valid when adding acls."
+        );
+        return Err(ToolError::failed(text).into());
+    }
+    let bindings = plan::bindings(arguments)?;
+    if bindings.values().any(BTreeSet::is_empty) {
+        let text =
+            "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.";
+        return Err(ToolError::failed(text).into());
+    }
+    for (pattern, wanted) in &bindings {
+        let existing = requests::describe(cluster, Some(pattern))
+            .await?
+            .remove(pattern)
+            .unwrap_or_default();
+        for entry in wanted.intersection(&existing) {
+            writeln!(
+                out,
+                "Acl (pattern={pattern}, entry={entry}) already exists."
+            )?;
+        }
+        let new = wanted - &existing;
+        if !new.is_empty() {
+            writeln!(
+                out,
+                "Adding ACLs for resource `{pattern}`: \n {}",
+                lines(&new)
+            )?;
+            requests::create(cluster, pattern, &new).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn remove(
+    arguments: &AclsArguments,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<(), Failure> {
+    for (filter, entries) in &plan::bindings(arguments)? {
+        let what = match entries.is_empty() {
+            true => "delete all ACLs for".to_owned(),
+            false => format!("remove ACLs: \n {} from", lines(entries)),
+        };
+        if arguments.force || confirm(&format!("{what} resource filter `{filter}`"), out)? {
+            requests::delete(cluster, filter, entries).await?;
+        }
+    }
+    Ok(())
+}
+
+fn confirm(what: &str, out: &mut dyn Write) -> Result<bool, ToolError> {
+    writeln!(out, "Are you sure you want to {what}? (y/n)")?;
+    out.flush()?;
+    let mut answer = String::new();
+    match io::stdin().read_line(&mut answer) {
+        Ok(0) => ToolError::refuse(
+            "There is no answer on standard input; --force removes without asking.",
+        ),
+        Ok(_) => Ok(answer.trim().eq_ignore_ascii_case("y")),
+        Err(error) => ToolError::refuse(format!("The answer cannot be read: {error}")),
+    }
+}
+
+async fn list(
+    arguments: &AclsArguments,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<(), Failure> {
+    let principals = plan::principals(&arguments.principal)?;
+    let filters = plan::patterns(arguments);
+    let mut found = Bindings::new();
+    for filter in filters
+        .iter()
+        .map(Some)
+        .chain(filters.is_empty().then_some(None))
+    {
+        found.extend(requests::describe(cluster, filter).await?);
+    }
+    if principals.is_empty() {
+        print(&found, |_| true, out)?;
+    }
+    for principal in principals {
+        writeln!(out, "ACLs for principal `{principal}`")?;
+        print(&found, |entry| entry.principal == principal, out)?;
+    }
+    Ok(())
+}
+
+fn print(
+    bindings: &Bindings,
+    is_shown: impl Fn(&&Entry) -> bool,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    for (pattern, entries) in bindings {
+        let lines = lines(entries.iter().filter(&is_shown));
+        if !lines.is_empty() {
+            writeln!(out, "Current ACLs for resource `{pattern}`:\n{lines}")?;
+        }
+    }
+    Ok(())
+}
+
+fn lines<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> String {
+    entries
+        .into_iter()
+        .map(|entry| format!("\t{entry}\n"))
+        .collect()
+}

@@ -1,0 +1,251 @@
+//! The resources and entries that the options stand for, and how they are printed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use highwater_replication::cluster::acls::Operation::{self, *};
+use highwater_replication::cluster::acls::{
+    CLUSTER_NAME, PatternType, Permission, ResourceType, WILDCARD,
+};
+
+use super::arguments::AclsArguments;
+use crate::error::ToolError;
+use crate::principal::split_principal;
+
+/// The resources that an ACL is on, or a filter for such patterns.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Pattern {
+    pub(super) resource_type: ResourceType,
+    pub(super) name: String,
+    pub(super) pattern_type: PatternType,
+}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            resource_type,
+            name,
+            pattern_type,
+        } = self;
+        write!(
+            f,
+            "ResourcePattern(resourceType={resource_type}, name={name}, patternType={pattern_type})"
+        )
+    }
+}
+
+/// The rest of an ACL.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Entry {
+    pub(super) principal: String,
+    pub(super) host: String,
+    pub(super) operation: Operation,
+    pub(super) permission: Permission,
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            principal,
+            host,
+            operation,
+            permission,
+        } = self;
+        write!(
+            f,
+            "(principal={principal}, host={host}, operation={operation}, permissionType={permission})"
+        )
+    }
+}
+
+/// ACLs by pattern.
+pub(super) type Bindings = BTreeMap<Pattern, BTreeSet<Entry>>;
+
+fn cluster() -> Pattern {
+    Pattern {
+        resource_type: ResourceType::Cluster,
+        name: CLUSTER_NAME.to_owned(),
+        pattern_type: PatternType::Literal,
+    }
+}
+
+/// The patterns that the options name.
+pub(super) fn patterns(arguments: &AclsArguments) -> BTreeSet<Pattern> {
+    let pattern_type = arguments.resource_pattern_type;
+    let mut patterns = BTreeSet::new();
+    for (resource_type, names) in [
+        (ResourceType::Topic, &arguments.topic),
+        (ResourceType::Group, &arguments.group),
+        (ResourceType::TransactionalId, &arguments.transactional_id),
+        (ResourceType::DelegationToken, &arguments.delegation_token),
+        (ResourceType::User, &arguments.user_principal),
+    ] {
+        patterns.extend(names.iter().map(|name| Pattern {
+            resource_type,
+            name: match resource_type {
+                ResourceType::TransactionalId => name.clone(),
+                _ => name.trim().to_owned(),
+            },
+            pattern_type,
+        }));
+    }
+    match (arguments.cluster, pattern_type) {
+        (true, PatternType::Literal) => patterns.extend([cluster()]),
+        (true, _) => {
+            ToolError::warn("--cluster has no effect unless --resource-pattern-type is literal")
+        }
+        (false, _) => {}
+    }
+    patterns
+}
+
+/// The principals of an option, each once.
+pub(super) fn principals(texts: &[String]) -> Result<BTreeSet<&str>, ToolError> {
+    texts
+        .iter()
+        .map(|text| split_principal(text).map(|_| text.trim()))
+        .collect()
+}
+
+/// What is to be added or removed. Without a principal the patterns have no entries.
+pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings, ToolError> {
+    let mut patterns = patterns(arguments);
+    if patterns.is_empty() {
+        return ToolError::refuse(
+            "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or \
+             --delegation-token <Delegation Token ID>",
+        );
+    }
+    patterns.extend(arguments.idempotent.then(cluster));
+    let mut bindings = Bindings::new();
+    for pattern in patterns {
+        let operations = operations(arguments, pattern.resource_type);
+        if operations.is_empty() {
+            ToolError::warn(&format!(
+                "--producer and --consumer give no right on {pattern}"
+            ));
+            continue;
+        }
+        let entries = entries(arguments, &operations)?;
+        check_operations(pattern.resource_type, &entries)?;
+        bindings.insert(pattern, entries);
+    }
+    Ok(bindings)
+}
+
+fn operations(arguments: &AclsArguments, resource_type: ResourceType) -> Vec<Operation> {
+    let AclsArguments {
+        producer,
+        consumer,
+        idempotent,
+        ..
+    } = *arguments;
+    if !producer && !consumer {
+        return match arguments.operation.is_empty() {
+            true => vec![All],
+            false => arguments
+                .operation
+                .iter()
+                .map(|name| operation(name))
+                .collect(),
+        };
+    }
+    let roles: [(bool, ResourceType, &[Operation]); 5] = [
+        (producer, ResourceType::Topic, &[Write, Describe, Create]),
+        (producer, ResourceType::TransactionalId, &[Write, Describe]),
+        (idempotent, ResourceType::Cluster, &[IdempotentWrite]),
+        (consumer, ResourceType::Topic, &[Read, Describe]),
+        (consumer, ResourceType::Group, &[Read]),
+    ];
+    let own = roles
+        .into_iter()
+        .filter(|(is_given, of, _)| *is_given && *of == resource_type);
+    own.flat_map(|(_, _, operations)| operations)
+        .copied()
+        .collect()
+}
+
+/// `DescribeConfigs` in any case, or `DESCRIBE_CONFIGS` as the tool prints it.
+fn operation(name: &str) -> Operation {
+    let letters = |name: &str| name.trim().replace('_', "").to_ascii_uppercase();
+    let mut known = Operation::KNOWN.iter().copied();
+    known
+        .find(|known| letters(known.name()) == letters(name))
+        .unwrap_or(Unknown(0))
+}
+
+fn entries(
+    arguments: &AclsArguments,
+    operations: &[Operation],
+) -> Result<BTreeSet<Entry>, ToolError> {
+    let everywhere = vec![WILDCARD.to_owned()];
+    let mut entries = BTreeSet::new();
+    for (permission, names, hosts) in [
+        (
+            Permission::Allow,
+            &arguments.allow_principal,
+            &arguments.allow_host,
+        ),
+        (
+            Permission::Deny,
+            &arguments.deny_principal,
+            &arguments.deny_host,
+        ),
+    ] {
+        for principal in principals(names)? {
+            for host in if hosts.is_empty() { &everywhere } else { hosts } {
+                entries.extend(operations.iter().map(|operation| Entry {
+                    principal: principal.to_owned(),
+                    host: host.trim().to_owned(),
+                    operation: *operation,
+                    permission,
+                }));
+            }
+        }
+    }
+    Ok(entries)
+}
+
+fn check_operations(
+    resource_type: ResourceType,
+    entries: &BTreeSet<Entry>,
+) -> Result<(), ToolError> {
+    let supported: &[Operation] = match resource_type {
+        ResourceType::Topic => &[
+            All,
+            Read,
+            Write,
+            Create,
+            Delete,
+            Alter,
+            Describe,
+            DescribeConfigs,
+            AlterConfigs,
+        ],
+        ResourceType::Group => &[All, Read, Delete, Describe, DescribeConfigs, AlterConfigs],
+        ResourceType::Cluster => &[
+            All,
+            Create,
+            Alter,
+            Describe,
+            ClusterAction,
+            DescribeConfigs,
+            AlterConfigs,
+            IdempotentWrite,
+        ],
+        ResourceType::TransactionalId => &[All, Write, Describe, TwoPhaseCommit],
+        ResourceType::DelegationToken => &[All, Describe],
+        ResourceType::User => &[All, CreateTokens, DescribeTokens],
+        ResourceType::Any | ResourceType::Unknown(_) => &[],
+    };
+    if entries
+        .iter()
+        .all(|entry| supported.contains(&entry.operation))
+    {
+        return Ok(());
+    }
+    let names = Vec::from_iter(supported.iter().map(|operation| operation.name())).join(", ");
+    ToolError::refuse(format!(
+        "ResourceType {resource_type} only supports operations [{names}]"
+    ))
+}

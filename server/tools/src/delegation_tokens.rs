@@ -1,0 +1,337 @@
+//! `delegation-tokens`: create, renew, expire and describe delegation tokens (KIP-48).
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use bytes::Bytes;
+use clap::Args;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_config::Secret;
+use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers;
+use kafka_protocol::messages::describe_delegation_token_request::DescribeDelegationTokenOwner;
+use kafka_protocol::messages::describe_delegation_token_response::{
+    DescribedDelegationToken, DescribedDelegationTokenRenewer,
+};
+use kafka_protocol::messages::{
+    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
+    RenewDelegationTokenRequest,
+};
+use kafka_protocol::protocol::StrBytes;
+
+use crate::cluster_options::connect;
+use crate::date::DateFormat;
+use crate::error::ToolError;
+use crate::principal::split_principal;
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+pub struct DelegationTokensArguments {
+    /// Brokers to connect to; the others are discovered
+    #[arg(long, value_name = "HOST:PORT,...")]
+    bootstrap_server: String,
+
+    /// Properties file of the client, with a login by SASL or a certificate
+    #[arg(long, value_name = "FILE")]
+    command_config: PathBuf,
+
+    /// Create a token; needs --max-life-time-period
+    #[arg(long, help_heading = "Action")]
+    create: bool,
+
+    /// Prolong a token; needs --hmac and --renew-time-period
+    #[arg(long, help_heading = "Action")]
+    renew: bool,
+
+    /// End a token; needs --hmac and --expiry-time-period
+    #[arg(long, help_heading = "Action")]
+    expire: bool,
+
+    /// Print the tokens that you may see
+    #[arg(long, help_heading = "Action")]
+    describe: bool,
+
+    /// Whose token, as User:alice [default: your own]; with --describe, only the tokens of these
+    #[arg(long, value_name = "PRINCIPAL")]
+    owner_principal: Vec<String>,
+
+    /// Who else may renew and expire the token
+    #[arg(long, value_name = "PRINCIPAL")]
+    renewer_principal: Vec<String>,
+
+    /// How long the token may live in all; -1 for delegation.token.max.lifetime.ms
+    #[arg(long, value_name = "MS")]
+    max_life_time_period: Option<i64>,
+
+    /// How long from now it is valid; -1 for delegation.token.expiry.time.ms
+    #[arg(long, value_name = "MS")]
+    renew_time_period: Option<i64>,
+
+    /// How long from now it is valid; -1 removes it
+    #[arg(long, value_name = "MS")]
+    expiry_time_period: Option<i64>,
+
+    /// The token's HMAC, as --create has printed it
+    #[arg(long, value_name = "BASE64")]
+    hmac: Option<Secret>,
+}
+
+/// What is to be done, with the time in milliseconds.
+enum Action {
+    Create(i64),
+    Renew(Bytes, i64),
+    Expire(Bytes, i64),
+    Describe,
+}
+
+impl DelegationTokensArguments {
+    fn action(&self) -> Result<Action, ToolError> {
+        let life = ("max-life-time-period", self.max_life_time_period.is_some());
+        let renewal = ("renew-time-period", self.renew_time_period.is_some());
+        let expiry = ("expiry-time-period", self.expiry_time_period.is_some());
+        let hmac = ("hmac", self.hmac.is_some());
+        let owner = ("owner-principal", !self.owner_principal.is_empty());
+        let renewer = ("renewer-principal", !self.renewer_principal.is_empty());
+        let missing = |(name, _): (&str, bool)| {
+            ToolError::failed(format!("Missing required argument \"[{name}]\""))
+        };
+        let decoded = || {
+            let text = self.hmac.as_ref().ok_or_else(|| missing(hmac))?.expose();
+            let bytes = STANDARD_NO_PAD.decode(text.trim().trim_end_matches('='));
+            bytes
+                .map(Bytes::from)
+                .map_err(|_| ToolError::failed("--hmac is not base64"))
+        };
+        let (name, action, excluded) = match (self.create, self.renew, self.expire, self.describe) {
+            (true, false, false, false) => {
+                let period = self.max_life_time_period.ok_or_else(|| missing(life))?;
+                (
+                    "create",
+                    Action::Create(period),
+                    vec![hmac, renewal, expiry],
+                )
+            }
+            (false, true, false, false) => {
+                let action = Action::Renew(
+                    decoded()?,
+                    self.renew_time_period.ok_or_else(|| missing(renewal))?,
+                );
+                ("renew", action, vec![renewer, life, expiry, owner])
+            }
+            (false, false, true, false) => {
+                let action = Action::Expire(
+                    decoded()?,
+                    self.expiry_time_period.ok_or_else(|| missing(expiry))?,
+                );
+                ("expire", action, vec![life, renewal, owner])
+            }
+            (false, false, false, true) => (
+                "describe",
+                Action::Describe,
+                vec![renewal, life, hmac, expiry],
+            ),
+            _ => {
+                return ToolError::refuse(
+                    "Command must include exactly one action: --create, --renew, --expire or --describe",
+                );
+            }
+        };
+        ToolError::exclude((name, true), &excluded).map(|()| action)
+    }
+}
+
+/// Runs the tool.
+pub(super) async fn run(
+    arguments: DelegationTokensArguments,
+    out: &mut dyn Write,
+) -> Result<(), ToolError> {
+    let action = arguments.action()?;
+    let (owners, renewers) = (
+        principals(&arguments.owner_principal)?,
+        principals(&arguments.renewer_principal)?,
+    );
+    let cluster = connect(
+        &arguments.bootstrap_server,
+        Some(&arguments.command_config),
+        &[],
+    )?;
+    let (verb, error_code, expiry) = match action {
+        Action::Create(period) => {
+            return create(&cluster, owners.first(), &renewers, period, out).await;
+        }
+        Action::Describe => return describe(&cluster, &owners, out).await,
+        Action::Renew(hmac, period) => {
+            writeln!(
+                out,
+                "Calling renew token operation with hmac :[hidden] , renew-time-period :{period}"
+            )?;
+            let request = RenewDelegationTokenRequest::default()
+                .with_hmac(hmac)
+                .with_renew_period_ms(period);
+            let response = cluster.call_any("renewDelegationToken", &request).await?;
+            ("renew", response.error_code, response.expiry_timestamp_ms)
+        }
+        Action::Expire(hmac, period) => {
+            writeln!(
+                out,
+                "Calling expire token operation with hmac :[hidden] , expire-time-period :{period}"
+            )?;
+            let request = ExpireDelegationTokenRequest::default()
+                .with_hmac(hmac)
+                .with_expiry_time_period_ms(period);
+            let response = cluster.call_any("expireDelegationToken", &request).await?;
+            ("expire", response.error_code, response.expiry_timestamp_ms)
+        }
+    };
+    KafkaError::check(error_code, None)?;
+    Ok(writeln!(
+        out,
+        "Completed {verb} operation. New expiry date : {}",
+        dates()?.format(expiry)
+    )?)
+}
+
+/// Type and name.
+type Principal = (StrBytes, StrBytes);
+
+fn principals(texts: &[String]) -> Result<Vec<Principal>, ToolError> {
+    let owned = |(kind, name): (&str, &str)| (kind.to_owned().into(), name.to_owned().into());
+    texts
+        .iter()
+        .map(|text| split_principal(text).map(owned))
+        .collect()
+}
+
+/// As Java prints a list.
+fn listed<'a>(principals: impl Iterator<Item = (&'a StrBytes, &'a StrBytes)>) -> String {
+    let texts = principals.map(|(kind, name)| format!("{kind}:{name}"));
+    format!("[{}]", Vec::from_iter(texts).join(", "))
+}
+
+fn dates() -> Result<DateFormat, ToolError> {
+    DateFormat::parse("yyyy-MM-dd'T'HH:mm").map_err(ToolError::failed)
+}
+
+async fn create(
+    cluster: &Cluster,
+    owner: Option<&Principal>,
+    renewers: &[Principal],
+    period: i64,
+    out: &mut dyn Write,
+) -> Result<(), ToolError> {
+    let list = listed(renewers.iter().map(|(kind, name)| (kind, name)));
+    writeln!(
+        out,
+        "Calling create token operation with renewers :{list} , max-life-time-period :{period}"
+    )?;
+    let asked = renewers.iter().cloned();
+    let asked = asked.map(|(kind, name)| {
+        CreatableRenewers::default()
+            .with_principal_type(kind)
+            .with_principal_name(name)
+    });
+    let mut request = CreateDelegationTokenRequest::default()
+        .with_renewers(asked.collect())
+        .with_max_lifetime_ms(period);
+    if let Some((kind, name)) = owner.cloned() {
+        (request.owner_principal_type, request.owner_principal_name) = (Some(kind), Some(name));
+    }
+    let created = cluster.call_any("createDelegationToken", &request).await?;
+    KafkaError::check(created.error_code, None)?;
+    writeln!(
+        out,
+        "Created delegation token with tokenId : {}",
+        created.token_id
+    )?;
+    let renewers = renewers.iter().cloned().map(|(kind, name)| {
+        DescribedDelegationTokenRenewer::default()
+            .with_principal_type(kind)
+            .with_principal_name(name)
+    });
+    let token = DescribedDelegationToken::default()
+        .with_token_id(created.token_id)
+        .with_hmac(created.hmac)
+        .with_principal_type(created.principal_type)
+        .with_principal_name(created.principal_name)
+        .with_token_requester_principal_type(created.token_requester_principal_type)
+        .with_token_requester_principal_name(created.token_requester_principal_name)
+        .with_renewers(renewers.collect())
+        .with_issue_timestamp(created.issue_timestamp_ms)
+        .with_expiry_timestamp(created.expiry_timestamp_ms)
+        .with_max_timestamp(created.max_timestamp_ms);
+    print(&[token], out)
+}
+
+async fn describe(
+    cluster: &Cluster,
+    owners: &[Principal],
+    out: &mut dyn Write,
+) -> Result<(), ToolError> {
+    match owners {
+        [] => writeln!(out, "Calling describe token operation for current user.")?,
+        _ => {
+            let list = listed(owners.iter().map(|(kind, name)| (kind, name)));
+            writeln!(out, "Calling describe token operation for owners: {list}")?;
+        }
+    }
+    let asked = owners.iter().cloned().map(|(kind, name)| {
+        DescribeDelegationTokenOwner::default()
+            .with_principal_type(kind)
+            .with_principal_name(name)
+    });
+    // An empty list would select no token.
+    let request = DescribeDelegationTokenRequest::default()
+        .with_owners((!owners.is_empty()).then(|| asked.collect()));
+    let response = cluster
+        .call_any("describeDelegationToken", &request)
+        .await?;
+    KafkaError::check(response.error_code, None)?;
+    write!(out, "Total number of tokens : {}", response.tokens.len())?;
+    print(&response.tokens, out)
+}
+
+fn print(tokens: &[DescribedDelegationToken], out: &mut dyn Write) -> Result<(), ToolError> {
+    const COLUMNS: [(&str, usize); 8] = [
+        ("TOKENID", 15),
+        ("HMAC", 30),
+        ("OWNER", 15),
+        ("REQUESTER", 15),
+        ("RENEWERS", 25),
+        ("ISSUEDATE", 15),
+        ("EXPIRYDATE", 15),
+        ("MAXDATE", 15),
+    ];
+    let dates = dates()?;
+    let rows = tokens.iter().map(|token| {
+        [
+            token.token_id.to_string(),
+            STANDARD.encode(&token.hmac),
+            format!("{}:{}", token.principal_type, token.principal_name),
+            format!(
+                "{}:{}",
+                token.token_requester_principal_type, token.token_requester_principal_name
+            ),
+            listed(
+                token
+                    .renewers
+                    .iter()
+                    .map(|one| (&one.principal_type, &one.principal_name)),
+            ),
+            dates.format(token.issue_timestamp),
+            dates.format(token.expiry_timestamp),
+            dates.format(token.max_timestamp),
+        ]
+    });
+    for row in [COLUMNS.map(|(title, _)| title.to_owned())]
+        .into_iter()
+        .chain(rows)
+    {
+        let cells = row
+            .iter()
+            .zip(COLUMNS)
+            .map(|(cell, (_, width))| format!("{cell:<width$}"));
+        writeln!(out, "\n{}", Vec::from_iter(cells).join(" "))?;
+    }
+    Ok(())
+}

@@ -5,8 +5,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use highwater_metadata::{MetadataLog, MetadataPublisher};
-use highwater_replication::cluster::records::UserScramCredentialRecord;
-use highwater_replication::cluster::scram::ScramMechanism;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{BrokerEpoch, BrokerId};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -80,16 +78,9 @@ impl ControllerHandle {
         self.publisher.image()
     }
 
-    /// What a login of `user` is checked against. Until a new cluster has its first records, that is what this controller
-    /// was formatted with: the controllers may need it to log in to each other.
-    pub fn scram_credential(
-        &self,
-        user: &str,
-        mechanism: ScramMechanism,
-    ) -> Option<UserScramCredentialRecord> {
-        self.initial_credentials
-            .get(&self.image(), user, mechanism)
-            .cloned()
+    /// What this controller was formatted with. A new cluster's controllers may need it to log in to each other.
+    pub fn initial_credentials(&self) -> &Arc<InitialCredentials> {
+        &self.initial_credentials
     }
 
     /// Who acts on changes of the image.

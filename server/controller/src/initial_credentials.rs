@@ -101,7 +101,7 @@ impl InitialCredentials {
     }
 
     /// The credential in `image`, or the one that is about to be there.
-    pub(crate) fn get<'a>(
+    pub fn get<'a>(
         &'a self,
         image: &'a ClusterImage,
         user: &str,

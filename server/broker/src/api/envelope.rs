@@ -13,6 +13,7 @@ use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
 use crate::api::forwarded_principal;
 use crate::api::metadata_change::active_epoch;
+use crate::api::replayed::with_offset;
 
 /// Bytes of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
@@ -33,8 +34,12 @@ pub(super) async fn handle<H: RequestHandler>(
     ctx: RequestContext,
     request: EnvelopeRequest,
 ) -> Reply {
+    let controller = dispatcher.controller;
     let response = match serve(dispatcher, &ctx, request).await {
-        Ok(data) => EnvelopeResponse::default().with_response_data(Some(data)),
+        Ok(data) => with_offset(
+            EnvelopeResponse::default().with_response_data(Some(data)),
+            controller,
+        ),
         Err(error) => {
             ctx.count_error(error);
             failed(error)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use highwater_controller::{ControllerHandle, Decision};
+use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
@@ -76,4 +77,26 @@ pub(super) fn active_epoch(controller: &ControllerHandle) -> Result<i32, Respons
     epoch
         .filter(|_| controller.is_active())
         .ok_or(ResponseError::NotController)
+}
+
+/// One result for each of a request's `entries`: its own, or the refusal of the whole change. Errors are counted.
+pub(super) fn entry_results<T>(
+    ctx: &RequestContext,
+    submitted: Result<Vec<Result<T, ClusterError>>, ChangeError>,
+    entries: usize,
+) -> Vec<Result<T, Refusal>> {
+    let results: Vec<_> = match submitted.map_err(ChangeError::into_refusal) {
+        Ok(results) => {
+            let refusal = |error| ChangeError::Rejected(error).into_refusal();
+            results
+                .into_iter()
+                .map(|result| result.map_err(refusal))
+                .collect()
+        }
+        Err(refusal) => (0..entries).map(|_| Err(refusal.clone())).collect(),
+    };
+    for (error, _) in results.iter().filter_map(|result| result.as_ref().err()) {
+        ctx.count_error(*error);
+    }
+    results
 }

@@ -6,13 +6,13 @@
 //! of the broker (`from_broker.rs` lists them), the [`RequestContext`] and the decoded request.
 
 // The families.
-mod acls;
 mod cluster;
 mod configs;
 mod controller;
 mod groups;
 mod records;
 mod sasl;
+mod security;
 mod topics;
 mod transactions;
 
@@ -25,6 +25,7 @@ mod forwarding;
 mod from_broker;
 mod metering;
 mod registry;
+mod replayed;
 pub mod table;
 
 // Shared by several families.

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
 use super::{
-    acls, api_versions, cluster, configs, controller, envelope, groups, records, sasl, topics,
+    api_versions, cluster, configs, controller, envelope, groups, records, sasl, security, topics,
     transactions,
 };
 use crate::node::Broker;
@@ -21,7 +21,7 @@ const FAMILIES: &[&[ApiEntry]] = &[
     transactions::APIS,
     topics::APIS,
     configs::APIS,
-    acls::APIS,
+    security::APIS,
     sasl::APIS,
     cluster::APIS,
     controller::APIS,

@@ -140,7 +140,7 @@ impl RunningBroker {
         let directory_id = metadata_directory_id.0;
         let metadata = MetadataSource::start(replica, &current, own, directory_id)?;
         let controller = metadata.handle().clone();
-        let reloading = security.follow(controller.publisher());
+        let reloading = security.follow(&controller);
         let log_dirs = logs.log_dirs().into_iter().map(|dir| dir.path);
         let ids = log_dirs.zip(directory_ids.iter().map(|id| id.0)).collect();
         let replicas = ReplicaManager::new(id, logs, current.topic_defaults.clone());

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use highwater_config::{BrokerConfig, DynamicConfig, SecurityConfig};
+use highwater_controller::ControllerHandle;
 use highwater_host::{clock, task};
-use highwater_metadata::MetadataPublisher;
 use highwater_network::{ListenerSasl, ListenerSecurity, NetworkSettings};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -73,8 +73,8 @@ impl NodeSecurity {
     }
 
     /// Has logins look into the metadata, and the stores read again when they change.
-    pub(crate) fn follow(self: &Arc<Self>, metadata: &Arc<MetadataPublisher>) -> Reloading {
-        self.credentials.follow(metadata);
+    pub(crate) fn follow(self: &Arc<Self>, controller: &ControllerHandle) -> Reloading {
+        self.credentials.follow(controller);
         Reloading(task::spawn(Arc::clone(self).keep_current()))
     }
 

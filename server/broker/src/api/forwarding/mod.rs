@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+use highwater_controller::ControllerHandle;
 use highwater_network::RequestContext;
 use highwater_peer::controller_channel::{ChannelError, ControllerChannel};
 use highwater_wire::error_code::missing_cluster_action;
@@ -19,6 +20,7 @@ use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 
 use self::judged::require_judge;
 use crate::api::forwarded_principal;
+use crate::api::replayed::until_replayed;
 use crate::node::{Broker, ClusterPart};
 
 /// Bytes of the correlation id, with which a response begins.
@@ -26,8 +28,16 @@ const CORRELATION_ID_BYTES: usize = 4;
 
 /// A request that only the active controller can answer.
 pub(crate) trait Forwarded: Request {
+    /// Whether the forwarding broker answers only once its own metadata has the change.
+    const AWAITS_REPLAY: bool = false;
+
     /// The response that says `error` of everything that the request of `version` asks for.
     fn refused(&self, error: ResponseError, version: i16) -> Self::Response;
+
+    /// The answer, if the node that is asked gives it without the controller. A handler begins with it too.
+    fn answer_here(&self, _part: &ClusterPart, _ctx: &RequestContext) -> Option<Reply> {
+        None
+    }
 }
 
 /// A forwarded request with parts that the receiving broker has to judge.
@@ -51,10 +61,14 @@ pub(super) fn forward<R: Forwarded + Send + 'static>(
     body: Bytes,
 ) -> Result<Dispatched, DecodeError> {
     let request = decode::<R>(ctx.api_version, body)?;
+    if let Some(reply) = request.answer_here(&broker.parts.cluster, ctx) {
+        return Ok(Dispatched::Done(reply));
+    }
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     let forwarded = async move {
+        let replaying = R::AWAITS_REPLAY.then_some(&broker.controller);
         let answered = match require_judge(&broker, &ctx).await {
-            Ok(()) => send_envelope(&broker.forwarding, &ctx, frame).await,
+            Ok(()) => send_envelope(&broker.forwarding, &ctx, frame, replaying).await,
             Err(error) => Err(error),
         };
         Reply::from(answered.unwrap_or_else(|error| ctx.encode(&refuse(&ctx, &request, error))))
@@ -105,7 +119,7 @@ async fn call<R: Request>(
         ResponseError::UnknownServerError
     };
     request.encode(&mut frame, version).map_err(failed)?;
-    let mut answer = exchange(channel, ctx, frame.into()).await?;
+    let mut answer = exchange(channel, ctx, frame.into(), None).await?;
     ResponseHeader::decode(&mut answer, R::Response::header_version(version)).map_err(failed)?;
     R::Response::decode(&mut answer, version).map_err(failed)
 }
@@ -114,21 +128,28 @@ async fn send_envelope(
     channel: &ControllerChannel,
     ctx: &RequestContext,
     frame: Bytes,
+    replaying: Option<&ControllerHandle>,
 ) -> Result<ResponseBody, ResponseError> {
-    let mut body = ResponseBody::from_frame(exchange(channel, ctx, frame).await?);
+    let mut body = ResponseBody::from_frame(exchange(channel, ctx, frame, replaying).await?);
     if ctx.allowance.is_some() {
         ctx.throttle_response(&mut body);
     }
     Ok(body)
 }
 
+/// With `replaying`, it ends when that has what the request has changed.
 async fn exchange(
     channel: &ControllerChannel,
     ctx: &RequestContext,
     frame: Bytes,
+    replaying: Option<&ControllerHandle>,
 ) -> Result<Bytes, ResponseError> {
     let answered = channel.call(&envelope(ctx, frame)?).await;
-    open_envelope(ctx, answered.map_err(|error| channel_error(ctx, error))?)
+    let response = answered.map_err(|error| channel_error(ctx, error))?;
+    if let Some(controller) = replaying {
+        until_replayed(&response, controller).await;
+    }
+    open_envelope(ctx, response)
 }
 
 fn channel_error(ctx: &RequestContext, error: ChannelError) -> ResponseError {

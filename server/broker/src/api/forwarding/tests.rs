@@ -45,7 +45,7 @@ async fn forwarded(
         session: Arc::new(Session::new("User:alice", Proof::Sasl)),
         ..LocalController::new(metrics).context()
     };
-    let body = send_envelope(&channel, &ctx, request()).await?;
+    let body = send_envelope(&channel, &ctx, request(), None).await?;
     Ok(body.to_vec())
 }
 

@@ -1,0 +1,45 @@
+//! Answering a forwarded change only once this broker has it too, so that the client's next request here meets it.
+//!
+//! The controller notes the offset of its image in the EnvelopeResponse, in a tagged field of Highwater's own. Under
+//! Apache Kafka's controllers there is none, and nothing is waited for.
+
+use std::time::Duration;
+
+use highwater_controller::ControllerHandle;
+use kafka_protocol::messages::EnvelopeResponse;
+
+const OFFSET_TAG: i32 = 0x4857;
+/// The change is committed, so a broker that lags answers all the same.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// `response` with the offset that `controller` has published.
+pub(super) fn with_offset(
+    response: EnvelopeResponse,
+    controller: &ControllerHandle,
+) -> EnvelopeResponse {
+    let offset = controller.image().offset().to_be_bytes();
+    response.with_unknown_tagged_field(OFFSET_TAG, offset.to_vec().into())
+}
+
+/// Waits, for a bounded time, until this node has published the offset that `response` names.
+pub(super) async fn until_replayed(response: &EnvelopeResponse, controller: &ControllerHandle) {
+    let field = response.unknown_tagged_fields.get(&OFFSET_TAG);
+    let Some(offset) = field
+        .and_then(|bytes| bytes.first_chunk().copied())
+        .map(i64::from_be_bytes)
+    else {
+        return;
+    };
+    let replayed = controller
+        .publisher()
+        .wait_for(|image| image.offset() >= offset);
+    if tokio::time::timeout(REPLAY_TIMEOUT, replayed)
+        .await
+        .is_err()
+    {
+        tracing::warn!(
+            offset,
+            "answering a change that this broker's metadata does not have yet"
+        );
+    }
+}

@@ -1,0 +1,365 @@
+//! CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken and DescribeDelegationToken (KIP-48, KIP-373).
+
+use highwater_config::Secret;
+use highwater_controller::Decision;
+use highwater_network::{ANONYMOUS, Proof, RequestContext};
+use highwater_replication::cluster::acls::{Operation, ResourceType};
+use highwater_replication::cluster::delegation_tokens::{
+    NewToken, TokenError, TokenTimes, create_token, expire_token, renew_token,
+};
+use highwater_replication::cluster::records::DelegationTokenRecord;
+use highwater_replication::cluster::{ClusterImage, MetadataRecord};
+use highwater_sasl::{is_token_hmac, token_hmac};
+use highwater_storage::TopicId;
+use highwater_wire::Reply;
+use highwater_wire::error_code::ErrorCode;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_delegation_token_response::{
+    DescribedDelegationToken, DescribedDelegationTokenRenewer,
+};
+use kafka_protocol::messages::*;
+use kafka_protocol::protocol::StrBytes;
+
+use super::text;
+use crate::api::forwarding::Forwarded;
+use crate::node::ClusterPart;
+
+/// From this version on, responses name the requester beside the owner.
+const REQUESTER_FROM: i16 = 3;
+/// The times in the answer to a client that may not ask.
+const NO_TIME: i64 = -1;
+
+/// Tokens are for clients that have proved who they are, and not by a token. Only the broker that is asked sees how.
+fn check_login(ctx: &RequestContext) -> Result<(), ResponseError> {
+    match ctx.session.proof() == Proof::None || ctx.session.is_by_token() {
+        true => Err(ResponseError::DelegationTokenRequestNotAllowed),
+        false => Ok(()),
+    }
+}
+
+fn settings(part: &ClusterPart) -> Result<(Secret, TokenTimes), ResponseError> {
+    let config = part.config.current();
+    let times = TokenTimes {
+        max_lifetime_ms: config.delegation_token_max_lifetime_ms,
+        expiry_time_ms: config.delegation_token_expiry_time_ms,
+    };
+    let secret = config
+        .delegation_token_secret()
+        .ok_or(ResponseError::DelegationTokenAuthDisabled)?;
+    Ok((secret.clone(), times))
+}
+
+fn principal(principal_type: &str, name: &str) -> String {
+    format!("{principal_type}:{name}")
+}
+
+fn type_and_name(principal: &str) -> (StrBytes, StrBytes) {
+    let (principal_type, name) = principal.split_once(':').unwrap_or(("", principal));
+    (text(principal_type), text(name))
+}
+
+/// Runs `rule` on the controller's latest image and time, and waits until its record is published.
+async fn submit<R: Send + 'static>(
+    part: &ClusterPart,
+    rule: impl FnOnce(&ClusterImage, i64) -> Result<(MetadataRecord, R), TokenError> + Send + 'static,
+) -> Result<R, ResponseError> {
+    let submitted = part
+        .controller
+        .submit(|image, now_ms| match rule(image, now_ms) {
+            Ok((record, response)) => Decision {
+                records: vec![record],
+                response: Ok(response),
+            },
+            Err(error) => Decision::unchanged(Err(error.error_code())),
+        });
+    submitted.await.map_err(|error| error.error_code())?
+}
+
+/// Handles a CreateDelegationToken request.
+pub(super) async fn create(
+    part: &ClusterPart,
+    ctx: RequestContext,
+    request: CreateDelegationTokenRequest,
+) -> Reply {
+    if let Some(reply) = request.answer_here(part, &ctx) {
+        return reply;
+    }
+    let renewers = request.renewers.iter();
+    let token = NewToken {
+        token_id: TopicId::random().to_string(),
+        owner: owner(&request, &ctx),
+        requester: ctx.session.principal().to_owned(),
+        renewers: renewers
+            .map(|one| principal(&one.principal_type, &one.principal_name))
+            .collect(),
+        max_lifetime_ms: request.max_lifetime_ms,
+    };
+    let response = naming(&token.owner, &token.requester, ctx.api_version);
+    let created = async {
+        let (secret, times) = settings(part)?;
+        let token = submit(part, move |_, now_ms| {
+            create_token(token, times, now_ms).map(|record| (record.clone().into(), record))
+        });
+        token
+            .await
+            .map(|token| (token_hmac(secret.expose(), &token.token_id), token))
+    };
+    let response = match created.await {
+        Ok((hmac, token)) => response
+            .with_issue_timestamp_ms(token.issue_timestamp)
+            .with_expiry_timestamp_ms(token.expiration_timestamp)
+            .with_max_timestamp_ms(token.max_timestamp)
+            .with_token_id(token.token_id.into())
+            .with_hmac(hmac.into()),
+        Err(error) => {
+            ctx.count_error(error);
+            response.with_error_code(error.code())
+        }
+    };
+    ctx.encode(&response).into()
+}
+
+fn owner(request: &CreateDelegationTokenRequest, ctx: &RequestContext) -> String {
+    match request.owner_principal_name.as_deref() {
+        None | Some("") => ctx.session.principal().to_owned(),
+        Some(name) => principal(
+            request.owner_principal_type.as_deref().unwrap_or_default(),
+            name,
+        ),
+    }
+}
+
+/// A response that says whom the token is for, and no more.
+fn naming(owner: &str, requester: &str, version: i16) -> CreateDelegationTokenResponse {
+    let mut response = CreateDelegationTokenResponse::default();
+    (response.principal_type, response.principal_name) = type_and_name(owner);
+    if version >= REQUESTER_FROM {
+        (
+            response.token_requester_principal_type,
+            response.token_requester_principal_name,
+        ) = type_and_name(requester);
+    }
+    response
+}
+
+fn not_created(
+    response: CreateDelegationTokenResponse,
+    error: ResponseError,
+) -> CreateDelegationTokenResponse {
+    response
+        .with_error_code(error.code())
+        .with_issue_timestamp_ms(NO_TIME)
+        .with_expiry_timestamp_ms(NO_TIME)
+        .with_max_timestamp_ms(NO_TIME)
+}
+
+impl Forwarded for CreateDelegationTokenRequest {
+    const AWAITS_REPLAY: bool = true;
+
+    fn refused(&self, error: ResponseError, version: i16) -> CreateDelegationTokenResponse {
+        not_created(naming(ANONYMOUS, ANONYMOUS, version), error)
+    }
+
+    fn answer_here(&self, part: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
+        let (owner, requester) = (owner(self, ctx), ctx.session.principal());
+        let error = if let Err(error) = check_login(ctx) {
+            error
+        } else if owner != requester
+            && !part
+                .authorizer
+                .allows(ctx, Operation::CreateTokens, ResourceType::User, &owner)
+        {
+            ResponseError::DelegationTokenAuthorizationFailed
+        } else if self
+            .renewers
+            .iter()
+            .any(|renewer| &*renewer.principal_type != "User")
+        {
+            ResponseError::InvalidPrincipalType
+        } else {
+            return None;
+        };
+        ctx.count_error(error);
+        Some(
+            ctx.encode(&not_created(
+                naming(&owner, requester, ctx.api_version),
+                error,
+            ))
+            .into(),
+        )
+    }
+}
+
+/// Gives the token with `hmac` the expiry that `rule` decides on for the client's principal at the controller's time.
+async fn change_expiry(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    hmac: &[u8],
+    rule: impl FnOnce(
+        &DelegationTokenRecord,
+        &str,
+        TokenTimes,
+        i64,
+    ) -> Result<(MetadataRecord, i64), TokenError>
+    + Send
+    + 'static,
+) -> Result<i64, ResponseError> {
+    let (secret, times) = settings(part)?;
+    let image = part.controller.image();
+    let mut ids = image.delegation_tokens().map(|token| &token.token_id);
+    let id = ids
+        .find(|id| is_token_hmac(secret.expose(), id, hmac))
+        .cloned();
+    let principal = ctx.session.principal().to_owned();
+    // Also without an id: only the active controller knows that there is no such token.
+    submit(part, move |image, now_ms| {
+        let token = id.and_then(|id| image.delegation_token(&id));
+        rule(
+            token.ok_or(TokenError::NotFound)?,
+            &principal,
+            times,
+            now_ms,
+        )
+    })
+    .await
+}
+
+/// Defines the handler and the refusals of RenewDelegationToken or ExpireDelegationToken, whose messages have no trait
+/// in common.
+macro_rules! expiry_api {
+    ($handler:ident, $request:ty, $response:ty, $period:ident, $rule:expr) => {
+        pub(super) async fn $handler(
+            part: &ClusterPart,
+            ctx: RequestContext,
+            request: $request,
+        ) -> Reply {
+            if let Some(reply) = request.answer_here(part, &ctx) {
+                return reply;
+            }
+            let period_ms = request.$period;
+            let changed = change_expiry(
+                part,
+                &ctx,
+                &request.hmac,
+                move |token, principal, times, now_ms| {
+                    $rule(token, principal, period_ms, times, now_ms)
+                },
+            );
+            let response = match changed.await {
+                Ok(expiry) => <$response>::default().with_expiry_timestamp_ms(expiry),
+                Err(error) => {
+                    ctx.count_error(error);
+                    request.refused(error, ctx.api_version)
+                }
+            };
+            ctx.encode(&response).into()
+        }
+
+        impl Forwarded for $request {
+            const AWAITS_REPLAY: bool = true;
+
+            fn refused(&self, error: ResponseError, _version: i16) -> $response {
+                <$response>::default().with_error_code(error.code())
+            }
+
+            fn answer_here(&self, _: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
+                let error = check_login(ctx).err()?;
+                ctx.count_error(error);
+                let response = self.refused(error, ctx.api_version);
+                Some(
+                    ctx.encode(&response.with_expiry_timestamp_ms(NO_TIME))
+                        .into(),
+                )
+            }
+        }
+    };
+}
+
+expiry_api!(
+    renew,
+    RenewDelegationTokenRequest,
+    RenewDelegationTokenResponse,
+    renew_period_ms,
+    renew_token
+);
+expiry_api!(
+    expire,
+    ExpireDelegationTokenRequest,
+    ExpireDelegationTokenResponse,
+    expiry_time_period_ms,
+    |token, principal, period_ms, _, now_ms| expire_token(token, principal, period_ms, now_ms)
+);
+
+/// Handles a DescribeDelegationToken request.
+pub(super) fn describe(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    request: DescribeDelegationTokenRequest,
+) -> Reply {
+    let response = DescribeDelegationTokenResponse::default();
+    let secret = match check_login(ctx).and_then(|()| settings(part)) {
+        Ok((secret, _)) => secret,
+        Err(error) => {
+            ctx.count_error(error);
+            return ctx.encode(&response.with_error_code(error.code())).into();
+        }
+    };
+    let owners: Option<Vec<String>> = request.owners.map(|owners| {
+        owners
+            .iter()
+            .map(|one| principal(&one.principal_type, &one.principal_name))
+            .collect()
+    });
+    let is_asked_for = |token: &DelegationTokenRecord| {
+        owners
+            .as_ref()
+            .is_none_or(|owners| owners.iter().any(|owner| token.concerns(owner)))
+    };
+    let may = |operation, resource_type, name: &str| {
+        part.authorizer
+            .allows_quietly(ctx, operation, resource_type, name)
+    };
+    let is_visible = |token: &DelegationTokenRecord| {
+        token.concerns(ctx.session.principal())
+            || may(
+                Operation::Describe,
+                ResourceType::DelegationToken,
+                &token.token_id,
+            )
+            || may(Operation::DescribeTokens, ResourceType::User, &token.owner)
+    };
+    let image = part.controller.image();
+    let tokens = image
+        .delegation_tokens()
+        .filter(|token| is_asked_for(token) && is_visible(token));
+    let tokens = tokens.map(|token| description(token, &secret, ctx.api_version));
+    ctx.encode(&response.with_tokens(tokens.collect())).into()
+}
+
+fn description(
+    token: &DelegationTokenRecord,
+    secret: &Secret,
+    version: i16,
+) -> DescribedDelegationToken {
+    let renewers = token.renewers.iter().map(|renewer| {
+        let (principal_type, name) = type_and_name(renewer);
+        DescribedDelegationTokenRenewer::default()
+            .with_principal_type(principal_type)
+            .with_principal_name(name)
+    });
+    let mut described = DescribedDelegationToken::default()
+        .with_issue_timestamp(token.issue_timestamp)
+        .with_expiry_timestamp(token.expiration_timestamp)
+        .with_max_timestamp(token.max_timestamp)
+        .with_token_id(text(&token.token_id))
+        .with_hmac(token_hmac(secret.expose(), &token.token_id).into())
+        .with_renewers(renewers.collect());
+    (described.principal_type, described.principal_name) = type_and_name(&token.owner);
+    if version >= REQUESTER_FROM {
+        (
+            described.token_requester_principal_type,
+            described.token_requester_principal_name,
+        ) = type_and_name(&token.requester);
+    }
+    described
+}

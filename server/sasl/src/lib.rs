@@ -18,6 +18,9 @@ mod server;
 mod settings;
 mod step;
 
+#[cfg(test)]
+mod tests;
+
 pub use client::{ClientExchange, ClientLogin};
 pub use credentials::{Credentials, NoCredentials, Token, is_token_hmac, token_hmac};
 pub use error::{LoginError, SaslError};

@@ -37,7 +37,11 @@ impl OAuthClient {
         settings::class(settings, CLIENT_HANDLER, &handlers)?;
         settings::class(settings, LOGIN_CLASS, &["OAuthBearerRefreshingLogin"])?;
         let entry = (entries.iter()).find(|entry| entry.is_for(Mechanism::OAuthBearer));
-        let options = |prefix| entry.into_iter().flat_map(move |it| it.options_with(prefix));
+        let options = |prefix| {
+            entry
+                .into_iter()
+                .flat_map(move |it| it.options_with(prefix))
+        };
         let handlers = [PROVIDER_HANDLER, UNSECURED_HANDLER];
         let has_provider = match settings::class(settings, LOGIN_HANDLER, &handlers)? {
             Some(handler) => handler == PROVIDER_HANDLER,

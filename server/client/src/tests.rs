@@ -1,5 +1,6 @@
 //! A client against a node in the same process.
 
+mod login;
 mod unanswered;
 
 use std::sync::Arc;

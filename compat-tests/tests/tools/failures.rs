@@ -106,7 +106,7 @@ fn nobody_there_is_said_in_one_sentence() {
         err.ends_with("No resolvable bootstrap urls given in bootstrap.servers\n"),
         "{err}"
     );
-    let file = file_of("security.protocol=SSL\n");
+    let file = file_of("security.protocol=SASL_PLAINTEXT\n");
     let config = file.path().to_str().unwrap();
     let args = [
         "--bootstrap-server",
@@ -118,7 +118,7 @@ fn nobody_there_is_said_in_one_sentence() {
     let (status, _, err) = run("log-dirs", &args);
     assert_eq!(status, 1);
     assert!(
-        err.contains("security.protocol=SSL is not supported"),
+        err.contains("sasl.mechanism: GSSAPI (Kerberos), the default, is not supported"),
         "{err}"
     );
 }

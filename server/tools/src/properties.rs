@@ -73,10 +73,14 @@ pub(crate) fn client_properties<'a>(
 pub(crate) fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
     match property.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key, value)),
-        _ => Err(KafkaError::of_client(
-            "IllegalArgumentException",
-            format!("Invalid command line properties: {property}"),
-        )),
+        _ => {
+            let may_be_secret = property.starts_with("ssl.") || property.starts_with("sasl.");
+            let shown = if may_be_secret { "[hidden]" } else { property };
+            Err(KafkaError::of_client(
+                "IllegalArgumentException",
+                format!("Invalid command line properties: {shown}"),
+            ))
+        }
     }
 }
 

@@ -67,6 +67,25 @@ impl KafkaError {
         }
     }
 
+    /// Names the topic, as Java's producer and consumer do, if this is TOPIC_AUTHORIZATION_FAILED.
+    pub(crate) fn about_topic(self, topic: &str) -> Self {
+        let message = || format!("Not authorized to access topics: [{topic}]");
+        self.reworded(ResponseError::TopicAuthorizationFailed, message)
+    }
+
+    /// The same for GROUP_AUTHORIZATION_FAILED.
+    pub(crate) fn about_group(self, group: &str) -> Self {
+        let message = || format!("Not authorized to access group: {group}");
+        self.reworded(ResponseError::GroupAuthorizationFailed, message)
+    }
+
+    fn reworded(mut self, error: ResponseError, message: impl FnOnce() -> String) -> Self {
+        if self.code == error.code() {
+            self.message = message();
+        }
+        self
+    }
+
     /// Whether a node is too old for what it was asked.
     pub fn is_unsupported(&self) -> bool {
         self.class == "UnsupportedVersionException"

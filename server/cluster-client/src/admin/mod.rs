@@ -13,6 +13,7 @@ mod offsets;
 mod producers;
 mod properties;
 mod reachable;
+mod security;
 mod topic_partition;
 mod topics;
 mod transactions;

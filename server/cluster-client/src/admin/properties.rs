@@ -115,6 +115,13 @@ impl ClientProperties {
         ))
     }
 
+    /// Refuses a setting whose value may be a secret, with its place in the file.
+    pub(super) fn unusable(&self, key: &str, reason: &str) -> KafkaError {
+        let place = self.find(key).and_then(|property| property.place.as_ref());
+        let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
+        KafkaError::config(format!("{key}: {reason}{place}"))
+    }
+
     /// A property that is `true` or `false`, in any case.
     pub(crate) fn boolean(&self, key: &str) -> Result<Option<bool>, KafkaError> {
         let parsed = self.get(key).map(|text| text.to_ascii_lowercase().parse());
@@ -141,8 +148,7 @@ impl ClientProperties {
         refused: &[&str],
     ) -> Result<(), KafkaError> {
         let is_refused = |key: &str| {
-            let refused = refused.iter().chain(&["sasl.", "ssl."]);
-            refused.into_iter().any(|name| match name.ends_with('.') {
+            refused.iter().any(|name| match name.ends_with('.') {
                 true => key.starts_with(name),
                 false => key == *name,
             })
@@ -159,9 +165,24 @@ impl ClientProperties {
             )));
         }
         for key in unknown {
-            warn(&format!(
-                "The {client} property {key} is not known and has no effect."
-            ));
+            let place = self.find(key).and_then(|property| property.place.as_ref());
+            // A line of a private key whose predecessor lacks its backslash.
+            let is_text = key.len() > 16 && !key.contains(['.', '_', '-']);
+            match (self.has_use_for(key), place) {
+                (Some(true), _) => {}
+                (Some(false), _) => warn(&format!(
+                    "The {client} property {key} has no effect with security.protocol={}.",
+                    self.security_protocol()?.name()
+                )),
+                (None, Some(place)) if is_text => {
+                    warn(&format!(
+                        "{place}: this is no {client} property and has no effect."
+                    ));
+                }
+                (None, _) => warn(&format!(
+                    "The {client} property {key} is not known and has no effect."
+                )),
+            }
         }
         Ok(())
     }
@@ -201,22 +222,15 @@ impl ClientProperties {
     /// Refuses what this client cannot do.
     ///
     /// # Errors
-    /// For a security protocol other than PLAINTEXT.
+    /// For an unknown security protocol.
     pub fn check(&self) -> Result<(), KafkaError> {
-        match self.get("security.protocol") {
-            None => Ok(()),
-            Some(protocol) if protocol.eq_ignore_ascii_case("PLAINTEXT") => Ok(()),
-            Some(_) => Err(KafkaError::config(format!(
-                "security.protocol={} is not supported: Highwater's tools connect in PLAINTEXT only",
-                self.shown("security.protocol")
-            ))),
-        }
+        self.security_protocol().map(drop)
     }
 
     /// How the network client is to behave.
     ///
     /// # Errors
-    /// When a property does not parse.
+    /// When a property does not parse, or a store or the JAAS entry cannot be used.
     pub(super) fn client_config(&self, client_id: &str) -> Result<Arc<ClientConfig>, KafkaError> {
         let client_id = self.get("client.id").unwrap_or(client_id).to_owned();
         let defaults = ClientConfig::named(StrBytes::from_string(client_id));
@@ -227,6 +241,7 @@ impl ClientProperties {
                 self.millis("reconnect.backoff.ms", 50)?,
                 self.millis("reconnect.backoff.max.ms", 1_000)?,
             ),
+            security: self.security(&std::env::var("KAFKA_OPTS").unwrap_or_default())?,
             ..defaults
         }))
     }
@@ -316,18 +331,14 @@ mod tests {
                 .expect("loads")
                 .check_known("x", &["a"], &["b", "c."])
         };
-        assert_eq!(check("a=1\nfoo=2\nfoo=3\nbc=4\nc=5"), Ok(()));
-        for key in ["b", "c.d", "ssl.key.password", "sasl.mechanism"] {
+        assert_eq!(
+            check("a=1\nfoo=2\nfoo=3\nbc=4\nc=5\nssl.key.password=6"),
+            Ok(())
+        );
+        for key in ["b", "c.d"] {
             let error = check(&format!("{key}=1")).expect_err(key);
             assert!(error.message.contains(key), "{error}");
         }
-    }
-
-    #[test]
-    fn only_plaintext_is_spoken() {
-        assert!(load("security.protocol=PLAINTEXT").is_ok());
-        let error = load("security.protocol=SASL_SSL").expect_err("refused");
-        assert!(error.contains("SASL_SSL is not supported"), "{error}");
     }
 
     #[test]

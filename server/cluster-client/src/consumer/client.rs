@@ -1,6 +1,6 @@
 //! [`Consumer`]: the loop that joins, fetches and commits.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
@@ -137,8 +137,13 @@ impl Consumer {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
             }
-            self.step(deadline).await?;
+            let stepped = self.step(deadline).await;
+            stepped.map_err(|error| error.about_group(self.group()))?;
         }
+    }
+
+    fn group(&self) -> &str {
+        self.config.group.as_deref().unwrap_or_default()
     }
 
     /// Keeps the assignment, fetches, and waits for what comes first.
@@ -209,7 +214,7 @@ impl Consumer {
             };
             // INVALID_TOPIC_EXCEPTION, TOPIC_AUTHORIZATION_FAILED
             if is_wanted && matches!(topic.error_code, 17 | 29) {
-                return Err(KafkaError::new(topic.error_code, None));
+                return Err(KafkaError::new(topic.error_code, None).about_topic(&name));
             }
             if is_wanted && topic.error_code == 0 {
                 let indexes = topic.partitions.iter().map(|found| found.partition_index);
@@ -248,7 +253,10 @@ impl Consumer {
         match self.cluster.commit(&membership.committer(), &offsets).await {
             Err(error) if matches!(error.code, REBALANCING | STALE_EPOCH) => Ok(()),
             Err(error) if EVICTED.contains(&error.code) => Ok(()),
-            result => result,
+            result => result.map_err(|error| {
+                let topics: BTreeSet<_> = offsets.keys().map(|it| it.topic.as_str()).collect();
+                error.about_topic(&Vec::from_iter(topics).join(", "))
+            }),
         }
     }
 
@@ -298,7 +306,7 @@ impl Consumer {
                     position.fetch = None;
                 }
                 Err(error) if error.is_retriable => position.leader = None,
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.about_topic(&found.partition.topic)),
             }
         }
         Ok(())
@@ -325,6 +333,6 @@ impl Consumer {
             Some(membership) => membership.leave().await,
             None => Ok(()),
         };
-        committed.and(left)
+        (committed.and(left)).map_err(|error| error.about_group(self.group()))
     }
 }

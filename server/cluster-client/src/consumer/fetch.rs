@@ -46,6 +46,7 @@ pub(super) async fn fetch(
             .call_within(VERSIONS, |_| request(&wanted, &config))
             .await
             .map(|(_, response)| response)
+            .inspect(|response| client.on_throttle(response.throttle_time_ms))
             .map_err(KafkaError::from),
         // NOT_LEADER_OR_FOLLOWER: the leader has to be found.
         None => Err(KafkaError::new(6, None)),

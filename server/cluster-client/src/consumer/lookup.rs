@@ -110,7 +110,7 @@ impl Consumer {
             match offset {
                 Ok(offset) => position.begin_at(offset),
                 Err(error) if error.is_retriable => position.leader = None,
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.about_topic(&partition.topic)),
             }
         }
         Ok(())
@@ -163,7 +163,7 @@ impl Consumer {
         for (partition, leader) in leaders {
             let leader = match leader {
                 Err(error) if error.is_retriable => continue,
-                result => result?,
+                result => result.map_err(|error| error.about_topic(&partition.topic))?,
             };
             if let Some(position) = self.positions.get_mut(&partition) {
                 position.leader = (leader >= 0).then_some(leader);

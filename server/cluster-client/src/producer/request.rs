@@ -44,10 +44,10 @@ pub(super) async fn leaders(
         .with_topics(Some(vec![asked_topic(topic)]))
         .with_allow_auto_topic_creation(true);
     let response = cluster.try_metadata(&request).await?;
-    let topic = response.topics.into_iter().next();
-    let topic = topic.ok_or_else(|| KafkaError::new(3, None))?;
-    KafkaError::check(topic.error_code, None)?;
-    let partitions = topic.partitions.into_iter();
+    let found = response.topics.into_iter().next();
+    let found = found.ok_or_else(|| KafkaError::new(3, None))?;
+    KafkaError::check(found.error_code, None).map_err(|error| error.about_topic(topic))?;
+    let partitions = found.partitions.into_iter();
     let leaders = partitions.filter_map(|partition| {
         let index = usize::try_from(partition.partition_index).ok()?;
         let leader = partition.leader_id.0;

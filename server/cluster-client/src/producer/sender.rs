@@ -152,7 +152,10 @@ impl Producer {
                 _ => client
                     .call_within(versions, |_| request)
                     .await
-                    .map(|(_, response)| request::errors(&response)),
+                    .map(|(_, response)| {
+                        client.on_throttle(response.throttle_time_ms);
+                        request::errors(&response)
+                    }),
             };
             Outcome::Produced {
                 leader,
@@ -304,14 +307,15 @@ impl Producer {
     }
 
     fn report(&mut self, batch: &Batch, error: Option<&KafkaError>, now: Instant) {
-        if let (Some(transaction), Some(error)) = (&mut self.transaction, error) {
+        let error = error.map(|error| error.clone().about_topic(&self.topic));
+        if let (Some(transaction), Some(error)) = (&mut self.transaction, &error) {
             transaction.fail(error);
         }
         let records = batch.records.iter();
         self.completions.extend(records.map(|record| Completion {
             record: *record,
             at: now,
-            error: error.cloned(),
+            error: error.clone(),
         }));
     }
 }

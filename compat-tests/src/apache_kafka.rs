@@ -271,6 +271,11 @@ pub(crate) fn command(
             command
         }
     };
+    if let Some(url) = properties.get("sasl.oauthbearer.jwks.endpoint.url") {
+        command.arg(format!(
+            "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={url}"
+        ));
+    }
     command.arg("kafka.Kafka").arg(file);
     Ok(command)
 }

@@ -45,9 +45,17 @@ pub fn shared(kind: BrokerKind) -> &'static Broker {
 /// # Panics
 /// When `test` panicked on one of them; the end of that broker's log is printed.
 pub fn for_each_broker(test: impl Fn(&Broker)) {
+    on_each_reporting(|kind| shared(kind).log(), |kind| test(shared(kind)));
+}
+
+/// As [`for_each_broker`], for brokers that the caller keeps.
+///
+/// # Panics
+/// As [`for_each_broker`].
+pub fn on_each_reporting(log: impl Fn(BrokerKind) -> String, test: impl Fn(BrokerKind)) {
     on_each(|kind| {
-        let broker = shared(kind);
-        reporting(kind, || broker.log(), || test(broker))
+        let result = catch_unwind(AssertUnwindSafe(|| test(kind)));
+        report(kind, &end_of(&log(kind)), result)
     });
 }
 
@@ -89,11 +97,6 @@ pub(crate) fn on_each(run: impl Fn(BrokerKind) -> Outcome) {
     if let Some(panic) = failure {
         resume_unwind(panic);
     }
-}
-
-fn reporting(kind: BrokerKind, log: impl Fn() -> String, test: impl Fn()) -> Outcome {
-    let result = catch_unwind(AssertUnwindSafe(test));
-    report(kind, &end_of(&log()), result)
 }
 
 /// Says on which broker a test passed or failed.

@@ -82,8 +82,16 @@ pub fn run(tool: &str, args: &[&str], input: &[u8]) -> Result<ToolRun> {
 /// # Errors
 /// As [`run`].
 pub fn run_client(args: &[&str]) -> Result<ToolRun> {
+    run_client_with_input(args, b"")
+}
+
+/// As [`run_client`], with this on its standard input.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_client_with_input(args: &[&str], input: &[u8]) -> Result<ToolRun> {
     static POOL: Pool = Pool::new();
-    POOL.run("Client", args, b"")
+    POOL.run("Client", args, input)
 }
 
 /// Replaces what differs from run to run by `*`: what follows each `marker` up to the next character that ends a word.

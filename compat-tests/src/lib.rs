@@ -21,6 +21,7 @@ pub mod node;
 pub mod own_tools;
 pub mod process;
 pub mod raw;
+pub mod security;
 
 /// Says that this machine cannot run the current test, or a part of it. The test runner would hide an `eprintln!`.
 pub fn report_skipped(reason: &str) {

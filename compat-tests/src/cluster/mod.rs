@@ -40,6 +40,7 @@ use crate::clock::Clock;
 use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
 use crate::raw::Connection;
+use crate::security::Access;
 
 const CLIENTS: &str = "PLAINTEXT";
 const BROKERS: &str = "BROKER";
@@ -51,6 +52,7 @@ pub struct Cluster {
     kind: BrokerKind,
     shape: Shape,
     nodes: BTreeMap<i32, Member>,
+    access: Access,
     network: Option<Network>,
     disks: BTreeMap<i32, SmallDisk>,
     // Removed last, when the processes have ended.
@@ -100,7 +102,7 @@ impl Cluster {
         let mut network = options.network.then(Network::new);
         let mut listeners = BTreeMap::new();
         for id in shape.nodes() {
-            listeners.insert(id, Self::listeners(shape, id, network.as_mut())?);
+            listeners.insert(id, Self::listeners(options, id, network.as_mut())?);
         }
         let voters = shape.controllers().into_iter().map(|id| {
             let advertised = port(&listeners[&id], CONTROLLERS).map(|(_, advertised)| advertised);
@@ -150,7 +152,8 @@ impl Cluster {
             }
             let member = Member {
                 node,
-                client_port: port(&listeners, CLIENTS).map(|(listens, _)| listens),
+                client_port: port(&listeners, options.client_listener())
+                    .map(|(listens, _)| listens),
                 controller_port: port(&listeners, CONTROLLERS).map(|(listens, _)| listens),
                 data,
             };
@@ -160,22 +163,31 @@ impl Cluster {
             kind,
             shape,
             nodes,
+            access: options.access.clone().unwrap_or_default(),
             network,
             disks,
             _folder: folder,
         })
     }
 
-    fn listeners(shape: Shape, id: i32, mut network: Option<&mut Network>) -> Result<Listeners> {
+    fn listeners(
+        options: &ClusterOptions,
+        id: i32,
+        mut network: Option<&mut Network>,
+    ) -> Result<Listeners> {
+        let shape = options.shape;
         let is_broker = shape.brokers().contains(&id);
         let is_controller = shape.controllers().contains(&id);
         let mut listeners = Listeners::new();
         if is_broker {
             let port = free_port()?;
-            listeners.push((CLIENTS, port, port));
+            listeners.push((options.client_listener(), port, port));
         }
         let between_nodes = [
-            (BROKERS, is_broker && network.is_some()),
+            (
+                BROKERS,
+                is_broker && (network.is_some() || options.access.is_some()),
+            ),
             (CONTROLLERS, is_controller),
         ];
         for (name, wanted) in between_nodes {
@@ -233,13 +245,14 @@ impl Cluster {
     /// # Errors
     /// When it ends or is not ready in time; the text holds its log.
     pub fn wait_until_ready(&mut self, id: i32, brokers: &[i32]) -> Result<()> {
+        let access = self.access.clone();
         let member = self.member_mut(id)?;
         let client_port = member.client_port;
         let controller_port = member.controller_port;
         member
             .node
             .wait_until_ready(|| match client_port {
-                Some(port) => view::knows_brokers(local(port), brokers),
+                Some(port) => view::knows_brokers(&access, local(port), brokers),
                 None => controller_port.is_some_and(|port| TcpStream::connect(local(port)).is_ok()),
             })
             .with_context(|| format!("node {id}"))?;
@@ -448,7 +461,7 @@ impl Cluster {
     /// # Errors
     /// When it does not accept one.
     pub fn connect(&self, id: i32) -> Result<Connection> {
-        Connection::open(self.address(id)?)
+        self.access.connect(self.address(id)?)
     }
 
     /// A node's data directory.

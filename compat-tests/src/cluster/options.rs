@@ -5,6 +5,7 @@ use std::fmt::Display;
 
 use crate::apache_kafka::JvmStart;
 use crate::broker::BrokerKind;
+use crate::security::Access;
 
 /// Id of the first node that is a controller alone; brokers count from 1.
 const FIRST_CONTROLLER: i32 = 3001;
@@ -63,6 +64,7 @@ pub struct ClusterOptions {
     pub(super) kinds: BTreeMap<i32, BrokerKind>,
     pub(super) features: BTreeMap<String, i16>,
     pub(super) network: bool,
+    pub(super) access: Option<Access>,
     pub(super) clocks: bool,
     pub(super) disk_mib: Option<u32>,
     pub(super) heap_mib: u32,
@@ -107,6 +109,7 @@ impl ClusterOptions {
             kinds: BTreeMap::new(),
             features: BTreeMap::new(),
             network: false,
+            access: None,
             clocks: false,
             disk_mib: None,
             heap_mib: 256,
@@ -194,6 +197,22 @@ impl ClusterOptions {
     pub fn with_network(mut self) -> Self {
         self.network = true;
         self
+    }
+
+    /// Gives the nodes the listeners `CLIENT`, `BROKER` and `CONTROLLER`, whose protocols and keys the caller sets. The
+    /// harness gets in at the first by `access`.
+    #[must_use]
+    pub fn secured(mut self, access: Access) -> Self {
+        self.access = Some(access);
+        self.set("inter.broker.listener.name", super::BROKERS)
+    }
+
+    /// Name of the listener for clients.
+    pub(super) fn client_listener(&self) -> &'static str {
+        match self.access {
+            Some(_) => "CLIENT",
+            None => super::CLIENTS,
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use uuid::Uuid;
 use super::Cluster;
 use crate::process::poll;
 use crate::raw::{Connection, code, list_offsets_request, s, topic_name};
+use crate::security::Access;
 
 /// A version of ListOffsets with leader epochs.
 const LIST_OFFSETS: i16 = 7;
@@ -348,9 +349,9 @@ fn ask_metadata(connection: &mut Connection, topics: &[&str]) -> Result<Metadata
 }
 
 /// Whether the broker at this address answers and says that these brokers are there.
-pub(super) fn knows_brokers(address: SocketAddr, brokers: &[i32]) -> bool {
+pub(super) fn knows_brokers(access: &Access, address: SocketAddr, brokers: &[i32]) -> bool {
     let ask = || -> Result<bool> {
-        let answer = ask_metadata(&mut Connection::open(address)?, &[])?;
+        let answer = ask_metadata(&mut access.connect(address)?, &[])?;
         let known: Vec<i32> = answer
             .brokers
             .iter()

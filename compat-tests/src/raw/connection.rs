@@ -2,12 +2,14 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, RequestHeader, RequestKind, ResponseHeader, ResponseKind};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
+use rustls::{ClientConfig, ClientConnection};
 
 /// The client id of requests, unless their connection has another.
 const CLIENT_ID: &str = "raw";
@@ -52,10 +54,11 @@ impl Frame {
     }
 }
 
-/// A TCP connection to a broker.
+/// A connection to a broker, plain or by TLS.
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
+    tls: Option<Box<ClientConnection>>,
     next_correlation_id: i32,
     client_id: StrBytes,
 }
@@ -70,9 +73,24 @@ impl Connection {
         stream.set_write_timeout(Some(Duration::from_secs(30)))?;
         Ok(Self {
             stream,
+            tls: None,
             next_correlation_id: 1,
             client_id: StrBytes::from_static_str(CLIENT_ID),
         })
+    }
+
+    /// The same connection after a TLS handshake.
+    pub fn secured(mut self, config: ClientConfig) -> Result<Self> {
+        let host = self.stream.peer_addr()?.ip().into();
+        let mut tls = ClientConnection::new(Arc::new(config), host)?;
+        tls.complete_io(&mut self.stream).context("handshake")?;
+        self.tls = Some(Box::new(tls));
+        Ok(self)
+    }
+
+    /// The state of TLS, if it has any.
+    pub fn tls(&self) -> Option<&ClientConnection> {
+        self.tls.as_deref()
     }
 
     /// The same connection with another client id.
@@ -87,9 +105,9 @@ impl Connection {
         &self.stream
     }
 
-    /// Gives up the connection for its socket.
-    pub fn into_stream(self) -> TcpStream {
-        self.stream
+    /// Gives up the connection for its socket and the state of TLS.
+    pub fn into_parts(self) -> (TcpStream, Option<ClientConnection>) {
+        (self.stream, self.tls.map(|tls| *tls))
     }
 
     /// Sends a request and waits for its reply.
@@ -130,12 +148,22 @@ impl Connection {
 
     /// Writes bytes as they are.
     pub fn write(&mut self, bytes: &[u8]) -> Result<()> {
-        self.stream.write_all(bytes).context("write")
+        match &mut self.tls {
+            Some(tls) => {
+                let mut stream = rustls::Stream::new(&mut **tls, &mut self.stream);
+                stream.write_all(bytes).and_then(|()| stream.flush())
+            }
+            None => self.stream.write_all(bytes),
+        }
+        .context("write")
     }
 
     /// The next reply, or `None` when the broker has closed the connection.
     pub fn read_frame(&mut self) -> Result<Option<Frame>> {
-        read_frame(&mut self.stream)
+        match &mut self.tls {
+            Some(tls) => read_frame(&mut rustls::Stream::new(&mut **tls, &mut self.stream)),
+            None => read_frame(&mut self.stream),
+        }
     }
 
     fn take_correlation_id(&mut self) -> i32 {
@@ -146,7 +174,7 @@ impl Connection {
 }
 
 /// The next frame on a stream, or `None` when the peer has closed it.
-pub fn read_frame(stream: &mut TcpStream) -> Result<Option<Frame>> {
+pub fn read_frame(stream: &mut impl Read) -> Result<Option<Frame>> {
     let mut length = [0; 4];
     if !read_or_closed(stream, &mut length)? {
         return Ok(None);
@@ -163,7 +191,7 @@ pub fn read_frame(stream: &mut TcpStream) -> Result<Option<Frame>> {
 }
 
 /// Fills `out`; `false` when the peer closed or reset the connection first.
-fn read_or_closed(stream: &mut TcpStream, out: &mut [u8]) -> Result<bool> {
+fn read_or_closed(stream: &mut impl Read, out: &mut [u8]) -> Result<bool> {
     use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     match stream.read_exact(out) {
         Ok(()) => Ok(true),

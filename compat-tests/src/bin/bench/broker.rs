@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::cluster::{Cluster, ClusterOptions};
+use compat_tests::process::free_port;
 use compat_tests::raw::{Connection, list_offsets_request, s, topic_name};
+use compat_tests::security::stores;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 use rustix::process::Signal;
@@ -27,6 +29,8 @@ const PATIENCE: Duration = Duration::from_secs(300);
 pub(crate) enum Setup {
     /// One that has run the earlier workloads too, and is warm.
     Shared,
+    /// As the last, with a listener for TLS that takes the load.
+    SharedTls,
     /// A new one on an empty directory in each round.
     Fresh,
     /// Three that have run the earlier workloads too.
@@ -37,7 +41,11 @@ pub(crate) enum Setup {
 
 /// An idle JVM goes on compiling and collecting, so it is stopped while it is not its turn.
 fn is_paused_between_turns(kind: BrokerKind, setup: Setup) -> bool {
-    kind == BrokerKind::ApacheKafka && matches!(setup, Setup::Shared | Setup::SharedCluster)
+    kind == BrokerKind::ApacheKafka
+        && matches!(
+            setup,
+            Setup::Shared | Setup::SharedTls | Setup::SharedCluster
+        )
 }
 
 fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str)> {
@@ -66,6 +74,19 @@ fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str
     properties
 }
 
+/// Topics are still created and deleted at a plain listener.
+fn with_tls(options: BrokerOptions, address: SocketAddr) -> Result<BrokerOptions> {
+    let listeners = format!("PLAINTEXT://127.0.0.1:{},SSL://{address}", free_port()?);
+    Ok(options
+        .set("listeners", listeners)
+        .set(
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,SSL:SSL",
+        )
+        .set("ssl.keystore.type", "PEM")
+        .set("ssl.keystore.location", stores::path("broker.pem")))
+}
+
 enum Nodes {
     One(Box<Broker>),
     Three(Box<Cluster>),
@@ -79,6 +100,8 @@ pub(crate) struct Bench {
     topics_made: u32,
     /// Of each broker.
     pub(crate) addresses: Vec<SocketAddr>,
+    /// Where loads go in place of those.
+    tls_address: Option<SocketAddr>,
     /// A topic that outlives a round.
     pub(crate) kept: Option<Topic>,
     /// Loads that have had their warm-up.
@@ -93,9 +116,14 @@ impl Bench {
     /// Starts the brokers on empty directories.
     pub(crate) fn start(kind: BrokerKind, setup: Setup) -> Result<Self> {
         let properties = properties(kind, setup).into_iter();
+        let mut tls_address = None;
         let (addresses, nodes) = match setup {
-            Setup::Shared | Setup::Fresh => {
-                let options = BrokerOptions::new().for_measurement(KAFKA_HEAP_MIB);
+            Setup::Shared | Setup::SharedTls | Setup::Fresh => {
+                let mut options = BrokerOptions::new().for_measurement(KAFKA_HEAP_MIB);
+                if setup == Setup::SharedTls {
+                    let tls = tls_address.insert(([127, 0, 0, 1], free_port()?).into());
+                    options = with_tls(options, *tls)?;
+                }
                 let options = properties.fold(options, |all, (key, value)| all.set(key, value));
                 let broker = Broker::start(kind, options)?;
                 (vec![broker.address()], Nodes::One(Box::new(broker)))
@@ -114,6 +142,7 @@ impl Bench {
             setup,
             topics_made: 0,
             addresses,
+            tls_address,
             kept: None,
             warmed: HashSet::new(),
             notes: Vec::new(),
@@ -244,7 +273,10 @@ impl Bench {
         let topic = Topic {
             name,
             partitions,
-            leaders: self.addresses.clone(),
+            leaders: self
+                .tls_address
+                .map_or_else(|| self.addresses.clone(), |tls| vec![tls]),
+            is_by_tls: self.tls_address.is_some(),
         };
         if let Nodes::Three(cluster) = &self.nodes {
             let in_turn: [&[i32]; 3] = [&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]];

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::broker::Setup::{Fresh, OwnCluster, Shared, SharedCluster};
+use crate::broker::Setup::{Fresh, OwnCluster, Shared, SharedCluster, SharedTls};
 use crate::broker::{Bench, Setup};
 use crate::goal::Base::{self, Kafka, Unit};
 use crate::goal::{Goal, at_least, at_most};
@@ -78,6 +78,7 @@ pub(crate) fn all() -> Vec<Workload> {
         one_broker(),
         transactions(Shared),
         groups(),
+        tls(),
         three_brokers(),
         transactions(SharedCluster),
         recoveries(),
@@ -144,6 +145,22 @@ fn groups() -> Vec<Workload> {
             .rounds(1)
             .seconds(3.0),
     ]
+}
+
+fn tls() -> Vec<Workload> {
+    let produce = |name, batch_bytes| {
+        let load = ProduceLoad::new(batch_bytes, 4, 8);
+        with(name, SharedTls, produce::closed_loop, load).goal(at_least("throughput", 2.0, Kafka))
+    };
+    let all = [
+        produce("tls-produce-1k", 1 << 10),
+        produce("tls-produce-64k", 64 << 10),
+        with("tls-fetch", SharedTls, fetch::from_cache, 2)
+            .seconds(3.0)
+            .goal(at_least("throughput", 1.5, Kafka)),
+    ];
+    all.map(|workload| workload.goal(at_most("broker CPU", 0.5, Kafka)))
+        .into()
 }
 
 fn three_brokers() -> Vec<Workload> {

@@ -1,16 +1,15 @@
 //! Readers that take records off the socket as fast as they come.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
 use std::time::Instant;
 
 use anyhow::{Result, bail, ensure};
 use bytes::Buf;
 use compat_tests::raw::{encode_frame, fetch_partition, fetch_request};
-use rustix::net::RecvFlags;
 
 use super::produce::STORED_BATCH_BYTES;
 use super::samples::Samples;
+use super::socket::Socket;
 use super::topic::Topic;
 use super::window::{LoadThread, Window};
 
@@ -38,7 +37,7 @@ pub(crate) fn threads(topic: &Topic, passes: Passes) -> Result<Vec<LoadThread<'s
         let mut reader = Reader {
             offsets: vec![0; own.len()],
             frame: encode_frame(VERSION, 0, &fetch_request(&topic.name, own))?.to_vec(),
-            stream: BufReader::with_capacity(256, topic.connect(first)?.into_stream()),
+            stream: BufReader::with_capacity(256, Socket::of(topic.connect(first)?)?),
             scratch: vec![0; 1 << 20],
         };
         threads.push(Box::new(move |window| reader.run(passes, window)));
@@ -47,7 +46,7 @@ pub(crate) fn threads(topic: &Topic, passes: Passes) -> Result<Vec<LoadThread<'s
 }
 
 struct Reader {
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Socket>,
     frame: Vec<u8>,
     offsets: Vec<i64>,
     scratch: Vec<u8>,
@@ -82,7 +81,7 @@ impl Reader {
         {
             asked[8..16].copy_from_slice(&offset.to_be_bytes());
         }
-        Ok(self.stream.get_mut().write_all(&self.frame)?)
+        Ok(self.stream.get_ref().write_all(&self.frame)?)
     }
 
     /// Walks over a FetchResponse v12; gives the bytes of whole batches, and whether all partitions are read.
@@ -144,21 +143,10 @@ impl Reader {
         bail!("a length of more than five bytes")
     }
 
-    /// Takes bytes off the socket without copying them, which keeps the client cheap.
     fn skip(&mut self, bytes: usize) -> Result<()> {
         let buffered = self.stream.buffer().len().min(bytes);
         self.stream.consume(buffered);
-        let mut left = bytes - buffered;
-        while left > 0 {
-            let want = left.min(self.scratch.len());
-            let (_, got) = rustix::net::recv(
-                self.stream.get_ref(),
-                &mut self.scratch[..want],
-                RecvFlags::TRUNC,
-            )?;
-            ensure!(got > 0, "the broker closed the connection");
-            left -= got;
-        }
-        Ok(())
+        let socket = self.stream.get_ref();
+        socket.skip(bytes - buffered, &mut self.scratch)
     }
 }

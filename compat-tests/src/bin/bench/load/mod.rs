@@ -7,6 +7,8 @@ pub(crate) mod member;
 pub(crate) mod paced;
 pub(crate) mod produce;
 mod samples;
+mod socket;
+mod tls;
 mod topic;
 pub(crate) mod transactional;
 mod window;

@@ -2,7 +2,6 @@
 //! when a request was due.
 
 use std::io::{Read, Write};
-use std::net::Shutdown;
 use std::num::NonZeroU64;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -52,7 +51,7 @@ impl Paced {
             let sender = scope.spawn(|| self.send(window));
             let mut samples = self.receive(window).inspect_err(|_| {
                 // Ends the sender. If this fails the socket is broken, which ends it too.
-                self.producer.stream.shutdown(Shutdown::Both).ok();
+                self.producer.stream.shut_down().ok();
             })?;
             samples.send_delays = join(sender)?;
             Ok(samples)
@@ -96,15 +95,18 @@ impl Paced {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{TcpListener, TcpStream};
+    use std::net::TcpListener;
 
+    use compat_tests::raw::Connection;
+
+    use super::super::socket::Socket;
     use super::super::window::{Length, run_window};
     use super::*;
 
     #[test]
     fn requests_leave_during_a_stall_and_all_of_them_count() -> Result<()> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let stream = TcpStream::connect(listener.local_addr()?)?;
+        let stream = Socket::of(Connection::open(listener.local_addr()?)?)?;
         let (mut peer, _) = listener.accept()?;
         // Answers nothing before it has the 50 requests of the window and the one that ends it.
         let stalled = std::thread::spawn(move || {

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::io::{IoSlice, Read, Write};
-use std::net::TcpStream;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -11,6 +10,7 @@ use compat_tests::raw::{Batch, Connection, Frame, encode_frame, produce_request}
 use kafka_protocol::messages::ProduceRequest;
 
 use super::samples::Samples;
+use super::socket::Socket;
 use super::topic::Topic;
 use super::window::{LoadThread, Window, join};
 
@@ -49,7 +49,7 @@ pub(crate) fn check(reply: &Frame) -> Result<()> {
 
 /// A connection with frames that it sends in turn. Its replies are all of one length.
 pub(super) struct Producer {
-    pub(super) stream: TcpStream,
+    pub(super) stream: Socket,
     pub(super) frames: Vec<Bytes>,
     pub(super) reply_bytes: usize,
     pub(super) error_at: usize,
@@ -68,7 +68,7 @@ impl Producer {
             reply_bytes: 4 + append(&mut connection, &frames[0])?.0.len(),
             // Length, correlation id, header tags, array, name, array, partition index; see ProduceResponse v9.
             error_at: 4 + 4 + 1 + 1 + 1 + topic.name.len() + 1 + 4,
-            stream: connection.into_stream(),
+            stream: Socket::of(connection)?,
             frames,
         })
     }

@@ -11,11 +11,17 @@ pub(crate) struct Topic {
     pub(crate) partitions: usize,
     /// They lead the partitions in turn.
     pub(crate) leaders: Vec<SocketAddr>,
+    pub(crate) is_by_tls: bool,
 }
 
 impl Topic {
     /// A connection to the leader of a partition.
     pub(crate) fn connect(&self, partition: usize) -> Result<Connection> {
-        Connection::open(self.leaders[partition % self.leaders.len()])
+        let leader = self.leaders[partition % self.leaders.len()];
+        if self.is_by_tls {
+            super::tls::connect(leader)
+        } else {
+            Connection::open(leader)
+        }
     }
 }

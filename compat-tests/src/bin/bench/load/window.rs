@@ -89,6 +89,8 @@ pub(crate) struct Measured {
     pub(crate) samples: Samples,
     pub(crate) seconds: f64,
     pub(crate) used: Used,
+    /// Of this process.
+    load_cpu_seconds: f64,
 }
 
 impl Measured {
@@ -124,6 +126,11 @@ impl Measured {
             "s per GiB",
             self.used.cpu_seconds / (bytes / GIB),
         ));
+        figures.push(figure(
+            "load CPU",
+            "s per GiB",
+            self.load_cpu_seconds / (bytes / GIB),
+        ));
         figures.push(figure("memory", "MiB", self.used.memory_mib));
         figures
     }
@@ -135,7 +142,8 @@ pub(crate) fn run_window(
     threads: Vec<LoadThread<'_>>,
     pids: &[u32],
 ) -> Result<Measured> {
-    let mut before = Used::by(pids);
+    let look = || anyhow::Ok((Used::by(pids)?, Used::by(&[std::process::id()])?));
+    let mut before = look();
     let started = Instant::now();
     let window = &Window {
         started,
@@ -157,19 +165,21 @@ pub(crate) fn run_window(
         }
         if !length.lead_in.is_zero() {
             window.wait_until(window.begins);
-            before = Used::by(pids);
+            before = look();
         }
         window.wait_until(window.ends);
-        let after = Used::by(pids);
+        let after = look();
         let mut samples = Samples::default();
         for thread in running {
             samples.merge(join(thread)?);
         }
         let seconds = (window.end() - window.begins).as_secs_f64();
+        let (before, after) = (before?, after?);
         Ok(Measured {
             samples,
             seconds,
-            used: after?.since(before?),
+            used: after.0.since(before.0),
+            load_cpu_seconds: after.1.since(before.1).cpu_seconds,
         })
     })
 }

@@ -152,7 +152,8 @@ pub fn python(name: &str, sources: &Path) -> Result<PathBuf> {
 }
 
 fn go(name: &str, sources: &Path) -> Result<PathBuf> {
-    let files = ["main.go", "transact.go", "go.mod", "go.sum"].map(|file| sources.join(file));
+    let files = ["main.go", "secure.go", "transact.go", "go.mod", "go.sum"];
+    let files = files.map(|file| sources.join(file));
     build_go(name, sources, &files)
 }
 
@@ -191,7 +192,13 @@ fn build_go(name: &str, sources: &Path, files: &[PathBuf]) -> Result<PathBuf> {
 }
 
 fn node(sources: &Path) -> Result<PathBuf> {
-    let files = ["client.js", "package.json", "package-lock.json"].map(|file| sources.join(file));
+    let files = [
+        "client.js",
+        "secure.js",
+        "package.json",
+        "package-lock.json",
+    ]
+    .map(|file| sources.join(file));
     get_or_install(&keyed("kafkajs", &files)?, |folder| {
         for file in &files {
             fs::copy(file, folder.join(file.file_name().context("a file name")?))?;
@@ -213,6 +220,7 @@ pub fn java_classes() -> Result<PathBuf> {
         "Client.java",
         "Members.java",
         "NumberSource.java",
+        "Secure.java",
         "Streams.java",
         "Tools.java",
         "Transact.java",

@@ -17,6 +17,8 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
+from secure import secure
+
 
 def say(**fields):
     print(json.dumps(fields), flush=True)
@@ -302,4 +304,5 @@ def transact(bootstrap):
 
 if __name__ == "__main__":
     commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
+    commands["secure"] = secure
     commands[sys.argv[1]](*sys.argv[2:])

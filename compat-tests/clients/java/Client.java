@@ -45,13 +45,13 @@ public final class Client {
         System.out.flush();
     }
 
-    private static void check(boolean holds, Object seen) {
+    static void check(boolean holds, Object seen) {
         if (!holds) {
             throw new AssertionError(String.valueOf(seen));
         }
     }
 
-    private static byte[] value(int index, int size) {
+    static byte[] value(int index, int size) {
         byte[] text = ("record " + index + " ").getBytes(StandardCharsets.UTF_8);
         byte[] value = new byte[size];
         for (int i = 0; i < size; i++) {
@@ -255,6 +255,10 @@ public final class Client {
 
     /** One command and exit. */
     public static void main(String[] arguments) throws Exception {
+        if (arguments[0].equals("secure")) {
+            Secure.run();
+            return;
+        }
         if (arguments[0].equals("transact")) {
             new Transact(arguments[1], (producer, member) ->
                 producer.sendOffsetsToTransaction(member.offsets(), member.consumer().groupMetadata())).run();

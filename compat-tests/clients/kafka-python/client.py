@@ -17,6 +17,8 @@ from kafka.errors import (
 )
 from kafka.structs import OffsetAndMetadata
 
+from secure import secure
+
 
 # Seconds that anything may take on a busy machine, below the limit of the tests for the whole program.
 LIMIT = 120
@@ -243,4 +245,5 @@ def transact(bootstrap):
 
 if __name__ == "__main__":
     commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
+    commands["secure"] = secure
     commands[sys.argv[1]](*sys.argv[2:])

@@ -228,7 +228,7 @@ async function transact (bootstrap) {
 }
 
 const [command, ...args] = process.argv.slice(2)
-const commands = { produce, consume, member, admin, transact }
+const commands = { produce, consume, member, admin, transact, secure: require('./secure') }
 commands[command](...args).then(() => process.exit(0), error => {
   console.error(error)
   process.exit(1)

@@ -279,6 +279,10 @@ func admin(bootstrap, topic string, _ []string) {
 }
 
 func main() {
+	if os.Args[1] == "secure" {
+		secure()
+		return
+	}
 	if os.Args[1] == "transact" {
 		transact(os.Args[2])
 		return

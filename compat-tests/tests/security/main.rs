@@ -1,0 +1,16 @@
+//! TLS, SASL, rights and quotas, with real clients and raw frames against both brokers.
+//!
+//! One binary, so that the tests share one secure broker of each kind. `BROKER=highwater|kafka|both` selects.
+
+mod admin;
+mod clients;
+mod cluster;
+mod flags;
+mod java;
+mod login;
+mod quotas;
+mod secure_broker;
+mod sessions;
+mod support;
+mod transport;
+mod trial;

@@ -1,0 +1,63 @@
+//! Names, and the few calls that most tests make.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use compat_tests::raw::{Batch, Connection, code, list_offsets_request, produce_request};
+use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
+
+/// How long anything may take that needs no more than a few round trips, on a busy machine.
+pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+
+/// Versions that the tests speak: the last ones by topic name.
+pub(crate) const PRODUCE: i16 = 11;
+pub(crate) const FETCH: i16 = 12;
+pub(crate) const METADATA: i16 = 12;
+
+/// A name that no other test uses.
+pub(crate) fn unique(prefix: &str) -> String {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    format!("{prefix}-{}-", NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Metadata about no topic, which needs no right.
+pub(crate) fn brokers_request() -> MetadataRequest {
+    MetadataRequest::default().with_topics(Some(Vec::new()))
+}
+
+/// One record of 10 KB for partition 0.
+pub(crate) fn record_request(topic: &str) -> ProduceRequest {
+    produce_request(topic, vec![(0, Batch::of_size(10_000).encode())])
+}
+
+/// Sends a [`record_request`] and gives the partition's error code.
+pub(crate) fn produce(connection: &mut Connection, topic: &str) -> i16 {
+    let reply = connection.call(PRODUCE, &record_request(topic)).unwrap();
+    reply.responses[0].partition_responses[0].error_code
+}
+
+/// The end offset of a partition, or the error code.
+pub(crate) fn end_offset(
+    connection: &mut Connection,
+    topic: &str,
+    partition: i32,
+) -> Result<i64, i16> {
+    let request = list_offsets_request(topic, partition, -1);
+    let reply = connection.call(7, &request).unwrap();
+    match &reply.topics[0].partitions[0] {
+        found if found.error_code == code::NONE => Ok(found.offset),
+        refused => Err(refused.error_code),
+    }
+}
+
+#[track_caller]
+pub(crate) fn assert_served(connection: &mut Connection) {
+    let reply = connection.call(METADATA, &brokers_request()).unwrap();
+    assert!(!reply.brokers.is_empty(), "{reply:?}");
+}
+
+/// The broker closes the connection and sends nothing more.
+#[track_caller]
+pub(crate) fn assert_closed(connection: &mut Connection) {
+    assert_eq!(connection.read_frame().unwrap(), None);
+}

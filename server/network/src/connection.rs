@@ -3,6 +3,7 @@
 //! The task is a single poll function, so that a request whose handler answers at once costs no task, no channel and no
 //! boxed future: read, handle everything that is complete, write all responses with one call.
 
+mod linger;
 mod logging_in;
 
 use std::future::{Future, poll_fn};
@@ -17,7 +18,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use highwater_host::clock;
 use highwater_wire::{CloseReason, Dispatched, Reply, ResponseBody};
-use tokio::io::AsyncReadExt;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
@@ -37,11 +37,6 @@ const MAX_IN_FLIGHT: usize = 128;
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 /// Reads after which the task lets others have the thread.
 const READS_PER_TURN: u32 = 8;
-/// How long a connection that the broker ends waits for the client's end, so that the client reads its last responses
-/// and a FIN: closing with unread input would send a reset.
-const LINGER: Duration = Duration::from_secs(1);
-/// How much input is thrown away meanwhile.
-const LINGER_BYTES: usize = 1024 * 1024;
 
 /// Why the loop of a connection ended.
 #[derive(Debug)]
@@ -84,6 +79,8 @@ pub(super) struct Connection {
     client_closed: bool,
     /// No further request is handled; what is in the queue is sent.
     closing: bool,
+    /// The last response refuses a login.
+    has_failed_login: bool,
 }
 
 impl Connection {
@@ -112,6 +109,7 @@ impl Connection {
             last_active: clock::now(),
             client_closed: false,
             closing: false,
+            has_failed_login: false,
         }
     }
 
@@ -386,44 +384,5 @@ impl Connection {
             self.idle_timer.as_mut().reset(next);
         }
         Poll::Pending
-    }
-
-    /// Sends a FIN, then throws away what the client still sends until it closes too, within bounds.
-    async fn linger(self) {
-        let Connection {
-            mut stream,
-            mut idle_timer,
-            frames,
-            ..
-        } = self;
-        drop(frames);
-        idle_timer.as_mut().reset(clock::now() + LINGER);
-        // TLS has a last message to send, which a client that does not read would hold up.
-        let shutdown = tokio::select! {
-            biased;
-            shutdown = stream.shutdown() => shutdown,
-            () = &mut idle_timer => return,
-        };
-        if let Err(error) = shutdown {
-            tracing::debug!(%error, "shutting down a socket failed");
-            return;
-        }
-        let mut left = LINGER_BYTES;
-        poll_fn(|cx| {
-            if idle_timer.as_mut().poll(cx).is_ready() {
-                return Poll::Ready(());
-            }
-            let mut scratch = [0_u8; 4096];
-            while left > 0 {
-                let reading = std::pin::pin!(stream.read(&mut scratch));
-                match reading.poll(cx) {
-                    Poll::Ready(Ok(0) | Err(_)) => return Poll::Ready(()),
-                    Poll::Ready(Ok(read)) => left = left.saturating_sub(read),
-                    Poll::Pending => return Poll::Pending,
-                }
-            }
-            Poll::Ready(())
-        })
-        .await;
     }
 }

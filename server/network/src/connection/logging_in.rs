@@ -65,7 +65,7 @@ impl Connection {
             Verdict::Failed(failure) => {
                 self.ctx.metrics.logins_failed.fetch_add(1, Relaxed);
                 audit::login_failed(&self.ctx, &failure);
-                self.closing = true;
+                (self.closing, self.has_failed_login) = (true, true);
                 let delay = sleep(self.open.config().failed_authentication_delay);
                 Dispatched::Running(Box::pin(async {
                     delay.await;

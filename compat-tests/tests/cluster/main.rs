@@ -3,6 +3,7 @@
 //! `BROKER=highwater|kafka|both` selects. Clusters of Highwater run side by side, those of Apache Kafka one at a time.
 
 mod acks_table;
+mod authorizer;
 mod auto_topics;
 mod changing_voters;
 mod controller_quorum;

@@ -76,7 +76,7 @@ pub(crate) fn subject(broker: &Broker, name: &str) -> Subject {
     subject_at(broker, name, *NOW_MS)
 }
 
-fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject {
+pub(crate) fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject {
     let topic = format!("{name}-topic");
     let topic_id = create_topic(broker, &topic, 2);
     for (empty, partitions) in [("compare-empty", 1), ("compare-grows", 1)] {

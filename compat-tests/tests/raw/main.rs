@@ -20,6 +20,7 @@ mod requests_admin;
 mod requests_cluster;
 mod requests_consumer_groups;
 mod requests_transactions;
+mod rights;
 mod sessions;
 mod storage;
 mod support;

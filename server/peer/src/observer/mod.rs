@@ -334,6 +334,7 @@ impl Observer {
                 ResponseError::NotLeaderOrFollower
                 | ResponseError::FencedLeaderEpoch
                 | ResponseError::UnknownLeaderEpoch
+                | ResponseError::NotController
                 | ResponseError::BrokerNotAvailable
                 | ResponseError::LeaderNotAvailable,
             ) => {

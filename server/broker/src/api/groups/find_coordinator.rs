@@ -74,11 +74,17 @@ fn respond(
                     .with_node_id(node.id)
                     .with_host(node.host)
                     .with_port(node.port),
-                Err(error) => Coordinator::default()
-                    .with_node_id(BrokerId(-1))
-                    .with_port(-1)
-                    .with_error_code(code(ctx, Some(error)))
-                    .with_error_message(Some(message(error))),
+                Err(error) => {
+                    let refused = Coordinator::default()
+                        .with_node_id(BrokerId(-1))
+                        .with_port(-1)
+                        .with_error_code(code(ctx, Some(error)));
+                    // Kafka has no text for a denial in these versions.
+                    match denial_text(error) {
+                        Some(_) => refused,
+                        None => refused.with_error_message(Some(message(error))),
+                    }
+                }
             };
             coordinator.with_key(key.clone())
         });

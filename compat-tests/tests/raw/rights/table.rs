@@ -1,0 +1,208 @@
+//! Every API of `docs/rights.md`, asked with each subset of its rights, and with all rights but those.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use compat_tests::broker::{BrokerKind, BrokerOptions};
+use compat_tests::golden::Answers;
+use kafka_protocol::messages::ApiKey;
+use kafka_protocol::messages::create_acls_request::AclCreation;
+
+use super::acl::{self, TYPES, allow, deny};
+use super::replies::{summary, verdict};
+use super::requests::{self, Case, SECRET};
+use super::secured::{Secured, log_in};
+use super::{compare, scenarios};
+use crate::compare::subject_at;
+use crate::support::connect;
+
+/// An operation and a type of resource.
+type Right = (&'static str, &'static str);
+
+/// The rights of Kafka's APIs, by the page that the broker's table is printed to.
+fn table() -> Vec<(ApiKey, Vec<Right>)> {
+    let mut table: Vec<(ApiKey, Vec<Right>)> = Vec::new();
+    let rows = include_str!("../../../../docs/rights.md").lines();
+    for row in rows.filter(|row| row.starts_with("| ")).skip(1) {
+        let cells = Vec::from_iter(row.split('|').map(str::trim));
+        let [_, api, operation, resource_type, on_cluster, ..] = cells[..] else {
+            panic!("{row}");
+        };
+        if operation == "none" || api == "QuorumMessage" {
+            continue;
+        }
+        let key = ApiKey::iter()
+            .find(|key| format!("{key:?}") == api)
+            .expect(api);
+        if table.last().is_none_or(|(last, _)| *last != key) {
+            table.push((key, Vec::new()));
+        }
+        let (_, rights) = table.last_mut().unwrap();
+        for right in [(operation, resource_type), (on_cluster, "Cluster")] {
+            if !right.0.is_empty() && !rights.contains(&right) {
+                rights.push(right);
+            }
+        }
+    }
+    table
+}
+
+struct User {
+    name: String,
+    acls: Vec<AclCreation>,
+}
+
+/// First who has every right but these, then who has the subset that the bits of its place less one say.
+fn users(rights: &[Right]) -> Vec<User> {
+    let name = |prefix: &str, rights: &[Right]| {
+        let rights = rights
+            .iter()
+            .map(|(operation, on)| format!("_{operation}{on}"));
+        prefix.to_owned() + &String::from_iter(rights)
+    };
+    let but = name("but", rights);
+    let everything = TYPES.iter().map(|on| allow(&but, "All", on, "*"));
+    let denials = rights
+        .iter()
+        .map(|(operation, on)| deny(&but, operation, on, "*"));
+    let acls = everything.chain(denials).collect();
+    let subsets = (0..1 << rights.len()).map(|bits: usize| {
+        let subset = rights
+            .iter()
+            .enumerate()
+            .filter(|(place, _)| bits >> place & 1 == 1);
+        let subset = Vec::from_iter(subset.map(|(_, right)| *right));
+        let name = name("with", &subset);
+        let acls = subset
+            .iter()
+            .map(|(operation, on)| allow(&name, operation, on, "*"))
+            .collect();
+        User { name, acls }
+    });
+    [User { name: but, acls }]
+        .into_iter()
+        .chain(subsets)
+        .collect()
+}
+
+/// By question, what each of `users` is answered.
+type Replies = BTreeMap<String, Vec<String>>;
+
+/// Each user sends all requests in turn: some build on those before them.
+fn ask(
+    address: SocketAddr,
+    key: ApiKey,
+    cases: &[Case],
+    users: &[User],
+    reduce: fn(&str) -> String,
+) -> Replies {
+    let mut replies = Replies::new();
+    for user in users.iter().filter(|_| !cases.is_empty()) {
+        let mut connection = log_in(address, &user.name);
+        for (version, name, request) in cases {
+            let question = format!("{key:?} v{version}, {name}");
+            connection
+                .send_kind(key, *version, request)
+                .expect(&question);
+            let frame = connection.read_frame().expect(&question).expect(&question);
+            let reply = format!("{:?}", frame.decode_kind(key, *version).expect(&question));
+            replies.entry(question).or_default().push(reduce(&reply));
+        }
+    }
+    replies
+}
+
+/// Each different reply once, after those who got it.
+fn grouped(users: &[User], replies: &[String]) -> String {
+    let lines = BTreeSet::from_iter(replies).into_iter().map(|reply| {
+        let got = users.iter().zip(replies).filter(|(_, each)| *each == reply);
+        format!(
+            "{}: {reply}",
+            Vec::from_iter(got.map(|(user, _)| &*user.name)).join(" ")
+        )
+    });
+    Vec::from_iter(lines).join("\n")
+}
+
+fn assert_each_right_matters(key: ApiKey, rights: &[Right], replies: &Replies) {
+    for (place, right) in rights.iter().enumerate() {
+        let matters = replies.values().any(|replies| {
+            let of_subsets = &replies[1..];
+            (0..of_subsets.len()).any(|bits| of_subsets[bits] != of_subsets[bits | 1 << place])
+        });
+        assert!(
+            matters,
+            "no request shows that {key:?} needs {right:?}: {replies:#?}"
+        );
+    }
+}
+
+fn answers(kind: BrokerKind) -> Answers {
+    let table = table();
+    let everybody = Vec::from_iter(table.iter().flat_map(|(_, rights)| users(rights)));
+    let names = everybody
+        .iter()
+        .map(|user| &*user.name)
+        .chain([scenarios::USER]);
+    let options = BrokerOptions::new()
+        // Retention would delete the records, which have a fixed time.
+        .set("log.initial.task.delay.ms", 3_600_000)
+        .set("delegation.token.secret.key", "a secret");
+    let node = Secured::start(kind, &Vec::from_iter(BTreeSet::from_iter(names)), options);
+    let on = subject_at(&node.broker, "rights", 1_700_000_000_000);
+    let secret_id = requests::prepare(&node.broker, &on);
+    let secrets = ["Topic", "Group", "TransactionalId"].map(|on| deny("*", "All", on, SECRET));
+    let acls = everybody
+        .iter()
+        .flat_map(|user| user.acls.clone())
+        .chain(secrets);
+    let mut admin = connect(&node.broker);
+    acl::set(&mut admin, acls.collect());
+
+    let mut answers = Answers::new();
+    for (key, rights) in &table {
+        let users = users(rights);
+        let mut replies = ask(
+            node.users,
+            *key,
+            &requests::compared(*key, &on, secret_id),
+            &users,
+            summary,
+        );
+        replies.extend(ask(
+            node.users,
+            *key,
+            &requests::judged(*key),
+            &users,
+            verdict,
+        ));
+        let of_controller = ask(
+            node.operators,
+            *key,
+            &requests::to_controller(*key, &on),
+            &users,
+            verdict,
+        );
+        replies.extend(
+            of_controller
+                .into_iter()
+                .map(|(question, each)| (question + ", to the controller", each)),
+        );
+        if kind == BrokerKind::Highwater {
+            assert_each_right_matters(*key, rights, &replies);
+        }
+        acl::catch_up(&mut admin, &format!("after{key:?}"));
+        answers.extend(
+            replies
+                .into_iter()
+                .map(|(question, each)| (question, grouped(&users, &each))),
+        );
+    }
+    answers.extend(scenarios::answers(&node, &on, secret_id));
+    answers
+}
+
+#[test]
+fn every_api_needs_the_rights_that_apache_kafka_asks_for() {
+    compare("rights", answers);
+}

@@ -37,7 +37,7 @@ pub(crate) fn log_if_refused(error: &ClientError) {
 pub fn log_missing_right(address: &str, api: &str) {
     if is_news(address, "ClusterAction") {
         tracing::error!(
-            "{address} refuses {api}: the principal that this node connects as lacks the right ClusterAction on the cluster; add it to super.users on every node"
+            "{address} refuses {api}: the principal that this node connects as lacks ClusterAction on the cluster; add it to super.users on every node"
         );
     }
 }

@@ -261,9 +261,8 @@ impl Fetcher {
         let Some(error) = error else { return };
         let topic_partition = answered.partition.topic_partition();
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
-        if error == LeaderError::Other(TOPIC_AUTHORIZATION_FAILED) {
-            tracing::error!(%topic_partition, %leader, "the leader refuses a fetch, because this broker's principal lacks ClusterAction on the cluster: add it to super.users on every node");
-        } else if matches!(error, LeaderError::Other(_)) {
+        // The endpoint reports a missing right, once for all partitions.
+        if matches!(error, LeaderError::Other(code) if code != TOPIC_AUTHORIZATION_FAILED) {
             tracing::warn!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");
         } else {
             tracing::debug!(%topic_partition, %leader, %leader_epoch, %error, "the leader refuses a fetch");

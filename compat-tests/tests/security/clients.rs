@@ -11,7 +11,7 @@ use crate::trial::{Outcome, Trial, run_on};
 
 /// Why a client is not served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Refusal {
+pub(crate) enum Refusal {
     PlainPassword,
     ScramPassword,
     ForgedToken,
@@ -29,10 +29,10 @@ use Refusal::{
     UnknownBroker,
 };
 
-const PLAIN_REFUSAL: &str = "Authentication failed: Invalid username or password";
-const SCRAM_REFUSAL: &str = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-";
+pub(crate) const PLAIN_REFUSAL: &str = "Authentication failed: Invalid username or password";
+pub(crate) const SCRAM_REFUSAL: &str = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-";
 
-fn ways_in(broker: &SecureBroker) -> Vec<Trial> {
+pub(crate) fn ways_in(broker: &SecureBroker) -> Vec<Trial> {
     let trusting = Tls::trusting("ca");
     let mut ways = vec![
         (Listener::Tls, tls(trusting.clone())),
@@ -48,7 +48,7 @@ fn ways_in(broker: &SecureBroker) -> Vec<Trial> {
     trials.collect()
 }
 
-fn refusals(broker: &SecureBroker) -> Vec<(Refusal, Trial)> {
+pub(crate) fn refusals(broker: &SecureBroker) -> Vec<(Refusal, Trial)> {
     let by_tls = |listener, with| Trial::new(broker, listener, tls(with));
     let showing = |name| by_tls(Listener::Mutual, Tls::trusting("ca").showing(name));
     let by_login = |login| Trial::new(broker, Listener::SaslTls, sasl_tls(login));

@@ -12,5 +12,6 @@ mod quotas;
 mod secure_broker;
 mod sessions;
 mod support;
+mod tools;
 mod transport;
 mod trial;

@@ -28,6 +28,8 @@ RUN set -eu; \
     for tool in opt/kafka/bin/*.sh; do ln -sf /usr/lib/highwater/tool "${tool%.sh}"; done; \
     cp -P opt/kafka/bin/* usr/bin; \
     ln -s /opt/kafka/bin opt/bitnami/kafka/bin
+# The public authorities, for the keys of an OAuth provider and for tools without a trust store.
+RUN bundle=/etc/ssl/certs/ca-certificates.crt; [ ! -f $bundle ] || install -D -m 644 $bundle /image$bundle
 # A new volume takes owner and mode from the directory it is mounted on. Group 0 is that of `--user 1001`.
 RUN umask 002 && mkdir -p /data/lib/highwater /data/lib/kafka/data /data/root/bitnami/kafka/data \
       /data/tmp/kraft-combined-logs /data/tmp/kafka-logs

@@ -18,6 +18,8 @@ mod recovery;
 mod running;
 #[path = "cli/scripts.rs"]
 mod scripts;
+#[path = "cli/security_flags.rs"]
+mod security_flags;
 #[path = "cli/stored_data.rs"]
 mod stored_data;
 #[path = "cli/text_files.rs"]

@@ -1,7 +1,7 @@
 //! The configuration in effect, typed.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 
 use highwater_storage::LogConfig;
@@ -9,6 +9,7 @@ use highwater_storage::LogConfig;
 use crate::authorizer::{AuthorizerConfig, authorizer_config};
 use crate::consumer_groups::consumer_group_config;
 use crate::error::ConfigError;
+use crate::http::{HttpAddress, HttpSecurityConfig, http_listeners};
 use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
@@ -43,6 +44,8 @@ macro_rules! broker_config {
             pub max_connections_per_ip_overrides: BTreeMap<IpAddr, i32>,
             /// `http.listeners`: where the HTTP port listens.
             pub http_listeners: Vec<HttpAddress>,
+            /// The other `http.*` keys.
+            pub http_security: HttpSecurityConfig,
             /// Defaults of topic configurations that the broker's own keys set, by the topic's key; for
             /// [`LogConfig::from_overrides`].
             pub topic_defaults: BTreeMap<&'static str, String>,
@@ -81,6 +84,7 @@ macro_rules! broker_config {
                     log_dirs: derived.log_dirs,
                     max_connections_per_ip_overrides: derived.max_connections_per_ip_overrides,
                     http_listeners: derived.http_listeners,
+                    http_security: HttpSecurityConfig::from_layers(layers)?,
                     topic_defaults: derived.topic_defaults,
                     consumer_groups: consumer_group_config(layers)?,
                     authorizer: authorizer_config(layers)?,
@@ -215,15 +219,6 @@ struct Derived {
     max_connections_per_ip_overrides: BTreeMap<IpAddr, i32>,
     http_listeners: Vec<HttpAddress>,
     topic_defaults: BTreeMap<&'static str, String>,
-}
-
-/// One address of the HTTP port.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HttpAddress {
-    /// Host or address to bind; empty for every interface.
-    pub host: String,
-    /// Port to bind; 0 for a free one.
-    pub port: u16,
 }
 
 impl BrokerConfig {
@@ -423,41 +418,6 @@ fn connection_overrides(layers: &Layers<'_>) -> Result<BTreeMap<IpAddr, i32>, Co
         }
     }
     Ok(overrides)
-}
-
-fn http_listeners(layers: &Layers<'_>) -> Result<Vec<HttpAddress>, ConfigError> {
-    const KEY: &str = "http.listeners";
-    let texts = layers.get::<Vec<String>>(KEY)?;
-    let parse = |text: &String| {
-        let address = text.strip_prefix("http://").unwrap_or(text);
-        if let Ok(address) = address.parse::<SocketAddr>() {
-            return Some(HttpAddress {
-                host: address.ip().to_string(),
-                port: address.port(),
-            });
-        }
-        let (host, port) = address.split_once(':')?;
-        let host_fits = host
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-        (host_fits && port.bytes().all(|byte| byte.is_ascii_digit())).then_some(())?;
-        Some(HttpAddress {
-            host: host.to_owned(),
-            port: port.parse().ok()?,
-        })
-    };
-    texts
-        .iter()
-        .map(|text| {
-            parse(text).ok_or_else(|| {
-                ConfigError::invalid(
-                    KEY,
-                    &texts.join(","),
-                    format!("host:port is expected in place of '{text}'"),
-                )
-            })
-        })
-        .collect()
 }
 
 /// What the broker's keys say about topics, validated by the table of topic keys.

@@ -25,14 +25,20 @@ fn the_defaults_are_those_of_a_single_node_on_loopback() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 15] = [
+    const READ_BY_HAND: [&str; 21] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
         "controller.listener.names",
         "controller.quorum.bootstrap.servers",
         "controller.quorum.voters",
+        "http.bearer.token.file",
         "http.listeners",
+        "http.password",
+        "http.ssl.key.password",
+        "http.ssl.keystore.location",
+        "http.ssl.keystore.password",
+        "http.username",
         "inter.broker.listener.name",
         "listener.security.protocol.map",
         "listeners",

@@ -24,7 +24,7 @@ const NOT_KEYS: &[&str] = &[
     "KAFKA_REST_BOOTSTRAP_SERVERS",
     "KAFKA_REST_HOST_NAME",
     "KAFKA_REST_LISTENERS",
-    // Bitnami's. Its credentials act only on SASL and TLS listeners.
+    // Bitnami's. Its credentials are not taken over: a listener that needs them does not start.
     "KAFKA_BROKER_PASSWORD",
     "KAFKA_BROKER_USER",
     "KAFKA_CERTIFICATE_PASSWORD",

@@ -82,7 +82,7 @@ impl StaticConfig {
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
         let given = Given::read(file, environment, overrides)?;
-        Self::checked(in_container(given.entries()), given)
+        Self::checked(in_container(given.entries())?, given)
     }
 
     /// As [`StaticConfig::load`], but variables set no keys: only config providers see them.

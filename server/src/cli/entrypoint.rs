@@ -21,6 +21,14 @@ pub(super) fn enter(
         return Ok(arguments);
     }
     arguments.remove(1);
+    // `docker run highwater --tls` takes the place of the image's whole command.
+    let is_security = |argument: &OsString| {
+        argument == "--tls" || argument.as_encoded_bytes().starts_with(b"--sasl")
+    };
+    if arguments.get(1).is_some_and(is_security) && !arguments.iter().any(|it| it == "--container")
+    {
+        arguments.insert(1, "--container".into());
+    }
     if let [_, program, rest @ ..] = arguments.as_slice()
         && !program.as_encoded_bytes().starts_with(b"-")
         && !program.as_encoded_bytes().ends_with(b".properties")

@@ -1,19 +1,17 @@
 //! `highwater health`: asks a node whether it works, for health checks of containers and service managers.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpStream, ToSocketAddrs as _};
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use highwater_client::{Client, ClientConfig};
-use kafka_protocol::messages::ApiVersionsRequest;
-use kafka_protocol::protocol::StrBytes;
+use highwater_config::BrokerConfig;
+use highwater_host::net::{self, Stream};
+use highwater_tls::{ClientTls, Settings};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::settings::SettingsArguments;
-use super::{failed, print};
+use super::{failed, print, secure};
 
 /// Most that is read of what the node answers.
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;
@@ -49,19 +47,62 @@ fn ask(arguments: &HealthArguments) -> anyhow::Result<()> {
         }
         loaded => loaded?,
     };
-    let config = config.current();
-    let time_limit = Duration::from_millis(arguments.timeout_ms);
+    within(
+        Duration::from_millis(arguments.timeout_ms),
+        ask_node(&config.current()),
+    )
+}
+
+fn within(
+    time_limit: Duration,
+    asking: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let asked = runtime.block_on(async { tokio::time::timeout(time_limit, asking).await });
+    asked.unwrap_or_else(|_| bail!("no answer within {} ms", time_limit.as_millis()))
+}
+
+async fn ask_node(config: &BrokerConfig) -> anyhow::Result<()> {
+    let no_key = Settings::new();
     if let Some(http) = config.http_listeners.first() {
         ensure!(http.port != 0, "http.listeners has no fixed port to ask");
         let host = loopback_of(&http.host);
-        return ask_http(host, http.port, time_limit)
-            .with_context(|| format!("no good health of {host}:{}", http.port));
+        let tls = config.http_security.https.contains(&0).then_some(&no_key);
+        let asked = ask_http(host, http.port, tls).await;
+        return asked.with_context(|| format!("no good health of {host}:{}", http.port));
     }
-    let listeners = config.network_listeners();
-    let listener = listeners.iter().find(|listener| listener.port != 0);
+    // One without TLS, or else one that is sure to accept this node's own certificate.
+    let tls_of = |name: &str| Some(&config.security.listeners.get(name)?.tls.as_ref()?.0);
+    let listeners = config.listeners.iter().chain(&config.controller_listeners);
+    let listener = listeners
+        .filter(|listener| listener.port != 0)
+        .min_by_key(|listener| {
+            listener
+                .protocol
+                .has_tls()
+                .then(|| listener.name != config.inter_broker_listener_name)
+        });
     let listener =
         listener.context("neither http.listeners nor listeners has a fixed port to ask")?;
-    ask_listener(loopback_of(&listener.host), listener.port, time_limit)
+    let (host, port, tls) = (
+        loopback_of(&listener.host),
+        listener.port,
+        tls_of(&listener.name),
+    );
+    // A health check does not see whether the node was started with --tls.
+    let may_have_flag = tls.is_none()
+        && config
+            .log_dirs
+            .first()
+            .is_some_and(|dir| secure::has_made_certificates(dir));
+    if may_have_flag && ask_listener(host, port, Some(&no_key)).await.is_ok() {
+        return Ok(());
+    }
+    ask_listener(host, port, tls)
+        .await
+        .with_context(|| format!("no good health of {host}:{port}"))
 }
 
 /// The address of this machine that is sure to be among those that a listener on `host` is bound to.
@@ -73,46 +114,60 @@ fn loopback_of(host: &str) -> &str {
     }
 }
 
-fn ask_http(host: &str, port: u16, time_limit: Duration) -> anyhow::Result<()> {
-    let address = (host, port).to_socket_addrs()?.next();
-    let address = address.context("the name has no address")?;
-    let mut stream = TcpStream::connect_timeout(&address, time_limit)?;
-    stream.set_read_timeout(Some(time_limit))?;
-    stream.set_write_timeout(Some(time_limit))?;
-    stream.write_all(b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-    let mut answer = BufReader::new(stream.take(MAX_ANSWER_BYTES));
-    let mut status_line = String::new();
-    answer.read_line(&mut status_line)?;
-    let mut rest = String::new();
-    answer.read_to_string(&mut rest)?;
-    let reason = rest
+async fn connect(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<Stream> {
+    let stream = net::connect(&net::resolve(host, port)?, None).await?;
+    Ok(match tls {
+        Some(settings) => ClientTls::for_health_check(settings)?
+            .connect(host, stream)
+            .await?
+            .into_stream(),
+        None => stream,
+    })
+}
+
+async fn ask_http(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<()> {
+    let mut stream = connect(host, port, tls).await?;
+    stream
+        .write_all(b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+        .await?;
+    let mut answer = String::new();
+    stream
+        .take(MAX_ANSWER_BYTES)
+        .read_to_string(&mut answer)
+        .await?;
+    let reason = answer
         .split_once("\r\n\r\n")
         .map_or("", |(_, body)| body)
         .trim();
-    match status_line.split_whitespace().nth(1) {
+    match answer.split_whitespace().nth(1) {
         Some("200") => Ok(()),
         Some(status) => bail!("status {status}: {reason}"),
         None => bail!("what answers there is no HTTP port"),
     }
 }
 
-/// A node that answers ApiVersions has its data open and serves.
-fn ask_listener(host: &str, port: u16, time_limit: Duration) -> anyhow::Result<()> {
-    let config = ClientConfig {
-        request_timeout: time_limit,
-        connection_setup_timeout: time_limit,
-        ..ClientConfig::named(StrBytes::from_static_str("highwater-health"))
-    };
-    let client = Client::new(host, port, Arc::new(config));
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(client.call(&ApiVersionsRequest::default()))?;
+/// A node that answers ApiVersions has its data open and serves. It does so once before a login.
+async fn ask_listener(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<()> {
+    /// Length, key 18, version 0, correlation id 1 and client id.
+    const REQUEST: &[u8] = b"\0\0\0\x1a\0\x12\0\0\0\0\0\x01\0\x10highwater-health";
+    let mut stream = connect(host, port, tls).await?;
+    stream.write_all(REQUEST).await?;
+    let length = stream
+        .read_u32()
+        .await
+        .context("the connection was closed")?;
+    let mut answer = vec![0; u64::from(length).min(MAX_ANSWER_BYTES) as usize];
+    stream.read_exact(&mut answer).await?;
+    ensure!(
+        answer.starts_with(&[0, 0, 0, 1, 0, 0]),
+        "what answers there is no broker"
+    );
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::TcpListener;
 
     use super::super::in_full;
@@ -133,7 +188,8 @@ mod tests {
             }
             stream.write_all(answer.as_bytes()).expect("written");
         });
-        let asked = ask_http("127.0.0.1", port, TIMEOUT).map_err(|error| in_full(&error));
+        let asked =
+            within(TIMEOUT, ask_http("127.0.0.1", port, None)).map_err(|error| in_full(&error));
         serving.join().expect("served");
         asked
     }

@@ -5,6 +5,7 @@ mod cluster;
 mod completions;
 mod container;
 mod entrypoint;
+mod exposure;
 mod health;
 mod link_tools;
 mod log_targets;
@@ -13,6 +14,7 @@ mod playground;
 mod ready;
 mod recover_metadata;
 mod scripts;
+mod secure;
 mod settings;
 mod signals;
 mod single_dash;
@@ -45,7 +47,7 @@ const WRONG_ARGUMENTS: u8 = 2;
     long_about = "A broker that speaks Apache Kafka's wire protocol.\n\nWithout a command it starts: on 127.0.0.1:9092, \
                   with its data in ./highwater-data.",
     after_help = "Examples:\n  highwater\n  highwater start server.properties --override log.dirs=/var/lib/highwater\n  \
-                  highwater cluster --brokers 3\n  highwater playground\n  \
+                  highwater --tls --sasl alice:secret\n  highwater cluster --brokers 3\n  highwater playground\n  \
                   KAFKA_LISTENERS=PLAINTEXT://:9092 highwater start",
     disable_help_subcommand = true
 )]
@@ -62,6 +64,8 @@ enum Command {
     Cluster(cluster::ClusterArguments),
     /// Ask the node that these settings start whether it works; the exit code is 0 if so
     Health(health::HealthArguments),
+    /// Make a certificate authority and certificates for the nodes and clients of a cluster
+    Certs(secure::CertsArguments),
     /// Rebuild the controllers' quorum from the most complete copy of the metadata
     RecoverMetadata(recover_metadata::RecoverArguments),
     /// Make links with the names of Kafka's scripts (kafka-topics.sh) that are this program's tools
@@ -89,6 +93,9 @@ enum Command {
 pub struct StartArguments {
     #[command(flatten)]
     settings: settings::SettingsArguments,
+
+    #[command(flatten)]
+    security: secure::SecurityArguments,
 
     /// Id of the cluster: an empty data directory gets it, one with another id is refused [env: CLUSTER_ID]
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
@@ -133,6 +140,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Start(arguments) => start::start(&arguments, || Ok(())),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::Health(arguments) => health::health(&arguments),
+        Command::Certs(arguments) => secure::certs(&arguments),
         Command::RecoverMetadata(arguments) => recover_metadata::recover_metadata(&arguments),
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
         Command::Playground(arguments) => playground::playground(&arguments),

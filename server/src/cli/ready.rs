@@ -4,12 +4,19 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use highwater_config::{ListenerSecurityConfig, SecurityConfig};
 use highwater_network::{Listener, ListenerKind};
+
+use super::secure::Secured;
 
 /// What the message tells.
 pub(super) struct Ready<'a> {
     pub(super) listeners: &'a [std::sync::Arc<Listener>],
-    pub(super) http: &'a [std::net::SocketAddr],
+    /// With their schemes.
+    pub(super) http: &'a [String],
+    pub(super) security: &'a SecurityConfig,
+    /// What `--tls` and `--sasl` have made.
+    pub(super) secured: Option<&'a Secured>,
     pub(super) node_id: i32,
     pub(super) cluster_id: &'a str,
     pub(super) log_dirs: Vec<PathBuf>,
@@ -36,16 +43,32 @@ impl Ready<'_> {
             self.data()
         );
         for http in self.http {
-            let _ = writeln!(
-                text,
-                "Console on http://{http}/, metrics on http://{http}/metrics"
-            );
+            let _ = writeln!(text, "Console on {http}/, metrics on {http}/metrics");
         }
-        let mut for_clients = self.listeners.iter();
-        let first = for_clients.find(|listener| listener.kind == ListenerKind::Broker);
-        let Some(bootstrap) = first.map(|listener| address(listener)) else {
+        let for_clients = self
+            .listeners
+            .iter()
+            .filter(|listener| listener.kind == ListenerKind::Broker);
+        let security = |listener: &Listener| self.security.listeners.get(&listener.name);
+        let Some(easiest) = for_clients.min_by_key(|listener| security(listener).is_some()) else {
             return text;
         };
+        let bootstrap = address(easiest);
+        if let Some(secured) = self.secured {
+            let [tool, kcat] = secured.client_arguments();
+            return format!(
+                "{text}\n{}\nTry it:\n  \
+                 echo hello | kcat -b {bootstrap}{kcat} -t greetings -P && kcat -b {bootstrap}{kcat} -t greetings -C -e\n  \
+                 highwater topics --bootstrap-server {bootstrap}{tool} --list\n\n",
+                secured.client_settings()
+            );
+        }
+        if let Some(security) = security(easiest) {
+            return format!(
+                "{text}\nTry it:\n  kcat -b {bootstrap} -L{}\n\n",
+                kcat_options(security)
+            );
+        }
         let _ = write!(
             text,
             "\nTry it:\n  \
@@ -67,6 +90,21 @@ impl Ready<'_> {
             false => format!("{data}, without {}", list(&self.unusable_log_dirs)),
         }
     }
+}
+
+/// With placeholders for what only the operator knows.
+fn kcat_options(security: &ListenerSecurityConfig) -> String {
+    let mut options = format!(" -X security.protocol={}", security.protocol);
+    if security.protocol.has_tls() {
+        options += " -X ssl.ca.location=CA.pem";
+    }
+    if let Some(first) = security.mechanisms.first() {
+        let _ = write!(options, " -X sasl.mechanism={}", first.mechanism.name());
+        if first.mechanism != highwater_sasl::Mechanism::OAuthBearer {
+            options += " -X sasl.username=USER -X sasl.password=PASSWORD";
+        }
+    }
+    options
 }
 
 /// What clients are told, with brackets around an IPv6 address.
@@ -104,7 +142,9 @@ mod tests {
                 listener("PLAINTEXT", "127.0.0.1", 9092),
                 listener("INSIDE", "::1", 9093),
             ],
-            http: &[([127, 0, 0, 1], 9644).into()],
+            http: &["http://127.0.0.1:9644".to_owned()],
+            security: &SecurityConfig::default(),
+            secured: None,
             node_id: 1,
             cluster_id: "5L6g3nShT-eMCtK--X86sw",
             log_dirs: vec!["./highwater-data".into(), "/disk2".into()],

@@ -4,15 +4,17 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
 use highwater_broker::broker::{BoundListeners, BrokerPages, RunningBroker, StartError};
 use highwater_broker::log_dirs;
 use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
-use highwater_web::{BrokerSite, WebServer, WebSockets};
+use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
 use super::ready::Ready;
+use super::secure::Secured;
 use super::signals::StopSignals;
-use super::{StartArguments, add_scram, container, failed, logging, print};
+use super::{StartArguments, add_scram, container, exposure, failed, logging, print};
 use crate::runtime;
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -35,7 +37,7 @@ fn run(
 ) -> anyhow::Result<ExitCode> {
     let variable = |name: &str| std::env::var(name).ok();
     logging::begin(arguments, variable).map_err(anyhow::Error::msg)?;
-    let (config, notices) = arguments.settings.load(std::env::vars_os())?;
+    let (config, notices, secured) = load(arguments)?;
     let config = Arc::new(config);
     for notice in &notices {
         log_notice(notice);
@@ -54,12 +56,43 @@ fn run(
     let code = runtime.block_on(serve(
         arguments,
         config,
+        secured.as_ref(),
         cluster_id.as_deref(),
         began,
         on_opened,
     ))?;
     runtime.shutdown_background();
     Ok(code)
+}
+
+/// The configuration, with the settings that `--tls` and `--sasl` stand for.
+fn load(
+    arguments: &StartArguments,
+) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>, Option<Secured>)> {
+    let mut settings = arguments.settings.clone();
+    let variable = |name: &str| {
+        std::env::var(name)
+            .ok()
+            .filter(|_| !settings.without_variables)
+    };
+    let wanted = arguments.security.wanted(variable)?;
+    let (config, notices) = settings.load(std::env::vars_os())?;
+    let Some(wanted) = wanted else {
+        return Ok((config, notices, None));
+    };
+    let open = config.current();
+    anyhow::ensure!(
+        !wanted.has_tls() || open.quorum.is_quorum_of_one(),
+        "--tls makes an authority for this node alone; for a cluster make certificates with `highwater certs` and set ssl.keystore.location"
+    );
+    let dir = open.log_dirs.first().context("log.dirs is empty")?;
+    let mut secured = Secured::new(wanted, dir)?;
+    let added = secured.add_node(config.static_config().entries(), &open)?;
+    settings
+        .overrides
+        .extend(added.iter().map(|(key, value)| format!("{key}={value}")));
+    let (config, _) = settings.load(std::env::vars_os())?;
+    Ok((config, notices, Some(secured)))
 }
 
 fn log_notice(notice: &ConfigNotice) {
@@ -73,6 +106,7 @@ fn log_notice(notice: &ConfigNotice) {
 async fn serve(
     arguments: &StartArguments,
     config: Arc<DynamicConfig>,
+    secured: Option<&Secured>,
     cluster_id: Option<&str>,
     began: Instant,
     on_opened: fn() -> anyhow::Result<()>,
@@ -94,6 +128,9 @@ async fn serve(
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
     add_scram::store(&credentials, &current)?;
+    // The directory's lock keeps other nodes from these files.
+    secured.map(Secured::write_files).transpose()?;
+    let web_security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
     on_opened()?;
     let cluster_id = dirs.cluster_id.clone();
     // A broker that the controllers do not let in may wait for long.
@@ -105,14 +142,22 @@ async fn serve(
         Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(ExitCode::SUCCESS),
         started => started?,
     };
-    let web = match start_web(web, &running) {
+    let web = match start_web(web, web_security, &running) {
         Ok(web) => web,
         Err(error) => {
             running.stop().await?;
             return Err(error.into());
         }
     };
-    print_ready(&current, &running, &web, &cluster_id, began.elapsed());
+    log_exposure(&current, &running, &web, arguments.settings.container);
+    print_ready(
+        &current,
+        &running,
+        &web,
+        secured,
+        &cluster_id,
+        began.elapsed(),
+    );
     // Set-ups written for Kafka's images and start script wait for its lines.
     if arguments.settings.container || arguments.settings.without_variables {
         print(&container::started_lines(&current));
@@ -143,9 +188,34 @@ async fn serve(
     }
 }
 
-fn start_web(sockets: WebSockets, running: &RunningBroker) -> std::io::Result<WebServer> {
+fn start_web(
+    sockets: WebSockets,
+    security: WebSecurity,
+    running: &RunningBroker,
+) -> std::io::Result<WebServer> {
     let pages = BrokerPages::new(Arc::clone(running.broker()));
-    WebServer::start(sockets, BrokerSite::new(Arc::new(pages)))
+    WebServer::start_secured(sockets, BrokerSite::new(Arc::new(pages)), security)
+}
+
+fn log_exposure(
+    config: &BrokerConfig,
+    running: &RunningBroker,
+    web: &WebServer,
+    is_container: bool,
+) {
+    for listener in running.listeners() {
+        match exposure::of_listener(config, &listener.name, &listener.local_address) {
+            // Who reaches a container is decided where its ports are published.
+            Some(warning) if is_container => tracing::info!("{warning}"),
+            Some(warning) => tracing::warn!("{warning}"),
+            None => {}
+        }
+    }
+    for (index, address) in web.addresses().iter().enumerate() {
+        if let Some(warning) = exposure::of_http(config, index, address) {
+            tracing::warn!("{warning}");
+        }
+    }
 }
 
 /// Tells on stdout that the broker is ready; a reader that has gone away does not matter.
@@ -153,6 +223,7 @@ fn print_ready(
     config: &BrokerConfig,
     running: &RunningBroker,
     web: &WebServer,
+    secured: Option<&Secured>,
     cluster_id: &str,
     took: Duration,
 ) {
@@ -161,7 +232,9 @@ fn print_ready(
     let unusable = logs.unusable_dirs().iter().map(|dir| dir.path.clone());
     let message = Ready {
         listeners: running.listeners(),
-        http: web.addresses(),
+        http: &web.urls(),
+        security: &config.security,
+        secured,
         node_id: config.node_id,
         cluster_id,
         log_dirs: used.collect(),

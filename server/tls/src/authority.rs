@@ -74,6 +74,13 @@ impl Issued {
         self.certificate.not_before_ms..self.certificate.not_after_ms
     }
 
+    /// The name of its issuer, as `CN=name`.
+    pub fn issuer(&self) -> String {
+        name::parse(&self.certificate.issuer)
+            .unwrap_or_default()
+            .text
+    }
+
     /// The host names, in lower case, and the addresses that it is for.
     pub fn hosts(&self) -> Vec<String> {
         self.certificate

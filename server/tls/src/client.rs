@@ -29,6 +29,7 @@ pub struct ClientTls {
     trust: Arc<Trust>,
     has_trust_store: bool,
     checks_host: bool,
+    checks_trust: bool,
     files: Files,
 }
 
@@ -54,6 +55,22 @@ impl ClientTls {
             offer,
             identity,
             has_trust_store,
+            checks_trust: true,
+            files,
+        })
+    }
+
+    /// One that accepts any server. It is only for asking whether a node of this machine lives, which takes no secret
+    /// and should not depend on names or dates. It shows the certificate of the key store, if one is set.
+    pub fn for_health_check(settings: &Settings) -> Result<Self, TlsError> {
+        let (offer, mut files) = (Offer::new(settings, false)?, Files::default());
+        Ok(Self {
+            identity: Identity::load(settings, &mut files)?,
+            trust: Arc::new(Trust::new(Vec::new(), &offer.provider)),
+            has_trust_store: false,
+            checks_host: false,
+            checks_trust: false,
+            offer,
             files,
         })
     }
@@ -86,6 +103,7 @@ impl ClientTls {
 
     fn begin(&self, host: Option<&str>) -> Result<(Box<Session>, Arc<Verifier>), HandshakeError> {
         let demand = match host.filter(|_| self.checks_host) {
+            _ if !self.checks_trust => Demand::NoTrust,
             // Public authorities do not vouch for a CN.
             Some(host) => Demand::Host {
                 name: host.to_owned(),

@@ -18,6 +18,8 @@ use crate::trust::{self, Refusal, Role, Trust};
 #[derive(Debug)]
 pub(crate) enum Demand {
     Nothing,
+    /// Not even that.
+    NoTrust,
     /// A client may also show none.
     Optional,
     Host {
@@ -57,6 +59,9 @@ impl Verifier {
         intermediates: &[CertificateDer<'_>],
         role: Role,
     ) -> Result<(), Error> {
+        if matches!(self.demand, Demand::NoTrust) {
+            return Ok(());
+        }
         let own = parse(own)?;
         let trusted = self.trust.check(&own, intermediates, role, clock::now_ms());
         trusted

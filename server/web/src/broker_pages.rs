@@ -1,6 +1,6 @@
 //! The HTTP port of a broker: the console, `/metrics`, `/health` and `/ready`.
 //!
-//! It only reads, is for monitoring on a trusted network, and is off unless `http.listeners` is set.
+//! It only reads, and is off unless `http.listeners` is set.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,6 +107,10 @@ impl Handler for BrokerSite {
     /// Probes and scrapers come through proxies and sidecars, under any name.
     fn serves_any_host(&self, path: &str) -> bool {
         matches!(path, "/metrics" | "/health" | "/ready")
+    }
+
+    fn is_open(&self, path: &str) -> bool {
+        matches!(path, "/health" | "/ready")
     }
 
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {

@@ -25,6 +25,11 @@ pub trait Handler: Send + Sync + 'static {
     fn serves_any_host(&self, _path: &str) -> bool {
         false
     }
+
+    /// Whether `path` is served without a login on a port that has one. Why it fails is then not told.
+    fn is_open(&self, _path: &str) -> bool {
+        false
+    }
 }
 
 /// A response of this type that is not to be kept.

@@ -9,11 +9,14 @@ mod broker_pages;
 pub mod events;
 mod handler;
 pub mod host;
+mod login;
 pub mod page;
 pub mod rows;
+mod security;
 mod server;
 mod write_deadline;
 
 pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages};
 pub use handler::{Body, Handler, response, text};
+pub use security::WebSecurity;
 pub use server::{WebServer, WebSockets};

@@ -14,15 +14,17 @@ use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::handler::{Handler, text};
+use crate::handler::{Body, Handler, text};
 use crate::host::AllowedHosts;
+use crate::login::Verdict;
+use crate::security::WebSecurity;
 use crate::write_deadline::WriteDeadline;
 
 /// Connections that are served at the same time; further ones wait to be accepted.
@@ -31,12 +33,14 @@ const MAX_CONNECTIONS: usize = 16;
 const BACKLOG: i32 = 128;
 /// Bytes of a request's head.
 const MAX_HEAD_BYTES: usize = 16 * 1024;
-/// Time for a request's head to arrive.
+/// Time for the TLS handshake, and again for a request's head to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a whole connection, streams of events excepted.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for a client to take what it is sent.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
+/// With the limit on connections it bounds how fast passwords can be tried.
+const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// Wait after an accept that failed, for lack of descriptors say.
 const ACCEPT_RETRY: Duration = Duration::from_millis(200);
 
@@ -65,7 +69,9 @@ impl WebSockets {
 #[derive(Debug)]
 pub struct WebServer {
     addresses: Vec<SocketAddr>,
-    acceptors: Vec<JoinHandle<()>>,
+    tasks: Vec<JoinHandle<()>>,
+    permits: Arc<Semaphore>,
+    security: Arc<WebSecurity>,
 }
 
 impl WebServer {
@@ -74,22 +80,26 @@ impl WebServer {
     /// # Errors
     /// When another process has begun to listen on one meanwhile; the text names it.
     pub fn start(sockets: WebSockets, handler: Arc<dyn Handler>) -> io::Result<Self> {
-        let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-        let mut server = WebServer {
-            addresses: Vec::new(),
-            acceptors: Vec::new(),
-        };
+        Self::start_secured(sockets, handler, WebSecurity::default())
+    }
+
+    /// As [`WebServer::start`], with TLS and a login. `security` must be made of the same `http.listeners` as `sockets`.
+    ///
+    /// # Errors
+    /// As [`WebServer::start`].
+    pub fn start_secured(
+        sockets: WebSockets,
+        handler: Arc<dyn Handler>,
+        security: WebSecurity,
+    ) -> io::Result<Self> {
+        let mut server = WebServer::new(security);
         for (listener, socket) in sockets.0 {
             let socket = socket
                 .listen(BACKLOG)
                 .map_err(|error| not_bound(&listener, &error))?;
-            server.add(
-                socket,
-                &listener.host,
-                Arc::clone(&handler),
-                Arc::clone(&permits),
-            )?;
+            server.add(socket, &listener.host, Arc::clone(&handler))?;
         }
+        server.tasks.extend(server.security.follow_files());
         Ok(server)
     }
 
@@ -98,17 +108,18 @@ impl WebServer {
     /// # Errors
     /// When the socket does not report its address.
     pub fn on_socket(socket: TcpListener, handler: Arc<dyn Handler>) -> io::Result<Self> {
-        let mut server = WebServer {
-            addresses: Vec::new(),
-            acceptors: Vec::new(),
-        };
-        server.add(
-            Box::new(socket),
-            "localhost",
-            handler,
-            Arc::new(Semaphore::new(MAX_CONNECTIONS)),
-        )?;
+        let mut server = WebServer::new(WebSecurity::default());
+        server.add(Box::new(socket), "localhost", handler)?;
         Ok(server)
+    }
+
+    fn new(security: WebSecurity) -> Self {
+        WebServer {
+            addresses: Vec::new(),
+            tasks: Vec::new(),
+            permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+            security: Arc::new(security),
+        }
     }
 
     fn add(
@@ -116,14 +127,28 @@ impl WebServer {
         socket: Box<dyn ListeningSocket>,
         host: &str,
         handler: Arc<dyn Handler>,
-        permits: Arc<Semaphore>,
     ) -> io::Result<()> {
         let address = socket.local_addr()?;
-        let hosts = AllowedHosts::of_listener(host, address.ip());
+        let site = Site {
+            hosts: AllowedHosts::of_listener(host, address.ip()),
+            handler,
+            security: Arc::clone(&self.security),
+            has_tls: self.security.is_https(self.addresses.len()),
+        };
         self.addresses.push(address);
-        self.acceptors
-            .push(task::spawn(accept(socket, hosts, handler, permits)));
+        let permits = Arc::clone(&self.permits);
+        self.tasks
+            .push(task::spawn(accept(socket, Arc::new(site), permits)));
         Ok(())
+    }
+
+    /// The bound addresses, each with `http://` or `https://` before it.
+    pub fn urls(&self) -> Vec<String> {
+        let url = |(index, address)| match self.security.is_https(index) {
+            true => format!("https://{address}"),
+            false => format!("http://{address}"),
+        };
+        self.addresses.iter().enumerate().map(url).collect()
     }
 
     /// The bound addresses, with real ports.
@@ -133,8 +158,8 @@ impl WebServer {
 
     /// Stops accepting. Connections that are being served end by themselves or with the runtime.
     pub fn stop(&self) {
-        for acceptor in &self.acceptors {
-            acceptor.abort();
+        for task in &self.tasks {
+            task.abort();
         }
     }
 }
@@ -168,21 +193,24 @@ fn bind(listener: &HttpAddress, all: &[HttpAddress]) -> io::Result<Box<dyn Bound
     net::bind(host, listener.port, options)
 }
 
-async fn accept(
-    mut socket: Box<dyn ListeningSocket>,
+/// What one address is served with.
+struct Site {
     hosts: AllowedHosts,
     handler: Arc<dyn Handler>,
-    permits: Arc<Semaphore>,
-) {
+    security: Arc<WebSecurity>,
+    has_tls: bool,
+}
+
+async fn accept(mut socket: Box<dyn ListeningSocket>, site: Arc<Site>, permits: Arc<Semaphore>) {
     loop {
         let Ok(permit) = Arc::clone(&permits).acquire_owned().await else {
             return;
         };
         match socket.accept().await {
             Ok((stream, peer)) => {
-                let (hosts, handler) = (hosts.clone(), Arc::clone(&handler));
+                let site = Arc::clone(&site);
                 task::spawn(async move {
-                    if serve(stream, hosts, handler).await.is_none() {
+                    if serve(stream, peer, site).await.is_none() {
                         tracing::debug!(%peer, "http connection took too long");
                     }
                     drop(permit);
@@ -196,20 +224,48 @@ async fn accept(
     }
 }
 
+async fn answer(site: &Site, peer: SocketAddr, request: Request<Incoming>) -> Response<Body> {
+    let path = request.uri().path();
+    if !site.hosts.allows(request.headers()) && !site.handler.serves_any_host(path) {
+        return text(StatusCode::FORBIDDEN, WRONG_HOST);
+    }
+    let login = site.security.login();
+    let verdict = login.check(request.headers());
+    if verdict == Verdict::Wrong {
+        tracing::info!(%peer, "a login at the HTTP port failed");
+        sleep(FAILED_LOGIN_DELAY).await;
+    }
+    match verdict {
+        Verdict::Allowed => site.handler.handle(request).await,
+        _ if site.handler.is_open(path) => match site.handler.handle(request).await {
+            response if response.status() == StatusCode::SERVICE_UNAVAILABLE => {
+                text(response.status(), "unavailable\n")
+            }
+            response => response,
+        },
+        _ => login.challenge(),
+    }
+}
+
 /// Serves one connection; `None` when it took too long.
-async fn serve(stream: Stream, hosts: AllowedHosts, handler: Arc<dyn Handler>) -> Option<()> {
+async fn serve(mut stream: Stream, peer: SocketAddr, site: Arc<Site>) -> Option<()> {
+    if let Some(tls) = site.security.tls().filter(|_| site.has_tls) {
+        match timeout(HEAD_TIMEOUT, tls.accept(stream)).await.ok()? {
+            Ok((secured, _)) => stream = secured.into_stream(),
+            Err(error) => {
+                if error.is_fatal() {
+                    tracing::info!(%peer, %error, "a TLS handshake at the HTTP port failed");
+                }
+                return Some(());
+            }
+        }
+    }
     let may_last = Arc::new(AtomicBool::new(false));
     let lasts = Arc::clone(&may_last);
     let service = service_fn(move |request: Request<Incoming>| {
-        let response =
-            if hosts.allows(request.headers()) || handler.serves_any_host(request.uri().path()) {
-                handler.handle(request)
-            } else {
-                Box::pin(std::future::ready(text(StatusCode::FORBIDDEN, WRONG_HOST)))
-            };
-        let lasts = Arc::clone(&lasts);
+        let (site, lasts) = (Arc::clone(&site), Arc::clone(&lasts));
         async move {
-            let response = response.await;
+            let response = answer(&site, peer, request).await;
             let content_type = response.headers().get(CONTENT_TYPE);
             let is_stream = content_type.is_some_and(|value| value == "text/event-stream");
             lasts.store(is_stream, Ordering::Relaxed);

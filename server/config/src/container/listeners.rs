@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::listeners::SecurityProtocol;
+
 type Entries = BTreeMap<String, String>;
 
 const LISTENERS: &str = "listeners";
@@ -88,6 +90,8 @@ pub(super) fn keep_default_port(given: &Entries, entries: &mut Entries) {
         && let [only] = list(given, ADVERTISED).collect::<Vec<_>>()[..]
         && let Some((name, port)) = name_and_port(only)
         && name.eq_ignore_ascii_case("PLAINTEXT")
+        // The second listener would have none of the keys that secure the first.
+        && protocol(given, name) == Some(SecurityProtocol::Plaintext)
         && ![0, 9092].contains(&port)
     {
         let address = &only[name.len()..];
@@ -101,6 +105,24 @@ pub(super) fn keep_default_port(given: &Entries, entries: &mut Entries) {
         ];
         entries.extend(both.map(|(key, value)| (key.to_owned(), value)));
     }
+}
+
+fn protocol(given: &Entries, name: &str) -> Option<SecurityProtocol> {
+    let mut map = list(given, PROTOCOL_MAP).filter_map(|entry| entry.split_once(':'));
+    let mapped = map.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(name));
+    SecurityProtocol::from_name(mapped.map_or(name, |(_, protocol)| protocol.trim()))
+}
+
+/// Whether the node serves or connects with TLS.
+pub(super) fn has_tls(given: &Entries) -> bool {
+    let names = list(given, LISTENERS)
+        .filter_map(name_and_port)
+        .map(|(name, _)| name);
+    let mut protocols = names
+        .chain(list(given, CONTROLLER_NAMES))
+        .filter_map(|name| protocol(given, name));
+    protocols.any(SecurityProtocol::has_tls)
+        || list(given, "http.listeners").any(|http| http.starts_with("https://"))
 }
 
 fn voter_port(given: &Entries) -> Option<u16> {
@@ -174,6 +196,15 @@ mod tests {
         assert_eq!(entries[ADVERTISED], "PLAINTEXT://h:1,PORT_9092://h:1");
         let entries = complete(&[advertised, (LISTENERS, "PLAINTEXT://:2")]);
         assert_eq!(entries[LISTENERS], "PLAINTEXT://:2");
+    }
+
+    #[test]
+    fn no_open_port_is_added_beside_a_secure_one() {
+        let entries = complete(&[
+            (ADVERTISED, "PLAINTEXT://h:1"),
+            (PROTOCOL_MAP, "PLAINTEXT:SASL_SSL"),
+        ]);
+        assert_eq!(entries[LISTENERS], "PLAINTEXT://:1");
     }
 
     #[test]

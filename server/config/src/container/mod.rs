@@ -2,6 +2,7 @@
 
 mod data_dir;
 mod listeners;
+mod secrets;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -70,7 +71,9 @@ pub fn container_defaults(given: &BTreeMap<String, String>) -> BTreeMap<String, 
 }
 
 /// The given entries, completed for this container and its volumes.
-pub(crate) fn in_container(mut given: BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub(crate) fn in_container(
+    mut given: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, ConfigError> {
     // Compose passes an unset `${VARIABLE}` as empty, and other images take that for absent.
     given.retain(|key, value| {
         !value.is_empty()
@@ -83,7 +86,8 @@ pub(crate) fn in_container(mut given: BTreeMap<String, String>) -> BTreeMap<Stri
     }
     entries.extend(given.clone());
     listeners::keep_default_port(&given, &mut entries);
-    entries
+    secrets::resolve(&mut entries, Path::new(secrets::FOLDER))?;
+    Ok(entries)
 }
 
 #[cfg(test)]
@@ -143,7 +147,7 @@ mod tests {
     fn empty_listeners_count_as_absent() {
         let given = entries(&[("listeners", ""), ("advertised.listeners", "A://h:1")]);
         assert_eq!(
-            in_container(given.into_iter().collect())["listeners"],
+            in_container(given.into_iter().collect()).unwrap()["listeners"],
             "A://:1"
         );
     }

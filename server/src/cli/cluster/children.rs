@@ -12,6 +12,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 
 use super::plan::NodePlan;
+use crate::cli::secure;
 use crate::cli::settings::is_config_variable;
 
 /// What the line that a node prints when it is ready contains.
@@ -111,7 +112,9 @@ fn command(
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0);
-    for name in variables.filter(|name| is_config_variable(name)) {
+    // What the flags stand for is in the file.
+    let is_of_flag = |name: &OsString| secure::VARIABLES.iter().any(|known| name == known);
+    for name in variables.filter(|name| is_config_variable(name) || is_of_flag(name)) {
         command.env_remove(name);
     }
     command

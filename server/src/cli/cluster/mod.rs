@@ -12,11 +12,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use highwater_broker::log_dirs;
+use highwater_config::{BrokerConfig, StaticConfig, parse_properties};
 use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
 use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
+use super::secure::{self, Mode, Secured, SecurityArguments};
 use super::signals::StopSignals;
 use super::{FAILURE, failed, print};
 use crate::runtime;
@@ -43,6 +45,9 @@ pub(super) struct ClusterArguments {
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
+    #[command(flatten)]
+    security: SecurityArguments,
+
     /// What the brokers log, as info or highwater=debug,warn
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
@@ -68,7 +73,8 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         data_dir: std::path::absolute(&arguments.data_dir)?,
         overrides: arguments.overrides.clone(),
     };
-    let nodes = plan.nodes().map_err(anyhow::Error::msg)?;
+    let mut nodes = plan.nodes().map_err(anyhow::Error::msg)?;
+    let secured = secure_nodes(arguments, &mut nodes)?;
     let cluster_id = cluster_id(&nodes)?;
     // Before anything is written: the files say where the nodes that run now are.
     for node in &nodes {
@@ -79,10 +85,14 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     check_ports(plan.ports())?;
     std::fs::create_dir_all(&plan.data_dir)
         .with_context(|| format!("cannot make {}", plan.data_dir.display()))?;
+    secured.as_ref().map(Secured::write_files).transpose()?;
     let (sender, mut events) = mpsc::channel(64);
     let mut running = BTreeMap::new();
     for node in &nodes {
-        write_properties(&node.properties_file, &node.properties)?;
+        match secured {
+            Some(_) => secure::write(&node.properties_file, &node.properties, Mode::Owner)?,
+            None => write_properties(&node.properties_file, &node.properties)?,
+        }
         let log: Vec<&str> = match &arguments.log {
             Some(filter) => vec!["--log", filter],
             None => Vec::new(),
@@ -104,7 +114,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
                     print_line(&name(id), &line);
                     waiting = waiting.saturating_sub(1);
                     if waiting == 0 {
-                        print_ready(&plan, &nodes, &running, began.elapsed());
+                        print_ready(&plan, &nodes, &running, secured.as_ref(), began.elapsed());
                     }
                 }
                 NodeEvent::Exited { id, status } => {
@@ -120,6 +130,27 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     };
     stop(running, &mut events, &mut signals).await;
     Ok(code)
+}
+
+/// Adds what `--tls` and `--sasl` stand for to the files of the nodes, so that no password is on their command lines.
+fn secure_nodes(
+    arguments: &ClusterArguments,
+    nodes: &mut [NodePlan],
+) -> anyhow::Result<Option<Secured>> {
+    let Some(wanted) = arguments.security.wanted(|name| std::env::var(name).ok())? else {
+        return Ok(None);
+    };
+    let mut secured = Secured::new(wanted, &arguments.data_dir)?;
+    for node in nodes {
+        let entries = parse_properties(node.properties.as_bytes())
+            .ok()
+            .context("an --override cannot be read")?;
+        let given = StaticConfig::from_entries(entries)?;
+        let added = secured.add_node(given.entries(), &BrokerConfig::from_static(&given)?)?;
+        node.properties += "# For --tls and --sasl. The last line of a key counts.\n";
+        node.properties += &secure::properties(&added);
+    }
+    Ok(Some(secured))
 }
 
 /// Stops all nodes and waits for them; a second signal or too long a wait ends this process, and with it their stdin.
@@ -182,6 +213,7 @@ fn print_ready(
     plan: &ClusterPlan,
     nodes: &[NodePlan],
     running: &BTreeMap<u16, Node>,
+    secured: Option<&Secured>,
     took: Duration,
 ) {
     let bootstrap = plan.bootstrap_servers();
@@ -195,11 +227,15 @@ fn print_ready(
         let pid = running.get(&node.id).map_or(0, |node| node.pid);
         text += &format!("  {}  {}  pid {pid}\n", node.name, node.address);
     }
+    if let Some(secured) = secured {
+        text += &format!("\n{}", secured.client_settings());
+    }
+    let [tool, kcat] = secured.map(Secured::client_arguments).unwrap_or_default();
     text += &format!(
         "\nTry it:\n  \
-         highwater topics --bootstrap-server {bootstrap} --create --topic orders --partitions 3 --replication-factor {}\n  \
-         echo hello | kcat -b {bootstrap} -t orders -P -X acks=all && kcat -b {bootstrap} -t orders -C -e\n  \
-         kill -9 <pid> of one, then highwater topics --bootstrap-server {bootstrap} --describe --topic orders\n\
+         highwater topics --bootstrap-server {bootstrap}{tool} --create --topic orders --partitions 3 --replication-factor {}\n  \
+         echo hello | kcat -b {bootstrap}{kcat} -t orders -P -X acks=all && kcat -b {bootstrap}{kcat} -t orders -C -e\n  \
+         kill -9 <pid> of one, then highwater topics --bootstrap-server {bootstrap}{tool} --describe --topic orders\n\
          Ctrl-C stops all.\n\n",
         nodes.len().min(3)
     );

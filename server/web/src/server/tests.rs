@@ -293,3 +293,81 @@ async fn a_foreign_host_gets_the_probes_but_not_the_console() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let (keys, token) = (dir.path().join("keys"), dir.path().join("token"));
+    let renew = |word: &str| {
+        let validity = 0..highwater_host::clock::now_ms() * 2;
+        let authority = highwater_tls::Authority::new("ca", validity.clone()).unwrap();
+        let issued = authority.issue("a", &["localhost"], validity).unwrap();
+        std::fs::write(&keys, issued.key_pem() + &issued.certificate_pem()).unwrap();
+        std::fs::write(&token, format!("{word}\r\n")).unwrap();
+        let trust = (
+            "ssl.truststore.certificates".to_owned(),
+            authority.own().certificate_pem(),
+        );
+        highwater_tls::ClientTls::new(&[trust].into()).unwrap()
+    };
+    let client = renew("first");
+    let mut config = highwater_config::HttpSecurityConfig {
+        https: vec![1],
+        token_file: Some(token.clone()),
+        ..Default::default()
+    };
+    let error = WebSecurity::load(&config, None).unwrap_err().to_string();
+    assert!(
+        error.contains("ssl.keystore.location: is not set"),
+        "{error}"
+    );
+    config.tls.0.insert(
+        "ssl.keystore.location".to_owned(),
+        keys.display().to_string(),
+    );
+    let security = WebSecurity::load(&config, Some(Duration::from_millis(10))).unwrap();
+    let address = HttpAddress {
+        host: "127.0.0.1".to_owned(),
+        port: 0,
+    };
+    let sockets = WebSockets::bind(&[address.clone(), address]).unwrap();
+    let site = BrokerSite::new(Arc::new(TestPages::default()));
+    let server = WebServer::start_secured(sockets, site, security).unwrap();
+
+    for path in ["/", "/events", "/metrics", "/health/../metrics"] {
+        assert!(
+            get(&server, path).await.starts_with("HTTP/1.1 401"),
+            "{path}"
+        );
+    }
+    assert!(get(&server, "/health").await.ends_with("healthy\n"));
+    assert!(get(&server, "/ready").await.ends_with("\r\nunavailable\n"));
+
+    let ask = async |client: &highwater_tls::ClientTls, path: &str, token: &str| {
+        let stream = TcpStream::connect(server.addresses()[1]).await.unwrap();
+        let mut response = String::new();
+        if let Ok(mut stream) = client.connect("localhost", stream.into()).await {
+            let request = format!("GET {path} HTTP/1.1\r\nAuthorization: Bearer {token}\r\n\r\n");
+            stream.write_all(request.as_bytes()).await.unwrap();
+            stream.read_to_string(&mut response).await.unwrap();
+        }
+        response
+    };
+    assert!(
+        ask(&client, "/ready", "first")
+            .await
+            .ends_with("starting\n")
+    );
+    let client = renew("second");
+    while !ask(&client, "/metrics", "second")
+        .await
+        .ends_with("# EOF\n")
+    {
+        sleep(Duration::from_millis(10)).await;
+    }
+    assert!(
+        ask(&client, "/metrics", "first")
+            .await
+            .starts_with("HTTP/1.1 401")
+    );
+}

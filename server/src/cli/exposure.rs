@@ -1,0 +1,132 @@
+//! What others than this machine can do without logging in.
+
+use std::net::SocketAddr;
+
+use highwater_config::BrokerConfig;
+
+fn is_local(address: &SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
+}
+
+/// A warning if anybody may do anything on this listener.
+pub(super) fn of_listener(
+    config: &BrokerConfig,
+    name: &str,
+    address: &SocketAddr,
+) -> Option<String> {
+    let needs_login = config.security.listeners.get(name).is_some_and(|listener| {
+        let client_auth = listener
+            .tls
+            .as_ref()
+            .and_then(|tls| tls.0.get("ssl.client.auth"));
+        listener.protocol.has_sasl()
+            || client_auth.is_some_and(|it| it.eq_ignore_ascii_case("required"))
+    });
+    let is_restricted = config.authorizer.as_ref().is_some_and(|authorizer| {
+        !authorizer.allow_everyone_if_no_acl_found
+            && !authorizer
+                .super_users
+                .contains(highwater_network::ANONYMOUS)
+    });
+    (!is_local(address) && !needs_login && !is_restricted).then(|| {
+        format!(
+            "everybody who reaches {address} can read, write and delete everything; \
+             require a login on the listener {name} (--sasl USER:PASSWORD), or bind it to 127.0.0.1"
+        )
+    })
+}
+
+/// A warning if the HTTP port at this place in `http.listeners` is less protected than the node.
+pub(super) fn of_http(config: &BrokerConfig, index: usize, address: &SocketAddr) -> Option<String> {
+    let http = &config.http_security;
+    let has_security =
+        !config.security.listeners.is_empty() || config.authorizer.is_some() || http.needs_login();
+    let advice = match (http.https.contains(&index), http.needs_login()) {
+        _ if is_local(address) || !has_security => return None,
+        (true, true) => return None,
+        (true, false) => "without a login; set http.password",
+        (false, true) => "and its password without TLS; write https:// in http.listeners",
+        (false, false) => {
+            "without TLS or a login; set http.password and write https:// in http.listeners"
+        }
+    };
+    Some(format!(
+        "the HTTP port {address} carries the names of topics and groups {advice}, or bind it to 127.0.0.1"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_config::StaticConfig;
+
+    use super::*;
+
+    fn config(given: &str) -> BrokerConfig {
+        let given = given
+            .split_whitespace()
+            .map(|entry| entry.split_once('=').unwrap());
+        BrokerConfig::from_static(&StaticConfig::from_entries(given).unwrap()).unwrap()
+    }
+
+    const AUTHORIZER: &str =
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+    #[test]
+    fn a_listener_is_open_unless_it_is_local_or_somebody_checks() {
+        for (given, address, is_open) in [
+            ("", "127.0.0.1:1", false),
+            ("", "[::ffff:127.0.0.1]:1", false),
+            ("", "0.0.0.0:1", true),
+            (
+                "listeners=SSL://h:1 ssl.client.auth=requested",
+                "192.0.2.1:1",
+                true,
+            ),
+            (
+                "listeners=SSL://h:1 ssl.client.auth=required",
+                "192.0.2.1:1",
+                false,
+            ),
+            (AUTHORIZER, "[::]:1", false),
+            (
+                &format!("{AUTHORIZER} super.users=User:ANONYMOUS"),
+                "[::]:1",
+                true,
+            ),
+        ] {
+            let config = config(given);
+            let warning = of_listener(
+                &config,
+                &config.listeners[0].name,
+                &address.parse().unwrap(),
+            );
+            assert_eq!(warning.is_some(), is_open, "{given} {address}");
+        }
+    }
+
+    #[test]
+    fn the_http_port_is_to_be_as_safe_as_the_node() {
+        for (given, address, warns) in [
+            ("", "0.0.0.0:1", false),
+            (AUTHORIZER, "127.0.0.1:1", false),
+            (AUTHORIZER, "0.0.0.0:1", true),
+            (
+                "listeners=SSL://h:1 http.listeners=https://:1",
+                "0.0.0.0:1",
+                true,
+            ),
+            ("http.listeners=:1 http.password=p", "0.0.0.0:1", true),
+            (
+                "listeners=SSL://h:1 http.listeners=https://:1 http.password=p",
+                "0.0.0.0:1",
+                false,
+            ),
+        ] {
+            assert_eq!(
+                of_http(&config(given), 0, &address.parse().unwrap()).is_some(),
+                warns,
+                "{given}"
+            );
+        }
+    }
+}

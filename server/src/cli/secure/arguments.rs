@@ -1,0 +1,155 @@
+//! What the flags and their variables ask for.
+
+use std::fmt;
+
+use anyhow::{bail, ensure};
+use clap::Args;
+use highwater_config::SecurityProtocol;
+
+const TLS_VARIABLE: &str = "HIGHWATER_TLS";
+const SASL_VARIABLE: &str = "HIGHWATER_SASL";
+pub(in crate::cli) const VARIABLES: [&str; 2] = [TLS_VARIABLE, SASL_VARIABLE];
+
+/// Security in one flag each.
+#[derive(Clone, Default, Args)]
+pub(in crate::cli) struct SecurityArguments {
+    /// Serve TLS, with certificates that are made in the data folder [env: HIGHWATER_TLS=true]
+    #[arg(long)]
+    tls: bool,
+
+    /// Let in only this user, by PLAIN or SCRAM; may be repeated [env: HIGHWATER_SASL, with blanks between users]
+    // Not checked by clap, whose errors show the value.
+    #[arg(long, value_name = "USER:PASSWORD")]
+    sasl: Vec<String>,
+}
+
+impl fmt::Debug for SecurityArguments {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SecurityArguments").finish_non_exhaustive()
+    }
+}
+
+pub(super) struct User {
+    pub(super) name: String,
+    pub(super) password: String,
+}
+
+/// TLS, users, or both.
+pub(in crate::cli) struct Wanted {
+    pub(super) tls: bool,
+    /// The nodes log in as the first.
+    pub(super) users: Vec<User>,
+}
+
+impl SecurityArguments {
+    /// `None` when nothing is asked for. A flag wins over its variable.
+    pub(in crate::cli) fn wanted(
+        &self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> anyhow::Result<Option<Wanted>> {
+        let tls = match variable(TLS_VARIABLE)
+            .unwrap_or_default()
+            .trim()
+            .to_ascii_lowercase()
+            .as_str()
+        {
+            _ if self.tls => true,
+            "true" | "yes" | "1" => true,
+            "false" | "no" | "0" | "" => false,
+            other => bail!("{TLS_VARIABLE}: true or false is expected, not '{other}'"),
+        };
+        let of_variable = variable(SASL_VARIABLE).unwrap_or_default();
+        let (source, texts): (_, Vec<&str>) = match self.sasl.is_empty() {
+            true => (SASL_VARIABLE, of_variable.split_whitespace().collect()),
+            false => ("--sasl", self.sasl.iter().map(String::as_str).collect()),
+        };
+        let mut users: Vec<User> = Vec::new();
+        for text in texts {
+            let user = User::parse(text).map_err(|cause| anyhow::anyhow!("{source}: {cause}"))?;
+            let is_new = users.iter().all(|other| other.name != user.name);
+            ensure!(is_new, "{source}: the user {} is there twice", user.name);
+            users.push(user);
+        }
+        Ok((tls || !users.is_empty()).then_some(Wanted { tls, users }))
+    }
+}
+
+impl User {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        let parts = text.split_once(':');
+        let (name, password) = parts
+            .filter(|(name, password)| !name.is_empty() && !password.is_empty())
+            .ok_or("USER:PASSWORD is expected")?;
+        if !name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c))
+        {
+            return Err("a user's name may have letters, digits and . _ - @");
+        }
+        // No file of client settings could hold them.
+        if password.trim() != password || password.contains(char::is_control) {
+            return Err("a password may not have control characters, or blanks at its ends");
+        }
+        Ok(User {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        })
+    }
+}
+
+impl Wanted {
+    pub(super) fn protocol(&self) -> SecurityProtocol {
+        match (self.tls, self.users.is_empty()) {
+            (true, true) => SecurityProtocol::Ssl,
+            (true, false) => SecurityProtocol::SaslSsl,
+            (false, _) => SecurityProtocol::SaslPlaintext,
+        }
+    }
+
+    /// Whether certificates are to be made.
+    pub(in crate::cli) fn has_tls(&self) -> bool {
+        self.tls
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wanted(sasl: &[&str], variables: [&str; 2]) -> Result<Option<Wanted>, String> {
+        let sasl = sasl.iter().map(ToString::to_string).collect();
+        let variable = |name: &str| Some(variables[usize::from(name == SASL_VARIABLE)].to_owned());
+        let wanted = SecurityArguments { tls: false, sasl }.wanted(variable);
+        wanted.map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn flags_win_over_variables() {
+        assert!(wanted(&[], ["", ""]).unwrap().is_none());
+        let of_variables = wanted(&[], ["True", "a:1\nb:2:3"]).unwrap().unwrap();
+        assert_eq!(of_variables.protocol(), SecurityProtocol::SaslSsl);
+        assert_eq!(of_variables.users[1].password, "2:3");
+        let of_flags = wanted(&["c:4"], ["no", "a:1 b:2"]).unwrap().unwrap();
+        assert_eq!(
+            (of_flags.protocol(), of_flags.users.len()),
+            (SecurityProtocol::SaslPlaintext, 1)
+        );
+    }
+
+    #[test]
+    fn no_refusal_shows_a_password() {
+        for sasl in [
+            &["hunter2"][..],
+            &[":hunter2"],
+            &["a;b:hunter2"],
+            &["a:hunter2 "],
+            &["a:hunter2", "a:hunter2"],
+        ] {
+            let error = wanted(sasl, ["", ""]).err().unwrap();
+            assert!(
+                error.starts_with("--sasl: ") && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The settings of clients: in two files, and printed without the password.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::ensure;
+use highwater_sasl::{JaasEntry, Mechanism};
+
+use super::arguments::Wanted;
+use super::certificates::{authority_file, key_file};
+use super::files::{self, Mode};
+
+/// What nodes and the written settings log in with: it shows no password on the wire.
+pub(super) const MECHANISM: Mechanism = Mechanism::ScramSha256;
+const HEADING: &str = "# Written by Highwater, which replaces this file. Change a copy.\n";
+const PLACEHOLDER: &str = "<password>";
+
+type Entries = Vec<(&'static str, String)>;
+
+pub(super) struct Clients<'a> {
+    pub(super) wanted: &'a Wanted,
+    pub(super) dir: &'a Path,
+    /// The certificate that they show.
+    pub(super) certificate: Option<&'a str>,
+}
+
+fn text(path: PathBuf) -> String {
+    path.display().to_string()
+}
+
+/// A path as one word of a shell.
+fn quoted(path: PathBuf) -> String {
+    let path = text(path);
+    match path
+        .chars()
+        .all(|c| c.is_alphanumeric() || "/._-".contains(c))
+    {
+        true => path,
+        false => format!("'{}'", path.replace('\'', "'\\''")),
+    }
+}
+
+impl Clients<'_> {
+    fn java_file(&self) -> PathBuf {
+        self.dir.join("client.properties")
+    }
+
+    fn librdkafka_file(&self) -> PathBuf {
+        self.dir.join("librdkafka.properties")
+    }
+
+    /// The settings for Java and for librdkafka.
+    fn entries(&self, with_password: bool) -> (Entries, Entries) {
+        let mut java = vec![("security.protocol", self.wanted.protocol().to_string())];
+        let mut librdkafka = java.clone();
+        if self.wanted.tls {
+            java.push(("ssl.truststore.type", "PEM".to_owned()));
+            java.push(("ssl.truststore.location", text(authority_file(self.dir))));
+            librdkafka.push(("ssl.ca.location", text(authority_file(self.dir))));
+        }
+        if let Some(name) = self.certificate {
+            let file = text(key_file(self.dir, name));
+            java.push(("ssl.keystore.type", "PEM".to_owned()));
+            java.push(("ssl.keystore.location", file.clone()));
+            librdkafka.push(("ssl.certificate.location", file.clone()));
+            librdkafka.push(("ssl.key.location", file));
+        }
+        if let Some(user) = self.wanted.users.first() {
+            let password = if with_password {
+                &user.password
+            } else {
+                PLACEHOLDER
+            };
+            let options = [("username", user.name.as_str()), ("password", password)];
+            java.push(("sasl.mechanism", MECHANISM.name().to_owned()));
+            java.push(("sasl.jaas.config", JaasEntry::text(MECHANISM, options)));
+            librdkafka.push(("sasl.mechanism", MECHANISM.name().to_owned()));
+            librdkafka.push(("sasl.username", user.name.clone()));
+            librdkafka.push(("sasl.password", password.to_owned()));
+        }
+        (java, librdkafka)
+    }
+
+    /// The texts of the two files. librdkafka's tools know no escapes.
+    fn texts(&self, with_password: bool) -> [String; 2] {
+        let (java, librdkafka) = self.entries(with_password);
+        let librdkafka = librdkafka
+            .iter()
+            .map(|(key, value)| format!("{key}={value}\n"));
+        [files::properties(&java), librdkafka.collect()]
+    }
+
+    pub(super) fn write(&self) -> anyhow::Result<()> {
+        for (path, text) in [self.java_file(), self.librdkafka_file()]
+            .iter()
+            .zip(self.texts(true))
+        {
+            let is_ours = files::read(path)?.is_none_or(|old| old.starts_with(HEADING.trim_end()));
+            ensure!(
+                is_ours,
+                "{} was not written by Highwater; move it away",
+                path.display()
+            );
+            files::update(path, format!("{HEADING}{text}"), Mode::Owner)?;
+        }
+        Ok(())
+    }
+
+    /// What to paste.
+    pub(super) fn settings(&self) -> String {
+        let indented =
+            |text: String| -> String { text.lines().map(|line| format!("  {line}\n")).collect() };
+        let [java, librdkafka] = self.texts(false).map(indented);
+        let mut message = format!(
+            "Java clients and Kafka's tools, as in {}:\n{java}\
+             librdkafka (Python, .NET, Rust) and kcat, as in {}:\n{librdkafka}",
+            self.java_file().display(),
+            self.librdkafka_file().display()
+        );
+        if self.wanted.tls {
+            let (pem, store) = (
+                text(authority_file(self.dir)),
+                text(self.dir.join("truststore.p12")),
+            );
+            message += &format!("Other clients trust {pem} (PEM) or {store} (PKCS#12).\n");
+        }
+        if !self.wanted.users.is_empty() {
+            message += "PLAIN and SCRAM-SHA-512 work too.\n";
+        }
+        message
+    }
+
+    /// The arguments for Kafka's tools and for kcat, each with a blank before it.
+    pub(super) fn arguments(&self) -> [String; 2] {
+        [
+            format!(" --command-config {}", quoted(self.java_file())),
+            format!(" -F {}", quoted(self.librdkafka_file())),
+        ]
+    }
+}

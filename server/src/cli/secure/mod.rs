@@ -1,0 +1,14 @@
+//! `--tls` and `--sasl`, which only make ordinary settings and files, and `highwater certs`.
+
+mod arguments;
+mod certificates;
+mod certs;
+mod clients;
+mod files;
+mod node;
+mod settings;
+
+pub(super) use arguments::{SecurityArguments, VARIABLES};
+pub(super) use certs::{CertsArguments, certs};
+pub(super) use files::{Mode, properties, write};
+pub(super) use node::{Secured, has_made_certificates};

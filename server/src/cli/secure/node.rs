@@ -1,0 +1,94 @@
+//! What the flags do for the nodes that share one folder: a single one, or those of `cluster`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use highwater_config::BrokerConfig;
+use highwater_host::clock;
+use highwater_tls::is_valid_host;
+
+use super::arguments::Wanted;
+use super::certificates::{BROKER, CLIENT, Folder, key_file};
+use super::clients::Clients;
+use super::settings::{Entries, settings};
+
+pub(in crate::cli) struct Secured {
+    wanted: Wanted,
+    dir: PathBuf,
+    /// By which the nodes are reached.
+    hosts: Vec<String>,
+    /// Whether a listener asks clients for a certificate.
+    has_client_auth: bool,
+}
+
+/// Whether a node with this data folder has ever run with `--tls`.
+pub(in crate::cli) fn has_made_certificates(dir: &Path) -> bool {
+    key_file(dir, BROKER).exists()
+}
+
+impl Secured {
+    /// The files will be in `dir` itself: Apache Kafka does not start on a data folder with a folder that it does not know.
+    pub(in crate::cli) fn new(wanted: Wanted, dir: &Path) -> std::io::Result<Self> {
+        let machine = rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .into_owned();
+        Ok(Self {
+            has_client_auth: wanted.users.is_empty(),
+            wanted,
+            dir: std::path::absolute(dir)?,
+            hosts: vec![machine],
+        })
+    }
+
+    /// The entries to put over `given`, those of a node without the flags, which make `config`.
+    pub(in crate::cli) fn add_node(
+        &mut self,
+        given: &BTreeMap<String, String>,
+        config: &BrokerConfig,
+    ) -> anyhow::Result<Entries> {
+        for listener in config.listeners.iter().chain(&config.controller_listeners) {
+            self.hosts
+                .extend([listener.advertised_host.clone(), listener.host.clone()]);
+        }
+        self.hosts
+            .extend(config.http_listeners.iter().map(|http| http.host.clone()));
+        self.hosts
+            .retain(|host| is_valid_host(host) && !["0.0.0.0", "::"].contains(&host.as_str()));
+        self.has_client_auth |= given.keys().any(|key| key.ends_with(".ssl.client.auth"));
+        settings(&self.wanted, given, config, &self.dir)
+    }
+
+    /// Makes or renews the certificates, and writes the settings of clients. The folder must be there.
+    pub(in crate::cli) fn write_files(&self) -> anyhow::Result<()> {
+        if self.wanted.tls {
+            let folder = Folder::open(&self.dir, clock::now_ms())?;
+            if folder.has_replaced_authority {
+                tracing::warn!(
+                    "the certificate authority was near its end and is new: clients need the new ca.pem"
+                );
+            }
+            folder.broker(BROKER, &self.hosts)?;
+            folder.client(CLIENT)?;
+        }
+        self.clients().write()
+    }
+
+    fn clients(&self) -> Clients<'_> {
+        Clients {
+            wanted: &self.wanted,
+            dir: &self.dir,
+            certificate: (self.wanted.tls && self.has_client_auth).then_some(CLIENT),
+        }
+    }
+
+    /// The settings of clients, to be printed.
+    pub(in crate::cli) fn client_settings(&self) -> String {
+        self.clients().settings()
+    }
+
+    /// What Kafka's tools and what kcat need on their command lines, each with a blank before it.
+    pub(in crate::cli) fn client_arguments(&self) -> [String; 2] {
+        self.clients().arguments()
+    }
+}

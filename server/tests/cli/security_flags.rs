@@ -1,0 +1,247 @@
+//! `--tls`, `--sasl`, `certs`, and the variables of other images for stores.
+
+use std::io::{BufRead as _, BufReader};
+use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use socket2::{Domain, Socket, Type};
+
+use crate::process::{Running, highwater, reserve_port, run, stderr, tool};
+
+/// With what properties files and JAAS entries must escape.
+const PASSWORD: &str = r#"hunter2 "ü\:;"#;
+
+fn command(line: &str) -> Command {
+    highwater(&line.split_whitespace().collect::<Vec<_>>())
+}
+
+fn list_topics(server: &str, settings: &Path) -> Result<String, String> {
+    tool(
+        server,
+        &format!("topics --list --command-config {}", settings.display()),
+    )
+}
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+fn assert_healthy(mut health: Command) {
+    let output = health.args(["--timeout-ms", "60000"]).output().unwrap();
+    assert!(output.status.success(), "{}", stderr(&output));
+}
+
+#[test]
+fn the_flags_secure_a_node_and_write_what_its_clients_need() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_port, address) = reserve_port();
+    let settings = format!(
+        "--override log.dirs={} --override listeners=PLAINTEXT://{address} \
+         --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        dir.path().display()
+    );
+    let (server, client) = (address.to_string(), dir.path().join("client.properties"));
+    let mut authority = None;
+    for (protocol, tls, sasl) in [
+        ("SASL_PLAINTEXT", false, true),
+        ("SSL", true, false),
+        ("SASL_SSL", true, true),
+    ] {
+        let mut start = command(&settings);
+        start.args(tls.then_some("--tls"));
+        if sasl {
+            start.args([
+                "--sasl",
+                &format!("alice:{PASSWORD}"),
+                "--sasl",
+                "bob:other",
+            ]);
+        }
+        let mut running = Running::start(start);
+        assert_eq!(running.address(&format!(" {protocol}://")), server);
+        let create = format!(
+            "topics --create --topic {protocol} --command-config {}",
+            client.display()
+        );
+        tool(&server, &create).unwrap();
+        assert_healthy(command(&format!("health {settings}")));
+        if sasl {
+            let (copy, written) = (
+                dir.path().join("copy"),
+                std::fs::read_to_string(&client).unwrap(),
+            );
+            let as_bob = |password: &str| {
+                let entry =
+                    "org.apache.kafka.common.security.plain.PlainLoginModule required username=bob";
+                let login =
+                    format!("sasl.mechanism=PLAIN\nsasl.jaas.config={entry} password={password};");
+                std::fs::write(&copy, format!("{written}{login}")).unwrap();
+                list_topics(&server, &copy)
+            };
+            assert!(as_bob("other").unwrap().contains(protocol));
+            assert!(
+                as_bob("wrong")
+                    .unwrap_err()
+                    .contains("Authentication failed")
+            );
+        }
+        if tls {
+            let made = std::fs::read(dir.path().join("ca.pem")).unwrap();
+            assert_eq!(authority.get_or_insert(made.clone()), &made);
+        }
+        running.signal("TERM");
+        let (_, log) = running.wait();
+        let printed: String = std::iter::repeat_with(|| running.line())
+            .take_while(|line| !line.is_empty())
+            .collect();
+        assert!(
+            printed.contains(&format!("security.protocol={protocol}\n")),
+            "{printed}"
+        );
+        assert!(
+            !format!("{printed}{log}").contains("hunter2"),
+            "{printed}{log}"
+        );
+    }
+    for name in [
+        "ca.key",
+        "broker.pem",
+        "broker.p12",
+        "client.pem",
+        "client.properties",
+        "librdkafka.properties",
+    ] {
+        assert_eq!(mode(&dir.path().join(name)), 0o600, "{name}");
+    }
+}
+
+/// Three ports in a row, as two brokers take.
+fn reserve_ports() -> (Vec<Socket>, SocketAddr) {
+    loop {
+        let (first, address) = reserve_port();
+        let next = (1..3).map(|step| {
+            // Bound without reuse, so that a port that another test has reserved is not shared.
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None).ok()?;
+            socket
+                .bind(&SocketAddr::new(address.ip(), address.port().checked_add(step)?).into())
+                .ok()?;
+            socket.set_reuse_address(true).ok().map(|()| socket)
+        });
+        if let Some(sockets) = next.chain([Some(first)]).collect() {
+            return (sockets, address);
+        }
+    }
+}
+
+#[test]
+fn a_cluster_gets_both_from_its_variables() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_ports, address) = reserve_ports();
+    let mut cluster = command(&format!(
+        "cluster --brokers 2 --port {} --data-dir {}",
+        address.port(),
+        dir.path().display()
+    ));
+    cluster
+        .env("HIGHWATER_TLS", "true")
+        .env("HIGHWATER_SASL", "alice:hunter2");
+    let mut child = cluster.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    let printed: Vec<_> = lines
+        .by_ref()
+        .take_while(|line| !line.contains("Ctrl-C") && !line.contains("ended"))
+        .collect();
+    let client = dir.path().join("client.properties");
+    let create = format!(
+        "topics --create --topic a --replication-factor 2 --command-config {}",
+        client.display()
+    );
+    let created = tool(&address.to_string(), &create);
+    // The brokers end with it.
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let printed = printed.join("\n");
+    assert!(created.is_ok(), "{created:?}\n{printed}");
+    assert!(
+        printed.contains("is ready on SASL_SSL://") && !printed.contains("hunter2"),
+        "{printed}"
+    );
+    assert_eq!(mode(&dir.path().join("broker-2.properties")), 0o600);
+}
+
+#[test]
+fn made_certificates_serve_under_the_variables_of_apaches_image() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name);
+    let made = command(&format!(
+        "certs {} --host kafka1,192.0.2.1 --client alice",
+        dir.path().display()
+    ))
+    .output()
+    .unwrap();
+    assert!(made.status.success(), "{}", stderr(&made));
+    std::fs::write(file("credentials"), "changeit\n").unwrap();
+    let ((_port, address), (_http_port, http)) = (reserve_port(), reserve_port());
+    let with_variables = |line: &str| {
+        let mut command = command(line);
+        command
+            .env("KAFKA_LOG_DIRS", file("data"))
+            .env("KAFKA_LISTENERS", format!("SSL://{address}"))
+            .env("KAFKA_SSL_CLIENT_AUTH", "required")
+            .env("KAFKA_SSL_KEYSTORE_FILENAME", file("kafka1.p12"))
+            .env("KAFKA_SSL_KEYSTORE_CREDENTIALS", file("credentials"))
+            .env("KAFKA_SSL_KEY_CREDENTIALS", file("credentials"))
+            .env("KAFKA_SSL_TRUSTSTORE_FILENAME", file("truststore.p12"))
+            .env("KAFKA_HTTP_LISTENERS", format!("https://{http}"))
+            .env("KAFKA_HTTP_PASSWORD", "hunter2");
+        command
+    };
+    let mut running = Running::start(with_variables("start --container"));
+    assert!(
+        running
+            .line()
+            .starts_with(&format!("Console on https://{http}/"))
+    );
+    list_topics(&address.to_string(), &file("client.properties")).unwrap();
+    assert_healthy(with_variables("health --container"));
+    assert_healthy(with_variables(
+        "health --container --override http.listeners=",
+    ));
+    running.stop();
+}
+
+#[test]
+fn what_cannot_work_is_refused_before_a_file_is_made() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data").display().to_string();
+    let broker = "--override process.roles=broker --override controller.listener.names=C \
+                  --override controller.quorum.voters=2@127.0.0.1:1";
+    for (line, expected) in [
+        (
+            format!("--sasl hunter2 --override log.dirs={data}"),
+            "--sasl: USER:PASSWORD is expected",
+        ),
+        (
+            format!("--tls {broker} --override log.dirs={data}"),
+            "`highwater certs`",
+        ),
+        (
+            format!("certs {data} --host a/b"),
+            "neither a host name nor an IP address",
+        ),
+        (format!("certs {data} --client ../a"), "may have letters"),
+        (format!("certs {data} --host ca"), "is taken"),
+    ] {
+        let output = run(&line.split_whitespace().collect::<Vec<_>>());
+        let said = stderr(&output);
+        assert!(
+            !output.status.success() && said.contains(expected) && !said.contains("hunter2"),
+            "{said}"
+        );
+        assert!(!Path::new(&data).exists());
+    }
+}

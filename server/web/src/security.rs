@@ -1,0 +1,121 @@
+//! The certificate and the login of the HTTP port, which follow their files.
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+
+use arc_swap::{ArcSwap, ArcSwapOption};
+use highwater_config::HttpSecurityConfig;
+use highwater_config::text::read_text;
+use highwater_host::task;
+use highwater_tls::ServerTls;
+use tokio::task::JoinHandle;
+
+use crate::login::Login;
+
+/// What protects the HTTP port. By default nothing does.
+#[derive(Default)]
+pub struct WebSecurity {
+    config: HttpSecurityConfig,
+    reload_interval: Option<Duration>,
+    tls: ArcSwapOption<ServerTls>,
+    login: ArcSwap<Login>,
+}
+
+impl fmt::Debug for WebSecurity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.config.fmt(f)
+    }
+}
+
+impl WebSecurity {
+    /// Reads key store and token; a server looks at them again after each `reload_interval`. Blocks.
+    ///
+    /// # Errors
+    /// When one cannot be used; the text names the key.
+    pub fn load(
+        config: &HttpSecurityConfig,
+        reload_interval: Option<Duration>,
+    ) -> io::Result<Self> {
+        let security = Self {
+            config: config.clone(),
+            reload_interval,
+            ..Self::default()
+        };
+        security
+            .read_key_store()
+            .and_then(|()| security.read_login())
+            .map_err(io::Error::other)?;
+        Ok(security)
+    }
+
+    pub(crate) fn is_https(&self, index: usize) -> bool {
+        self.config.https.contains(&index)
+    }
+
+    pub(crate) fn tls(&self) -> Option<Arc<ServerTls>> {
+        self.tls.load_full()
+    }
+
+    pub(crate) fn login(&self) -> Arc<Login> {
+        self.login.load_full()
+    }
+
+    fn read_key_store(&self) -> Result<(), String> {
+        if self.config.https.is_empty() || self.tls().is_some_and(|tls| !tls.files_changed()) {
+            return Ok(());
+        }
+        let tls = ServerTls::new(&self.config.tls.0).map_err(|error| {
+            let is_own = self.config.has_own_key_store && error.key.starts_with("ssl.key");
+            format!(
+                "https in http.listeners: {}{error}",
+                if is_own { "http." } else { "" }
+            )
+        })?;
+        for warning in tls.warnings() {
+            tracing::warn!("https in http.listeners: {warning}");
+        }
+        self.tls.store(Some(Arc::new(tls)));
+        Ok(())
+    }
+
+    fn read_login(&self) -> Result<(), String> {
+        const KEY: &str = "http.bearer.token.file";
+        let token = self.config.token_file.as_ref().map(|path| {
+            let text = read_text(path).map_err(|error| format!("{KEY}: {error}"))?;
+            let token = text.trim();
+            match !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
+                true => Ok(token.to_owned()),
+                false => Err(format!(
+                    "{KEY}: {} must hold one word of ASCII",
+                    path.display()
+                )),
+            }
+        });
+        let login = Login::new(self.config.basic.as_deref(), token.transpose()?.as_deref());
+        self.login.store(Arc::new(login));
+        Ok(())
+    }
+
+    /// The task that reads changed files, if there are any to follow. What cannot be used leaves the old in effect.
+    pub(crate) fn follow_files(self: &Arc<Self>) -> Option<JoinHandle<()>> {
+        let has_files = !self.config.https.is_empty() || self.config.token_file.is_some();
+        let interval = self.reload_interval.filter(|_| has_files)?;
+        let this = Arc::clone(self);
+        Some(task::spawn(async move {
+            let mut told = Vec::new();
+            loop {
+                tokio::time::sleep(interval).await;
+                let this = Arc::clone(&this);
+                let read = task::spawn_blocking(move || [this.read_key_store(), this.read_login()]);
+                // The runtime is shutting down.
+                let Ok(results) = read.await else { return };
+                let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+                for error in errors.iter().filter(|error| !told.contains(*error)) {
+                    tracing::error!("{error}; the HTTP port keeps what it has");
+                }
+                told = errors;
+            }
+        }))
+    }
+}

@@ -4,7 +4,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use compat_tests::clients::Client;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster, for_highwater_cluster};
@@ -68,6 +68,12 @@ impl Files {
     }
 }
 
+/// The end of a JAAS entry with which a node logs in.
+fn own_login(mechanism: Mechanism) -> String {
+    let password = login(mechanism, "broker").secret;
+    format!(" username=\"broker\" password=\"{password}\";")
+}
+
 fn options(files: &Files) -> ClusterOptions {
     let mut options = ClusterOptions::new()
         .secured(access("admin"))
@@ -90,8 +96,11 @@ fn options(files: &Files) -> ClusterOptions {
         .set("super.users", "User:admin;User:broker");
     for mechanism in [Mechanism::Scram256, Mechanism::Scram512] {
         let key = format!("listener.name.broker.{}.sasl.jaas.config", mechanism.name());
-        let (module, password) = (mechanism.login_module(), login(mechanism, "broker").secret);
-        let entry = format!("{module} required username=\"broker\" password=\"{password}\";");
+        let entry = format!(
+            "{} required{}",
+            mechanism.login_module(),
+            own_login(mechanism)
+        );
         options = options.set(&key.to_lowercase(), entry);
     }
     for node in NODES {
@@ -309,10 +318,47 @@ fn is_heard_by_the_quorum(cluster: &Cluster, node: i32, name: &str) -> bool {
         &[PING],
     ]
     .concat();
-    let mut connection = at_controller(cluster, node, name);
+    // Its header has no room for a client id.
+    let mut connection = at_controller(cluster, node, name).named("");
     connection.send_body(KEY, 0, &ping).unwrap();
     let answer = connection.read_frame().unwrap();
     answer.is_some_and(|frame| frame.0[4] == PONG)
+}
+
+#[test]
+fn brokers_log_in_at_a_controller_apart_and_forward_as_their_client() {
+    let files = Files::new();
+    let entry = plain_users(&["broker"]).replace(';', &own_login(Mechanism::Plain));
+    let options = options(&files)
+        .with_controller_apart()
+        .set(
+            "listener.security.protocol.map",
+            "CLIENT:SASL_SSL,BROKER:SASL_SSL,CONTROLLER:SASL_SSL",
+        )
+        .set("sasl.mechanism.controller.protocol", "PLAIN")
+        .set("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
+        .set("listener.name.controller.plain.sasl.jaas.config", entry)
+        .set("ssl.keystore.location", path("broker.pem"))
+        .set("ssl.truststore.location", path("ca.crt"))
+        // These sessions end twice while the test sleeps.
+        .set("listener.name.controller.connections.max.reauth.ms", 2000)
+        .set("listener.name.broker.connections.max.reauth.ms", 2000);
+    for_each_cluster(&options, |cluster| {
+        set_up(cluster);
+        let mut load = start_load(cluster, Client::FranzGo);
+        let mut alice = access("alice")
+            .connect(cluster.address(2).unwrap())
+            .unwrap();
+        let request = admin::topics_request(&["orders-of-alice", "others"], 1);
+        let mut created = alice.call(7, &request).unwrap().topics;
+        created.sort_by_key(|topic| topic.name.clone());
+        let errors = Vec::from_iter(created.iter().map(|topic| topic.error_code));
+        assert_eq!(errors, [code::NONE, code::TOPIC_AUTHORIZATION_FAILED]);
+
+        std::thread::sleep(Duration::from_secs(5));
+        wait_until_whole_and_moving(cluster, &mut load);
+        finish(cluster, load);
+    });
 }
 
 #[test]

@@ -4,10 +4,12 @@ use std::io::Read as _;
 
 use anyhow::Result;
 use bytes::Bytes;
-use compat_tests::raw::{Batch, Connection, code, encode_frame, produce_request, s};
+use compat_tests::raw::{Batch, Connection, code, encode_frame, produce_request, s, topic_name};
 use compat_tests::security::{Login, Mechanism, tokens};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+    ApiVersionsRequest, MetadataRequest, ProduceRequest, SaslAuthenticateRequest,
+    SaslHandshakeRequest,
 };
 use serde_json::json;
 
@@ -257,10 +259,30 @@ fn after_the_handshake_anything_but_a_token_is_an_illegal_state() {
 
         let topic = broker.topic();
         let mut connection = after_handshake(broker, 1, Mechanism::Plain);
-        assert_eq!(produce(&mut connection, &topic), code::ILLEGAL_SASL_STATE);
+        let asked = MetadataRequestTopic::default().with_name(Some(topic_name(&topic)));
+        let request = MetadataRequest::default().with_topics(Some(vec![asked]));
+        let reply = connection.call(METADATA, &request).unwrap();
+        assert_eq!(reply.topics[0].error_code, code::ILLEGAL_SASL_STATE);
+        assert_eq!(reply.brokers, []);
         assert_closed(&mut connection);
-        assert_eq!(end_offset(&mut broker.admin(), &topic, 0), Ok(0));
+
+        assert_no_produce_amid_a_login(broker, after_handshake(broker, 1, Mechanism::Plain));
     });
+}
+
+pub(crate) fn assert_no_produce_amid_a_login(broker: &SecureBroker, mut connection: Connection) {
+    let topic = broker.topic();
+    connection.send(PRODUCE, &record_request(&topic)).unwrap();
+    // Highwater does not decode it.
+    if !broker.broker.is_highwater() {
+        let reply = connection.receive::<ProduceRequest>(PRODUCE).unwrap();
+        assert_eq!(
+            reply.responses[0].partition_responses[0].error_code,
+            code::ILLEGAL_SASL_STATE
+        );
+    }
+    assert_closed(&mut connection);
+    assert_eq!(end_offset(&mut broker.admin(), &topic, 0), Ok(0));
 }
 
 #[test]

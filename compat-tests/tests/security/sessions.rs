@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
 };
 
 use crate::admin;
-use crate::login::plain_token;
+use crate::login::{assert_no_produce_amid_a_login, plain_token};
 use crate::secure_broker::{
     LONG_SESSION_MS, Listener, SECRET, SHORT_SESSION_MS, SecureBroker, login, on_secure_broker,
     sasl, sasl_tls,
@@ -126,12 +126,9 @@ fn a_new_login_by_another_mechanism_ends_the_connection() {
 #[test]
 fn amid_a_new_login_the_old_one_does_not_act() {
     on_secure_broker(|broker| {
-        let topic = broker.topic();
         let mut connection = session(broker, Mechanism::Plain);
         connection.call(1, &Mechanism::Plain.handshake()).unwrap();
-        assert_eq!(produce(&mut connection, &topic), code::ILLEGAL_SASL_STATE);
-        assert_closed(&mut connection);
-        assert_eq!(end_offset(&mut broker.admin(), &topic, 0), Ok(0));
+        assert_no_produce_amid_a_login(broker, connection);
     });
 }
 

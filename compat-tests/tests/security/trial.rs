@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::Child;
 
 use compat_tests::clients::Client;
-use compat_tests::process::eventually;
+use compat_tests::java_tools;
+use compat_tests::process::poll;
 use compat_tests::security::Access;
-use compat_tests::{java_tools, own_tools};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -41,6 +41,10 @@ impl Trial {
             ..Self::default()
         }
     }
+
+    fn line(&self) -> String {
+        serde_json::to_string(self).unwrap() + "\n"
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -68,52 +72,37 @@ pub(crate) fn run_on(broker: &SecureBroker, client: Client, trials: &[Trial]) ->
     run(client, trials)
 }
 
-/// Runs the trials one after the other in one process.
-pub(crate) fn run(client: Client, trials: &[Trial]) -> Vec<Outcome> {
-    let lines = trials
-        .iter()
-        .map(|trial| serde_json::to_string(trial).unwrap() + "\n");
-    let input = lines.collect::<String>().into_bytes();
-    let run = if client == Client::Java {
-        java_tools::run_client_with_input(&["secure"], &input)
-    } else {
-        client.command().and_then(|mut command| {
-            command.arg("secure");
-            own_tools::output(command, &input)
-        })
-    };
-    let run = run.unwrap_or_else(|error| panic!("{client:?}: {error:#}"));
-    let outcomes: Vec<Outcome> = run
-        .out
-        .lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-        .collect();
-    assert_eq!(
-        (run.status, outcomes.len()),
-        (0, trials.len()),
-        "{}\n{}",
-        run.out,
-        run.err
-    );
-    outcomes
+/// Runs the trials one after the other, each with its own limit of time.
+fn run(client: Client, trials: &[Trial]) -> Vec<Outcome> {
+    if client == Client::Java {
+        return trials.iter().map(run_in_kept_jvm).collect();
+    }
+    let mut program = Program::start(client, trials);
+    (0..trials.len()).map(|i| program.outcome(i)).collect()
 }
 
-/// A trial that goes on until it is stopped.
-pub(crate) struct Load {
+fn run_in_kept_jvm(trial: &Trial) -> Outcome {
+    let run = java_tools::run_client_with_input(&["secure"], trial.line().as_bytes());
+    let run = run.unwrap_or_else(|error| panic!("{trial:?}: {error:#}"));
+    serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{trial:?}: {run:?}"))
+}
+
+/// A client's process, ended when dropped.
+struct Program {
     child: Child,
     folder: TempDir,
 }
 
-impl Load {
-    pub(crate) fn start(client: Client, trial: Trial) -> Self {
+impl Program {
+    fn start(client: Client, trials: &[Trial]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = |name| folder.path().join(name);
-        let trial = Trial {
-            stop_file: Some(file("stop")),
-            ..trial
-        };
-        fs::write(file("in"), serde_json::to_string(&trial).unwrap()).unwrap();
-        let mut command = client.command().unwrap();
+        fs::write(
+            file("in"),
+            String::from_iter(trials.iter().map(Trial::line)),
+        )
+        .unwrap();
+        let mut command = client.command().unwrap_or_else(|error| panic!("{error:#}"));
         command
             .arg("secure")
             .stdin(File::open(file("in")).unwrap())
@@ -127,29 +116,58 @@ impl Load {
         fs::read_to_string(self.folder.path().join(output)).unwrap()
     }
 
+    fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
+    /// Waits for the outcome of the trial with this number.
+    fn outcome(&mut self, number: usize) -> Outcome {
+        let found = poll(LIMIT, || {
+            let has_ended = self.has_ended();
+            let printed = self.printed("out");
+            let line = printed.lines().nth(number);
+            let outcome = line.and_then(|line| serde_json::from_str(line).ok());
+            (has_ended || outcome.is_some()).then_some(outcome)
+        });
+        let found = found.flatten();
+        found.unwrap_or_else(|| {
+            panic!(
+                "no outcome {number}:\n{}{}",
+                self.printed("out"),
+                self.printed("err")
+            )
+        })
+    }
+}
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        self.child.kill().ok();
+        self.child.wait().ok();
+    }
+}
+
+/// A trial that goes on until it is stopped.
+pub(crate) struct Load {
+    program: Program,
+    folder: TempDir,
+}
+
+impl Load {
+    pub(crate) fn start(client: Client, trial: Trial) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let stop_file = Some(folder.path().join("stop"));
+        let program = Program::start(client, &[Trial { stop_file, ..trial }]);
+        Self { program, folder }
+    }
+
     #[track_caller]
     pub(crate) fn assert_running(&mut self) {
-        let status = self.child.try_wait().unwrap();
-        assert_eq!(
-            status,
-            None,
-            "{}\n{}",
-            self.printed("out"),
-            self.printed("err")
-        );
+        assert!(!self.program.has_ended(), "{:?}", self.program.outcome(0));
     }
 
     pub(crate) fn stop(mut self) -> Outcome {
         fs::write(self.folder.path().join("stop"), "").unwrap();
-        eventually(LIMIT, "the load ends", || self.child.try_wait().unwrap());
-        serde_json::from_str(&self.printed("out"))
-            .unwrap_or_else(|_| panic!("{}", self.printed("err")))
-    }
-}
-
-impl Drop for Load {
-    fn drop(&mut self) {
-        self.child.kill().ok();
-        self.child.wait().ok();
+        self.program.outcome(0)
     }
 }

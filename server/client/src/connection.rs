@@ -23,6 +23,13 @@ use super::{ClientConfig, ClientError};
 /// Held until a request is in line, by a session that must know when none is about to be.
 pub(crate) type Turn = Option<OwnedMutexGuard<Option<Instant>>>;
 
+/// A request that is ready to be sent.
+pub(crate) struct Outgoing {
+    api: &'static str,
+    encoded: EncodedRequest,
+    is_answered: bool,
+}
+
 /// A connection to one node. Requests are pipelined; a response that is late or out of order closes it for all.
 pub struct Connection {
     endpoint: Endpoint,
@@ -78,16 +85,14 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<R::Response, ClientError> {
-        self.call_in(None, request, version).await
+        self.decode::<R>(self.exchange(request, version).await?, version)
     }
 
-    pub(crate) async fn call_in<R: Request>(
+    pub(crate) fn decode<R: Request>(
         &self,
-        turn: Turn,
-        request: &R,
+        frame: Bytes,
         version: i16,
     ) -> Result<R::Response, ClientError> {
-        let frame = self.exchange_in(turn, request, version).await?;
         decode_response::<R>(frame, version).map_err(|reason| {
             self.close(&format!("a response of {} does not parse", api::<R>()));
             ClientError::Decode {
@@ -104,18 +109,8 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<Bytes, ClientError> {
-        self.exchange_in(None, request, version).await
-    }
-
-    pub(crate) async fn exchange_in<R: Request>(
-        &self,
-        turn: Turn,
-        request: &R,
-        version: i16,
-    ) -> Result<Bytes, ClientError> {
-        let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
-        self.within_limit(api::<R>(), pin!(self.send(turn, encoded)))
-            .await
+        let outgoing = self.encode(request, version, true)?;
+        self.send(None, outgoing).await
     }
 
     /// Sends a request that the node never answers: Produce with `acks=0`. Ends when the operating system has taken its
@@ -132,28 +127,53 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<(), ClientError> {
-        self.send_unanswered_in(None, request, version).await
+        let outgoing = self.encode(request, version, false)?;
+        self.send(None, outgoing).await.map(drop)
     }
 
-    pub(crate) async fn send_unanswered_in<R: Request>(
+    pub(crate) fn encode<R: Request>(
         &self,
-        turn: Turn,
         request: &R,
         version: i16,
-    ) -> Result<(), ClientError> {
-        let encoded = EncodedRequest::new(request, version, &self.endpoint.config.client_id)?;
-        let writing = async {
-            let _permit = self.permit().await?;
-            let ticket = self.state.lock().begin_unanswered(encoded)?;
+        is_answered: bool,
+    ) -> Result<Outgoing, ClientError> {
+        Ok(Outgoing {
+            api: api::<R>(),
+            encoded: EncodedRequest::new(request, version, &self.endpoint.config.client_id)?,
+            is_answered,
+        })
+    }
+
+    /// Whether a request would be in line at its first poll.
+    pub(crate) fn has_room(&self) -> bool {
+        self.permits.available_permits() > 0
+    }
+
+    /// Returns the response frame; no bytes for a request that is not answered.
+    pub(crate) async fn send(&self, turn: Turn, request: Outgoing) -> Result<Bytes, ClientError> {
+        let api = request.api;
+        let sending = async {
+            let permit = self.permit(&turn).await?;
+            if !request.is_answered {
+                let ticket = self.state.lock().begin_unanswered(request.encoded)?;
+                drop(turn);
+                let mut writing = Writing {
+                    connection: self,
+                    ticket,
+                    is_done: false,
+                };
+                return poll_fn(|cx| writing.poll(cx)).await.map(|()| Bytes::new());
+            }
+            let correlation_id = self.state.lock().begin(request.encoded, permit)?;
             drop(turn);
-            let mut writing = Writing {
+            let mut pending = Pending {
                 connection: self,
-                ticket,
+                correlation_id,
                 is_done: false,
             };
-            poll_fn(|cx| writing.poll(cx)).await
+            poll_fn(|cx| pending.poll(cx)).await
         };
-        self.within_limit(api::<R>(), pin!(writing)).await
+        self.within_limit(api, pin!(sending)).await
     }
 
     /// Waits no longer than a request may take once the node reads again; then nothing is to be had from this connection
@@ -184,21 +204,15 @@ impl Connection {
         }
     }
 
-    async fn permit(&self) -> Result<OwnedSemaphorePermit, ClientError> {
+    async fn permit(&self, turn: &Turn) -> Result<OwnedSemaphorePermit, ClientError> {
+        // Waiting may yield although there is room, and the turn would be held meanwhile.
+        if turn.is_some()
+            && let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned()
+        {
+            return Ok(permit);
+        }
         let permit = Arc::clone(&self.permits).acquire_owned().await;
         permit.map_err(|_| self.endpoint.closed_error("it takes no more requests"))
-    }
-
-    async fn send(&self, turn: Turn, request: EncodedRequest) -> Result<Bytes, ClientError> {
-        let permit = self.permit().await?;
-        let correlation_id = self.state.lock().begin(request, permit)?;
-        drop(turn);
-        let mut pending = Pending {
-            connection: self,
-            correlation_id,
-            is_done: false,
-        };
-        poll_fn(|cx| pending.poll(cx)).await
     }
 
     /// Ends the connection. Requests that wait for a response get an error with `reason`.

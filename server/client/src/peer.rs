@@ -12,9 +12,9 @@ use kafka_protocol::protocol::Request;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::connection::Turn;
+use super::connection::Outgoing;
 use super::endpoint::Endpoint;
-use super::session::Session;
+use super::session::{Sent, Session};
 use super::setup::{self, Ready};
 use super::versions::encodable;
 use super::{ClientConfig, ClientError, Connection};
@@ -72,8 +72,10 @@ impl Client {
     /// # Errors
     /// When the node cannot be reached, does not serve the API, or does not answer. One attempt to connect is made.
     pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response, ClientError> {
-        let (session, turn, version) = self.turn::<R>(encodable::<R>()).await?;
-        session.connection.call_in(turn, request, version).await
+        let (session, version) = self.session_for::<R>(encodable::<R>()).await?;
+        let outgoing = session.connection.encode(request, version, true)?;
+        let (session, frame) = self.send(session, outgoing).await?;
+        session.connection.decode::<R>(frame, version)
     }
 
     /// As [`call`](Self::call), for a request that is another in each version: `make` gets the highest within
@@ -83,22 +85,17 @@ impl Client {
         versions: RangeInclusive<i16>,
         make: impl FnOnce(i16) -> R,
     ) -> Result<(i16, R::Response), ClientError> {
-        let (session, turn, version) = self.turn::<R>(versions).await?;
-        let response = session
-            .connection
-            .call_in(turn, &make(version), version)
-            .await?;
-        Ok((version, response))
+        let (session, version) = self.session_for::<R>(versions).await?;
+        let outgoing = session.connection.encode(&make(version), version, true)?;
+        let (session, frame) = self.send(session, outgoing).await?;
+        Ok((version, session.connection.decode::<R>(frame, version)?))
     }
 
     /// As [`call`](Self::call), but returns the version and the response frame as it came: header and body.
     pub async fn exchange<R: Request>(&self, request: &R) -> Result<(i16, Bytes), ClientError> {
-        let (session, turn, version) = self.turn::<R>(encodable::<R>()).await?;
-        let frame = session
-            .connection
-            .exchange_in(turn, request, version)
-            .await?;
-        Ok((version, frame))
+        let (session, version) = self.session_for::<R>(encodable::<R>()).await?;
+        let outgoing = session.connection.encode(request, version, true)?;
+        Ok((version, self.send(session, outgoing).await?.1))
     }
 
     /// Sends a request that the node never answers: Produce with `acks=0`. `make` gets the highest version within
@@ -114,11 +111,9 @@ impl Client {
         versions: RangeInclusive<i16>,
         make: impl FnOnce(i16) -> R,
     ) -> Result<(), ClientError> {
-        let (session, turn, version) = self.turn::<R>(versions).await?;
-        let connection = &session.connection;
-        connection
-            .send_unanswered_in(turn, &make(version), version)
-            .await
+        let (session, version) = self.session_for::<R>(versions).await?;
+        let outgoing = session.connection.encode(&make(version), version, false)?;
+        self.send(session, outgoing).await.map(drop)
     }
 
     /// Connects, if there is no connection.
@@ -152,22 +147,42 @@ impl Client {
         }
     }
 
-    /// The session for a request, its turn there, and the highest version within `ours` that the node serves.
-    async fn turn<R: Request>(
+    /// The session, and the highest version within `ours` that its node serves.
+    async fn session_for<R: Request>(
         &self,
         ours: RangeInclusive<i16>,
-    ) -> Result<(Arc<Session>, Turn, i16), ClientError> {
-        // If the login is not renewed, the request goes to a new connection.
-        for _ in 0..2 {
-            let session = self.session().await?;
-            if let Some(turn) = session.turn().await {
-                let version = self.endpoint.version::<R>(&session.versions, ours)?;
-                return Ok((session, turn, version));
+    ) -> Result<(Arc<Session>, i16), ClientError> {
+        let session = self.session().await?;
+        let version = self.endpoint.version::<R>(&session.versions, ours)?;
+        Ok((session, version))
+    }
+
+    /// Returns the response frame and the session that it came on: a new one if the login of `session` was not renewed.
+    async fn send(
+        &self,
+        mut session: Arc<Session>,
+        mut request: Outgoing,
+    ) -> Result<(Arc<Session>, Bytes), ClientError> {
+        let mut is_first = true;
+        loop {
+            match session.send(request).await {
+                Sent::Yes(frame) => return Ok((session, frame?)),
+                Sent::No(unsent) => request = unsent,
             }
+            let ended = || {
+                self.endpoint
+                    .closed_error("it ended before the request was sent")
+            };
+            // After `disconnect` there is no current one.
+            if !std::mem::take(&mut is_first) || self.current.load().is_none() {
+                return Err(ended());
+            }
+            let next = self.session().await?;
+            if next.versions != session.versions {
+                return Err(ended());
+            }
+            session = next;
         }
-        Err(self
-            .endpoint
-            .closed_error("it ended before the request was sent"))
     }
 
     /// Ends the connection, if there is one. Requests that wait for a response get an error with `reason`; the next

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
-use highwater_host::{clock, task};
-use tokio::sync::Mutex;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use highwater_host::clock::{self, Instant};
+use highwater_host::task;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::task::coop::unconstrained;
 use tokio::time::sleep_until;
 
-use crate::connection::Turn;
+use crate::connection::Outgoing;
 use crate::login::Login;
 use crate::setup::Ready;
 use crate::{ApiVersionRanges, ClientError, Connection};
@@ -17,7 +21,15 @@ pub(crate) struct Session {
     pub(crate) versions: ApiVersionRanges,
     /// When to log in again, for a session that began with a lifetime. Requests pass this lock one by one, in the order
     /// in which they came, and none passes during a login.
-    renew_at: Option<Arc<Mutex<Option<clock::Instant>>>>,
+    renew_at: Option<Arc<Mutex<Option<Instant>>>>,
+}
+
+/// What became of a request.
+pub(crate) enum Sent {
+    /// The response frame, or why there is none.
+    Yes(Result<Bytes, ClientError>),
+    /// The connection ended before its turn.
+    No(Outgoing),
 }
 
 impl Session {
@@ -29,37 +41,71 @@ impl Session {
         }
     }
 
-    /// Waits until a request may be put in line, for a new login if one is due. `None` if the connection ended meanwhile.
-    pub(crate) async fn turn(self: &Arc<Self>) -> Option<Turn> {
+    /// Sends a request after those before it, and after a new login if one is due.
+    pub(crate) async fn send(self: &Arc<Self>, request: Outgoing) -> Sent {
         let Some(renew_at) = &self.renew_at else {
-            return Some(None);
+            return Sent::Yes(self.connection.send(None, request).await);
         };
-        let mut turn = Arc::clone(renew_at).lock_owned().await;
+        // The first poll takes a place in the lock's queue.
+        let mut waiting = Box::pin(unconstrained(Arc::clone(renew_at).lock_owned()));
+        let turn = match waiting.as_mut().now_or_never() {
+            Some(turn) if self.is_open(*turn) => {
+                return Sent::Yes(self.connection.send(Some(turn), request).await);
+            }
+            turn => turn,
+        };
+        // A task of its own, since a caller that is dropped or not polled for a while must not hold up the others.
+        let session = Arc::clone(self);
+        let sending = task::spawn(async move {
+            let turn = match turn {
+                Some(turn) => turn,
+                None => waiting.await,
+            };
+            session.send_when_open(turn, request).await
+        });
+        sending.await.unwrap_or_else(|error| {
+            Sent::Yes(Err(self
+                .connection
+                .endpoint()
+                .closed_error(&error.to_string())))
+        })
+    }
+
+    fn is_open(&self, renew_at: Option<Instant>) -> bool {
+        !is_due(renew_at) && self.connection.muted_until().is_none() && self.connection.has_room()
+    }
+
+    async fn send_when_open(
+        &self,
+        mut turn: OwnedMutexGuard<Option<Instant>>,
+        request: Outgoing,
+    ) -> Sent {
         // The session could end while a request lies unread.
         if let Some(end) = self.connection.muted_until() {
             sleep_until(end).await;
         }
-        if turn.is_some_and(|at| at <= clock::now()) && !self.connection.is_closed() {
-            // A task of its own, since a login that is dropped halfway would cost the others their connection.
-            let session = Arc::clone(self);
-            let renewing = task::spawn(async move {
-                match session.log_in_again().await {
-                    Ok(next) => *turn = next,
-                    // Earlier requests were answered before this. A new connection shows whether the refusal lasts.
-                    Err(error) => (session.connection).close(&format!("no new login: {error}")),
-                }
-                turn
-            });
-            turn = renewing.await.ok()?;
+        if is_due(*turn) && !self.connection.is_closed() {
+            match self.log_in_again().await {
+                Ok(next) => *turn = next,
+                // Earlier requests were answered before this. A new connection shows whether the refusal lasts.
+                Err(error) => self.connection.close(&format!("no new login: {error}")),
+            }
         }
-        (!self.connection.is_closed()).then_some(Some(turn))
+        match self.connection.is_closed() {
+            true => Sent::No(request),
+            false => Sent::Yes(self.connection.send(Some(turn), request).await),
+        }
     }
 
-    async fn log_in_again(&self) -> Result<Option<clock::Instant>, ClientError> {
+    async fn log_in_again(&self) -> Result<Option<Instant>, ClientError> {
         let endpoint = self.connection.endpoint();
         let layers = endpoint.config.security.current();
         let login = (layers.login.as_ref()).ok_or_else(|| endpoint.closed_error("SASL is off"))?;
         let login = Login::begin(login, endpoint).await?;
         login.finish(&self.connection, &self.versions).await
     }
+}
+
+fn is_due(renew_at: Option<Instant>) -> bool {
+    renew_at.is_some_and(|at| at <= clock::now())
 }

@@ -112,6 +112,25 @@ async fn no_request_comes_amid_a_renewal_or_is_lost_to_it_even_if_callers_give_u
 }
 
 #[tokio::test]
+async fn requests_that_nobody_polls_keep_their_place_and_hold_up_no_other() {
+    let (node, _) = guarded(1, |_| 0).await;
+    let client = logging_in(&node);
+    client.connect().await.unwrap();
+    client.on_throttle(20);
+    let mut parked: Vec<_> = (0..3).map(|_| Box::pin(ask(&client))).collect();
+    for asking in &mut parked {
+        assert!(futures_util::FutureExt::now_or_never(asking).is_none());
+    }
+    let last = tokio::time::timeout(Duration::from_secs(120), ask(&client)).await;
+    let mut numbers = Vec::new();
+    for asking in parked {
+        numbers.push(asking.await.unwrap().throttle_time_ms);
+    }
+    numbers.push(last.expect("it is not held up").unwrap().throttle_time_ms);
+    assert!(numbers.is_sorted(), "{numbers:?}");
+}
+
+#[tokio::test]
 async fn a_refused_renewal_is_followed_by_a_new_connection() {
     let (node, seen) = guarded(3_600_000, |before| if before == 0 { 0 } else { 34 }).await;
     let client = logging_in(&node);

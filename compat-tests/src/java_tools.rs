@@ -53,6 +53,8 @@ pub fn main_class(tool: &str) -> Result<&'static str> {
         "broker-api-versions" => "org.apache.kafka.tools.BrokerApiVersionsCommand",
         "cluster" => "org.apache.kafka.tools.ClusterTool",
         "transactions" => "org.apache.kafka.tools.TransactionsCommand",
+        "acls" => "org.apache.kafka.tools.AclCommand",
+        "delegation-tokens" => "org.apache.kafka.tools.DelegationTokenCommand",
         "dump-log" => "org.apache.kafka.tools.DumpLogSegments",
         other => bail!("no tool {other}"),
     })

@@ -142,6 +142,13 @@ fn written_by(kind: BrokerKind, end: impl Fn(&mut Broker)) -> tempfile::TempDir 
         (member.said().records.len() == 570).then_some(())
     });
     member.leave();
+    for setting in ["producer_byte_rate=1024", "SCRAM-SHA-256=[password=secret]"] {
+        tool(
+            broker,
+            "configs",
+            &["--alter", "--user", "mover", "--add-config", setting],
+        );
+    }
     end(broker);
     folder
 }
@@ -163,6 +170,10 @@ fn opens_with_all_records(folder: &Path) {
         ];
         let described = tool(&broker, "configs", &configs);
         assert!(described.contains("segment.bytes=1048576"), "{described}");
+        let user = tool(&broker, "configs", &["--describe", "--user", "mover"]);
+        for setting in ["producer_byte_rate=1024.0", "SCRAM-SHA-256=iterations=4096"] {
+            assert!(user.contains(setting), "{user}");
+        }
         let group = tool(
             &broker,
             "consumer-groups",

@@ -6,6 +6,7 @@ use std::time::Duration;
 use compat_tests::broker::BrokerKind;
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape};
 use compat_tests::each_broker::turn;
+use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code, s};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -94,7 +95,7 @@ fn a_broker_of_highwater_is_in_the_isr_of_a_leader_of_apache_kafka() {
 }
 
 /// A quota, a password for SCRAM and an access control entry, in a cluster that checks such entries.
-fn set_what_only_apache_kafka_acts_on(connection: &mut Connection) {
+fn set_quota_password_and_acl(connection: &mut Connection) {
     let entity = EntityData::default()
         .with_entity_type(s("user"))
         .with_entity_name(Some(s("somebody")));
@@ -151,21 +152,31 @@ fn quotas_passwords_and_access_control_of_apache_kafka_do_not_stop_a_broker_of_h
     let replicas = [APACHE, HIGHWATER];
     cluster.create_topic(topic, &[&replicas], &[("min.insync.replicas", "2")]);
     let mut leader = cluster.connect(APACHE).unwrap();
-    set_what_only_apache_kafka_acts_on(&mut leader);
+    set_quota_password_and_acl(&mut leader);
     assert_eq!(produce_when_ready(&mut leader, topic, "one"), 0);
     // What comes after it in the metadata is acted on.
     cluster.create_topic("after", &[&replicas], &[("min.insync.replicas", "2")]);
     let log = cluster.node(HIGHWATER).unwrap().log();
-    for line in ["access control lists", "client quotas", "SCRAM credentials"] {
-        let told = log.lines().filter(|text| text.contains(line)).count();
-        assert_eq!(told, 1, "{line}:\n{log}");
-    }
+    assert_eq!(log.matches("access control lists").count(), 1, "{log}");
     // And at a start from what it has on its disk.
     cluster.stop(HIGHWATER).unwrap();
     cluster.start_again(HIGHWATER).unwrap();
     for topic in [topic, "after"] {
         cluster.wait_for_leader_and_isr(topic, 0, APACHE, &replicas);
     }
+    let address = cluster.bootstrap_of(&[HIGHWATER]);
+    let describe = [
+        "--bootstrap-server",
+        &address,
+        "--describe",
+        "--user",
+        "somebody",
+    ];
+    assert_eq!(
+        own_tools::run("configs", &describe, b"").unwrap().out,
+        "Quota configs for user-principal 'somebody' are producer_byte_rate=1000000.0\n\
+         SCRAM credential configs for user-principal 'somebody' are SCRAM-SHA-256=iterations=4096\n"
+    );
     assert_eq!(produce_when_ready(&mut leader, topic, "two"), 1);
     assert_eq!(produce_when_ready(&mut leader, "after", "one"), 0);
 }

@@ -21,6 +21,7 @@ mod requests_cluster;
 mod requests_consumer_groups;
 mod requests_transactions;
 mod rights;
+mod security_metadata;
 mod sessions;
 mod storage;
 mod support;

@@ -67,6 +67,18 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
             "no authorizer",
             crate::acls::request(key, crate::acls::READ),
         )],
+        ApiKey::SaslHandshake
+        | ApiKey::SaslAuthenticate
+        | ApiKey::CreateDelegationToken
+        | ApiKey::RenewDelegationToken
+        | ApiKey::ExpireDelegationToken
+        | ApiKey::DescribeDelegationToken
+        | ApiKey::DescribeClientQuotas
+        | ApiKey::AlterClientQuotas
+        | ApiKey::DescribeUserScramCredentials
+        | ApiKey::AlterUserScramCredentials => {
+            vec![("without a login", crate::security_metadata::harmless(key))]
+        }
         ApiKey::ListGroups => list_groups(version),
         ApiKey::ApiVersions => api_versions(version),
         ApiKey::InitProducerId => init_producer_id(version),

@@ -19,6 +19,7 @@ mod measure;
 mod offsets;
 mod reassign;
 mod recorded;
+mod security;
 mod topics;
 mod transactions;
 mod undelivered;

@@ -351,3 +351,41 @@ fn every_script_answers_without_its_suffix() {
         assert!(!help.contains("playground"), "{help}");
     }
 }
+
+#[test]
+fn a_new_cluster_has_the_users_that_it_was_formatted_or_first_started_with() {
+    let kafka = Installation::new();
+    let user = |name: &str| format!("--add-scram 'SCRAM-SHA-512=[name={name},password=hunter2]'");
+    let formatted = kafka.exits(0, &format!("{FORMAT} -s -t a {}", user("formatted")));
+    assert!(!formatted.contains("hunter2"), "{formatted}");
+    let start = |name: &str| {
+        let program = env!("CARGO_BIN_EXE_highwater");
+        let line = format!(
+            "exec env -u KAFKA_NODE_ID -u CLUSTER_ID '{program}' start server.properties {}",
+            user(name)
+        );
+        Running::start(kafka.shell(&line))
+    };
+    let configs = |options: &str| {
+        kafka.exits(
+            0,
+            &format!("bin/kafka-configs.sh --bootstrap-server $BROKER {options}"),
+        )
+    };
+    let line = |name: &str| {
+        format!(
+            "SCRAM credential configs for user-principal '{name}' are SCRAM-SHA-512=iterations=4096\n"
+        )
+    };
+
+    let first = start("first");
+    assert_eq!(
+        configs("--describe --entity-type users"),
+        line("first") + &line("formatted")
+    );
+    configs("--alter --user formatted --delete-config SCRAM-SHA-512");
+    kafka.exits(1, "grep -r hunter2 data");
+    drop(first);
+    let _second = start("second");
+    assert_eq!(configs("--describe --entity-type users"), line("first"));
+}

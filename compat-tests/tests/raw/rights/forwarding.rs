@@ -22,7 +22,7 @@ fn the_controller_judges_the_client_and_logs_its_denial_once() {
     }
     let users = ["alice", "bob"];
     let controller = Secured::start(BrokerKind::Highwater, &users, BrokerOptions::new());
-    let (_broker, address) = controller.add_broker(&users);
+    let (_broker, address) = controller.add_broker(&users, BrokerOptions::new());
     let acls = vec![allow("alice", "All", "Topic", "orders").with_host(s("127.0.0.1"))];
     acl::set(&mut connect(&controller.broker), acls);
     let topic = CreatableTopic::default()

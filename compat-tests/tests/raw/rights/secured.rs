@@ -49,9 +49,13 @@ impl Secured {
     }
 
     /// A second Highwater without the controller role, and its listener for users.
-    pub(crate) fn add_broker(&self, users: &[&str]) -> (Broker, SocketAddr) {
+    pub(crate) fn add_broker(
+        &self,
+        users: &[&str],
+        options: BrokerOptions,
+    ) -> (Broker, SocketAddr) {
         let [plain, for_users] = [(); 2].map(|()| address());
-        let options = common(users, BrokerOptions::new())
+        let options = common(users, options)
             .set("node.id", 2)
             .set("process.roles", "broker")
             .set("controller.quorum.voters", &self.voters)

@@ -1,6 +1,7 @@
 //! The SASL login of one connection (KIP-43, KIP-152) and its renewal (KIP-368), as a state machine without I/O.
 
 mod frames;
+mod out_of_turn;
 #[cfg(test)]
 mod tests;
 
@@ -13,8 +14,7 @@ use highwater_sasl::{ServerExchange, Step};
 use highwater_wire::{CloseReason, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsResponse, SaslAuthenticateRequest, SaslHandshakeRequest,
-    SaslHandshakeResponse,
+    ApiKey, SaslAuthenticateRequest, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
@@ -134,7 +134,12 @@ impl Login {
                 let request = frames::request::<SaslAuthenticateRequest>(frame);
                 request.map(|(header, body)| self.on_token(&body.auth_bytes, Some(header), now))
             }
-            State::Exchange { .. } => Ok(Self::out_of_turn(&frame)),
+            State::Exchange { .. } => Ok(Verdict::Failed(Failure {
+                response: out_of_turn::response(frame),
+                mechanism: None,
+                user: None,
+                reason: format!("request {key} came in place of SaslAuthenticate"),
+            })),
             &mut State::OtherMechanism(asked) => Ok(self.other_mechanism(asked, &frame)),
         };
         verdict.unwrap_or_else(|text| Verdict::Close(CloseReason::MalformedRequest, text))
@@ -273,29 +278,6 @@ impl Login {
                 )
             }
         }
-    }
-
-    /// Another request than SaslAuthenticate amid the exchange. Only those of the login itself are answered.
-    fn out_of_turn(frame: &Bytes) -> Verdict {
-        let illegal = ResponseError::IllegalSaslState.code();
-        let response = Header::of(frame).and_then(|header| match header.api_key {
-            HANDSHAKE => {
-                Some(header.respond(&SaslHandshakeResponse::default().with_error_code(illegal)))
-            }
-            API_VERSIONS => {
-                Some(header.respond(&ApiVersionsResponse::default().with_error_code(illegal)))
-            }
-            _ => None,
-        });
-        Verdict::Failed(Failure {
-            response,
-            mechanism: None,
-            user: None,
-            reason: format!(
-                "request {} came in place of SaslAuthenticate",
-                api_key(frame)
-            ),
-        })
     }
 
     fn other_mechanism(&self, asked: usize, frame: &Bytes) -> Verdict {

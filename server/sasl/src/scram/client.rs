@@ -17,13 +17,14 @@ use crate::gs2;
 /// How many salted passwords are kept. Servers that have the user from their JAAS entry each have their own salt.
 const MAX_KEPT_SALTS: usize = 256;
 
+type SaltAndIterations = (Vec<u8>, i32);
+
 pub(crate) struct ScramClient {
     algorithm: Algorithm,
     user: String,
     password: String,
     by_token: bool,
-    /// By salt and iterations.
-    salted: Mutex<BTreeMap<(Vec<u8>, i32), Vec<u8>>>,
+    salted: Mutex<BTreeMap<SaltAndIterations, Vec<u8>>>,
 }
 
 /// A login whose first message is out.

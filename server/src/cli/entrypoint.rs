@@ -49,3 +49,22 @@ pub(super) fn enter(
     }
     Ok(arguments)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn security_flags_alone_start_the_containers_node() {
+        let entered = |line: &str| {
+            let arguments = ["highwater", "entrypoint"]
+                .into_iter()
+                .chain(line.split(' '));
+            let arguments = enter(arguments.map(OsString::from), super::super::definition);
+            arguments.expect("no other program")[1..].join(" ".as_ref())
+        };
+        assert_eq!(entered("--sasl=a:b --tls"), "--container --sasl=a:b --tls");
+        assert_eq!(entered("--tls --container"), "--tls --container");
+        assert_eq!(entered("cluster --tls"), "cluster --tls");
+    }
+}

@@ -207,6 +207,20 @@ fn made_certificates_serve_under_the_variables_of_apaches_image() {
             .starts_with(&format!("Console on https://{http}/"))
     );
     list_topics(&address.to_string(), &file("client.properties")).unwrap();
+    // Without a trust store a client trusts what the system does.
+    let written = std::fs::read_to_string(file("client.properties")).unwrap();
+    std::fs::write(file("copy"), written.replace("ssl.truststore", "#")).unwrap();
+    for (bundle, is_trusted) in [("ca.pem", true), ("alice.pem", false)] {
+        let mut list = command(&format!(
+            "topics --list --bootstrap-server {address} --command-config"
+        ));
+        let listed = list
+            .arg(file("copy"))
+            .env("SSL_CERT_FILE", file(bundle))
+            .output()
+            .unwrap();
+        assert_eq!(listed.status.success(), is_trusted, "{}", stderr(&listed));
+    }
     assert_healthy(with_variables("health --container"));
     assert_healthy(with_variables(
         "health --container --override http.listeners=",

@@ -138,7 +138,9 @@ fn a_server_properties_of_apache_kafka_4_starts() {
     running.signal("INT");
     let (status, log) = running.wait();
     assert_eq!(status.code(), Some(0), "{log}");
-    assert!(!log.contains(" WARN "), "{log}");
+    // Its two listeners are open to the network, and nothing else is wrong.
+    assert_eq!(log.matches(" WARN ").count(), 2, "{log}");
+    assert_eq!(log.matches("everybody who reaches ").count(), 2, "{log}");
 }
 
 #[test]

@@ -185,7 +185,7 @@ fn without_an_authorizer_every_operation_is_reported() {
 #[test]
 #[ignore = "a measurement"]
 fn time_of_a_decision_with_10_000_acls() {
-    const ROUNDS: u32 = 1000;
+    const ROUNDS: u32 = 200;
     let topic = |index: usize| format!("team-{}.orders.events-{index}", index % 100);
     let read = |user: usize, name: &str| {
         allow(

@@ -1,5 +1,6 @@
 //! kafka-acls.sh, kafka-delegation-tokens.sh, and kafka-configs.sh for users, clients and addresses.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use compat_tests::broker::{Broker, BrokerOptions};
@@ -36,13 +37,33 @@ fn acls_quotas_users_and_tokens_are_managed_alike() {
         acls(broker);
         quotas(broker);
         credentials(broker);
-        tokens(&users);
+        tokens(broker, &users);
     });
+}
+
+/// Apache Kafka answers a change before its broker has it, and acts on it after its cache of topics has.
+fn settle(broker: &Broker) {
+    static TOPICS: AtomicUsize = AtomicUsize::new(0);
+    for _ in 0..if broker.is_highwater() { 0 } else { 2 } {
+        let name = format!("settled-{}", TOPICS.fetch_add(1, Ordering::Relaxed));
+        let create = [
+            "--bootstrap-server",
+            &broker.bootstrap(),
+            "--create",
+            "--topic",
+            &name,
+        ];
+        assert_eq!(own_tools::run("topics", &create, b"").unwrap().status, 0);
+        eventually(LIMIT, "the topic is known", || {
+            broker.serves([&*name]).unwrap().then_some(())
+        });
+    }
 }
 
 /// Runs both tools with the words of `line`.
 #[track_caller]
-fn both(bootstrap: &str, tool: &str, line: &str) -> Both {
+fn both(broker: &Broker, bootstrap: &str, tool: &str, line: &str) -> Both {
+    settle(broker);
     let words = ["--bootstrap-server", bootstrap]
         .into_iter()
         .chain(line.split_whitespace());
@@ -57,7 +78,7 @@ fn unordered(text: &str) -> String {
 }
 
 fn acls(broker: &Broker) {
-    let acls = |line: &str| both(&broker.bootstrap(), "acls", line);
+    let acls = |line: &str| both(broker, &broker.bootstrap(), "acls", line);
     let one = "--add --topic t-@ --allow-principal User:@ --operation read --allow-host 10.0.0.0/8";
     assert!(acls(one).same().starts_with("Adding ACLs for resource"));
     assert!(acls(one).same().ends_with("already exists.\n"));
@@ -119,7 +140,7 @@ fn acls(broker: &Broker) {
 }
 
 fn quotas(broker: &Broker) {
-    let configs = |line: &str| both(&broker.bootstrap(), "configs", line);
+    let configs = |line: &str| both(broker, &broker.bootstrap(), "configs", line);
     for line in [
         "--user u-@ --add-config producer_byte_rate=1024,consumer_byte_rate=20000000,request_percentage=12.5",
         "--user u-@ --client c --add-config controller_mutation_rate=3",
@@ -169,7 +190,7 @@ fn quotas(broker: &Broker) {
 }
 
 fn credentials(broker: &Broker) {
-    let configs = |line: &str| both(&broker.bootstrap(), "configs", line);
+    let configs = |line: &str| both(broker, &broker.bootstrap(), "configs", line);
     configs("--alter --user s-@ --add-config SCRAM-SHA-256=[password=a,b=é]").same();
     configs("--alter --user s-@ --add-config SCRAM-SHA-512=[iterations=8192,password=other]")
         .same();
@@ -215,11 +236,12 @@ fn masked(text: &str) -> String {
     secret.replace_all(text.trim_end(), "#").into_owned()
 }
 
-fn tokens(users: &str) {
+fn tokens(broker: &Broker, users: &str) {
     // Both tools log in with the password that Highwater's has salted.
     let file = login(r#"username="s-viaours" password="a,b=\u00e9""#);
     let tokens = |line: &str| {
         both(
+            broker,
             users,
             "delegation-tokens",
             &format!("--command-config {} {line}", path(&file)),
@@ -263,5 +285,5 @@ fn tokens(users: &str) {
         "--command-config {} --create --max-life-time-period -1",
         path(&by_token)
     );
-    both(users, "delegation-tokens", &line).refused_with("requests are not allowed");
+    both(broker, users, "delegation-tokens", &line).refused_with("requests are not allowed");
 }

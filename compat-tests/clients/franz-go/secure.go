@@ -76,7 +76,7 @@ func (t trial) isStopped() bool {
 func (t trial) writeAndRead() (int, error) {
 	options := []kgo.Opt{
 		kgo.DefaultProduceTopic(t.Topic), kgo.ConsumerGroup(t.Group), kgo.FetchMaxWait(100 * time.Millisecond),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableAutoCommit(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableAutoCommit(), kgo.DialTimeout(time.Minute),
 	}
 	logins := &counted{}
 	if t.TLS != nil {

@@ -92,6 +92,7 @@ fn options(files: &Files) -> ClusterOptions {
         )
         .set("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512")
         .set("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256")
+        .set("connections.max.login.ms", LIMIT.as_millis())
         .set("authorizer.class.name", AUTHORIZER)
         .set("super.users", "User:admin;User:broker");
     for mechanism in [Mechanism::Scram256, Mechanism::Scram512] {

@@ -6,11 +6,11 @@ use std::process::Command;
 
 use compat_tests::broker::BrokerKind;
 use compat_tests::each_broker::selected_brokers;
+use compat_tests::own_tools;
 use compat_tests::process::{ManagedProcess, eventually, free_port};
-use compat_tests::{java_tools, own_tools};
 
 use crate::secure_broker::{SECRET, assert_no_secret};
-use crate::support::LIMIT;
+use crate::support::{LIMIT, java_tool};
 
 /// Starts `highwater COMMAND` with what `arguments` makes of a folder and of the first of four free ports.
 fn check(command: &str, arguments: impl Fn(&Path, u16) -> [String; 2]) {
@@ -49,7 +49,7 @@ fn check(command: &str, arguments: impl Fn(&Path, u16) -> [String; 2]) {
             "--topic",
             "orders",
         ];
-        let run = java_tools::run(name, &[&common, args].concat(), b"of java\n").unwrap();
+        let run = java_tool(name, &[&common, args].concat(), b"of java\n");
         assert_eq!(run.status, 0, "{run:?}\n{}", running.log());
         run.out
     };

@@ -5,7 +5,6 @@ use std::io::Write as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use compat_tests::clients::Client;
-use compat_tests::java_tools;
 use compat_tests::raw::code;
 use compat_tests::security::stores::{STORE_PASSWORD, path};
 use compat_tests::security::{Login, Mechanism};
@@ -16,7 +15,7 @@ use crate::admin::{self, Operation, Resource, allow};
 use crate::secure_broker::{
     Listener, SECRET, assert_no_secret, login, on_secure_broker, sasl, sasl_tls,
 };
-use crate::support::unique;
+use crate::support::{java_tool, unique};
 use crate::trial::{Outcome, Trial, run_on};
 
 #[test]
@@ -147,7 +146,7 @@ fn the_tools_work_with_a_file_of_settings_and_name_a_refusal() {
                 "--topic",
                 &topic,
             ];
-            let run = java_tools::run(name, &[&common, args].concat(), b"one\ntwo\n").unwrap();
+            let run = java_tool(name, &[&common, args].concat(), b"one\ntwo\n");
             (run.status, run.out + &run.err)
         };
         let alice = client_settings("alice", &format!("alice-{SECRET}"));
@@ -181,7 +180,7 @@ fn the_description_of_a_broker_has_no_secret() {
             "--broker",
             "1",
         ];
-        let run = java_tools::run("configs", &args, b"").unwrap();
+        let run = java_tool("configs", &args, b"");
         assert_no_secret(&run.out);
         for key in [
             "delegation.token.secret.key",

@@ -128,6 +128,8 @@ impl SecureBroker {
                 "delegation.token.secret.key",
                 format!("delegation-{SECRET}"),
             )
+            // Highwater's own key. On a busy machine, a new JVM takes longer than the default.
+            .set("connections.max.login.ms", LIMIT.as_millis())
             .set("quota.window.num", 3)
             .set("num.network.threads", 1)
             .set("offsets.topic.num.partitions", 1)

@@ -1,8 +1,10 @@
 //! Names, and the few calls that most tests make.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use compat_tests::java_tools::{self, ToolRun};
 use compat_tests::raw::{Batch, Connection, code, list_offsets_request, produce_request};
 use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 
@@ -18,6 +20,13 @@ pub(crate) const METADATA: i16 = 12;
 pub(crate) fn unique(prefix: &str) -> String {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     format!("{prefix}-{}-", NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// One of Apache Kafka's tools. They take turns, so that one JVM is started and loads the classes of TLS.
+pub(crate) fn java_tool(name: &str, args: &[&str], input: &[u8]) -> ToolRun {
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    java_tools::run(name, args, input).unwrap_or_else(|error| panic!("{error:#}"))
 }
 
 /// Metadata about no topic, which needs no right.

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::Child;
+use std::sync::{Mutex, PoisonError};
 
 use compat_tests::clients::Client;
 use compat_tests::java_tools;
@@ -81,7 +82,10 @@ fn run(client: Client, trials: &[Trial]) -> Vec<Outcome> {
     (0..trials.len()).map(|i| program.outcome(i)).collect()
 }
 
+/// Trials take turns, so that one JVM is started and warmed.
 fn run_in_kept_jvm(trial: &Trial) -> Outcome {
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let run = java_tools::run_client_with_input(&["secure"], trial.line().as_bytes());
     let run = run.unwrap_or_else(|error| panic!("{trial:?}: {error:#}"));
     serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{trial:?}: {run:?}"))

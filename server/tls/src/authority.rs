@@ -1,21 +1,17 @@
 //! Makes a certificate authority and certificates, with keys on P-256.
 
-use std::net::IpAddr;
 use std::ops::Range;
 use std::{fmt, io};
 
-use ring::rand::{SecureRandom, SystemRandom};
-use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING as P256, EcdsaKeyPair, KeyPair};
-use rustls::pki_types::{DnsName, alg_id};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+};
+use rustls::pki_types::DnsName;
 
-use crate::certificate::{self as x509, AlternativeName, Certificate};
-use crate::der::{self, encode, octet_string, oid, sequence};
+use crate::certificate::{AlternativeName, Certificate};
+use crate::date;
 use crate::stores::{StoredKey, pem, pkcs12_writer};
-use crate::{date, name};
-
-const SUBJECT_KEY_ID: &[u8] = &[0x55, 29, 14];
-const AUTHORITY_KEY_ID: &[u8] = &[0x55, 29, 35];
-const TRUE: &[u8] = &[der::BOOLEAN, 1, 0xff];
 
 /// A private key and its certificate.
 pub struct Issued {
@@ -37,7 +33,7 @@ impl Issued {
             return None;
         };
         let certificate = entry.certificates.into_iter().next()?;
-        let matches = key_pair(&pkcs8).ok()?.public_key().as_ref() == certificate.key;
+        let matches = key_pair(&pkcs8).ok()?.public_key_raw() == certificate.key;
         matches.then_some(Self { pkcs8, certificate })
     }
 
@@ -59,14 +55,8 @@ impl Issued {
             .common_name
             .as_deref()
             .unwrap_or("key");
-        let random = [random()?, random()?, random()?];
-        Ok(pkcs12_writer::key_store(
-            alias,
-            &self.pkcs8,
-            &self.certificate.der,
-            password,
-            random,
-        ))
+        pkcs12_writer::key_store(alias, &self.pkcs8, &self.certificate.der, password)
+            .map_err(failed)
     }
 
     /// From when to when it is valid, in milliseconds since 1970.
@@ -76,9 +66,7 @@ impl Issued {
 
     /// The name of its issuer, as `CN=name`.
     pub fn issuer(&self) -> String {
-        name::parse(&self.certificate.issuer)
-            .unwrap_or_default()
-            .text
+        self.certificate.issuer_name.text.clone()
     }
 
     /// The host names, in lower case, and the addresses that it is for.
@@ -98,11 +86,10 @@ pub struct Authority(Issued);
 impl Authority {
     /// Makes one. Times are milliseconds since 1970.
     pub fn new(common_name: &str, validity_ms: Range<i64>) -> io::Result<Self> {
-        let extensions = [
-            extension(x509::BASIC_CONSTRAINTS, TRUE, &sequence(&[TRUE])),
-            extension(x509::KEY_USAGE, TRUE, &[der::BIT_STRING, 2, 1, 0x06]),
-        ];
-        make(common_name, validity_ms, &extensions.concat(), None).map(Self)
+        let mut fields = fields(common_name, validity_ms)?;
+        fields.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        fields.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        with_new_key(|key| fields.self_signed(key)).map(Self)
     }
 
     /// As [`Issued::from_pem`], for the certificate of an authority.
@@ -130,32 +117,26 @@ impl Authority {
         hosts: &[&str],
         validity_ms: Range<i64>,
     ) -> io::Result<Issued> {
-        let mut purposes = oid(x509::CLIENT_AUTH);
-        let mut extensions = vec![
-            extension(x509::BASIC_CONSTRAINTS, TRUE, &sequence(&[])),
-            extension(x509::KEY_USAGE, TRUE, &[der::BIT_STRING, 2, 7, 0x80]),
-        ];
-        if !hosts.is_empty() {
-            purposes.extend(oid(x509::SERVER_AUTH));
-            let names = hosts.iter().map(|host| alternative_name(host));
-            let names = names.collect::<io::Result<Vec<_>>>()?.concat();
-            extensions.push(extension(
-                x509::ALTERNATIVE_NAMES,
-                &[],
-                &sequence(&[&names]),
-            ));
+        let mut fields = fields(common_name, validity_ms)?;
+        fields.is_ca = IsCa::ExplicitNoCa;
+        fields.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        fields.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        for host in hosts {
+            fields.subject_alt_names.push(alternative_name(host)?);
+            fields.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        extensions.push(extension(
-            x509::EXTENDED_KEY_USAGE,
-            &[],
-            &sequence(&[&purposes]),
-        ));
-        make(
-            common_name,
-            validity_ms,
-            &extensions.concat(),
-            Some(&self.0),
-        )
+        let own = &self.0.certificate;
+        let issuer = Issuer::from_ca_cert_der(&own.der.as_slice().into(), key_pair(&self.0.pkcs8)?);
+        let issuer = issuer.map_err(failed)?;
+        let issued = with_new_key(|key| fields.signed_by(key, &issuer))?;
+        // rcgen keeps one attribute of each kind, and no peer would find such an issuer.
+        if issued.certificate.issuer != own.subject {
+            return Err(io::Error::other(format!(
+                "cannot issue as {}: the name has two attributes of one kind",
+                own.label()
+            )));
+        }
+        Ok(issued)
     }
 
     /// Whether it signed that certificate.
@@ -172,14 +153,13 @@ pub fn is_valid_host(host: &str) -> bool {
     alternative_name(host).is_ok()
 }
 
-fn alternative_name(host: &str) -> io::Result<Vec<u8>> {
+fn alternative_name(host: &str) -> io::Result<SanType> {
     match host.parse() {
-        Ok(IpAddr::V4(address)) => Ok(encode(x509::IP_ADDRESS, &[&address.octets()])),
-        Ok(IpAddr::V6(address)) => Ok(encode(x509::IP_ADDRESS, &[&address.octets()])),
-        Err(_) if DnsName::try_from(host.strip_prefix("*.").unwrap_or(host)).is_ok() => Ok(encode(
-            x509::DNS_NAME,
-            &[host.trim_end_matches('.').as_bytes()],
-        )),
+        Ok(address) => Ok(SanType::IpAddress(address)),
+        Err(_) if DnsName::try_from(host.strip_prefix("*.").unwrap_or(host)).is_ok() => {
+            let name = host.trim_end_matches('.').try_into();
+            name.map(SanType::DnsName).map_err(failed)
+        }
         Err(_) => Err(io::Error::new(
             io::ErrorKind::InvalidInput,
             format!("`{host}` is neither a host name nor an IP address"),
@@ -187,71 +167,30 @@ fn alternative_name(host: &str) -> io::Result<Vec<u8>> {
     }
 }
 
-fn make(
-    common_name: &str,
-    validity_ms: Range<i64>,
-    extensions: &[u8],
-    issuer: Option<&Issued>,
+fn fields(common_name: &str, validity_ms: Range<i64>) -> io::Result<CertificateParams> {
+    let time = |ms| date::from_ms(ms).ok_or_else(|| failed("its dates are out of range"));
+    let mut fields = CertificateParams::default();
+    fields.not_before = time(validity_ms.start)?.to_datetime();
+    fields.not_after = time(validity_ms.end)?.to_datetime();
+    fields.distinguished_name = DistinguishedName::new();
+    (fields.distinguished_name).push(DnType::CommonName, common_name);
+    fields.use_authority_key_identifier_extension = true;
+    Ok(fields)
+}
+
+fn with_new_key(
+    sign: impl FnOnce(&KeyPair) -> Result<rcgen::Certificate, rcgen::Error>,
 ) -> io::Result<Issued> {
-    let pkcs8 = EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new()).map_err(failed)?;
-    let pkcs8 = pkcs8.as_ref().to_vec();
-    let public = key_pair(&pkcs8)?.public_key().as_ref().to_vec();
-    let signer = key_pair(issuer.map_or(&pkcs8, |issuer| &issuer.pkcs8))?;
-    let subject = sequence(&[
-        &oid(name::COMMON_NAME),
-        &encode(der::UTF8_STRING, &[common_name.as_bytes()]),
-    ]);
-    let subject = encode(der::SET, &[&subject]);
-    let algorithm = sequence(&[&alg_id::ECDSA_SHA256]);
-    let authority_key = sequence(&[&encode(0x80, &[&key_id(signer.public_key().as_ref())])]);
-    let extensions = sequence(&[
-        extensions,
-        &extension(SUBJECT_KEY_ID, &[], &octet_string(&key_id(&public))),
-        &extension(AUTHORITY_KEY_ID, &[], &authority_key),
-    ]);
-    let signed = sequence(&[
-        &encode(der::EXPLICIT, &[&[der::INTEGER, 1, 2]]),
-        &encode(der::INTEGER, &[&[1], &random()?]),
-        &algorithm,
-        &sequence(&[issuer.map_or(&subject, |issuer| &issuer.certificate.subject)]),
-        &sequence(&[
-            &date::encode(validity_ms.start),
-            &date::encode(validity_ms.end),
-        ]),
-        &sequence(&[&subject]),
-        &sequence(&[&sequence(&[&alg_id::ECDSA_P256]), &bits(&public)]),
-        &encode(der::EXPLICIT + 3, &[&extensions]),
-    ]);
-    let signature = signer.sign(&SystemRandom::new(), &signed).map_err(failed)?;
-    let certificate =
-        Certificate::parse(&sequence(&[&signed, &algorithm, &bits(signature.as_ref())]));
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
+    let signed = sign(&key).map_err(failed)?;
     Ok(Issued {
-        pkcs8,
-        certificate: certificate.map_err(failed)?,
+        pkcs8: key.serialize_der(),
+        certificate: Certificate::parse(signed.der()).map_err(failed)?,
     })
 }
 
-fn extension(kind: &[u8], critical: &[u8], value: &[u8]) -> Vec<u8> {
-    sequence(&[&oid(kind), critical, &octet_string(value)])
-}
-
-fn bits(bytes: &[u8]) -> Vec<u8> {
-    encode(der::BIT_STRING, &[&[0], bytes])
-}
-
-fn key_id(public: &[u8]) -> Vec<u8> {
-    let hash = ring::digest::digest(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY, public);
-    hash.as_ref().to_vec()
-}
-
-fn key_pair(pkcs8: &[u8]) -> io::Result<EcdsaKeyPair> {
-    EcdsaKeyPair::from_pkcs8(&P256, pkcs8, &SystemRandom::new()).map_err(failed)
-}
-
-fn random() -> io::Result<[u8; 16]> {
-    let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).map_err(failed)?;
-    Ok(bytes)
+fn key_pair(pkcs8: &[u8]) -> io::Result<KeyPair> {
+    KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8.into(), &PKCS_ECDSA_P256_SHA256).map_err(failed)
 }
 
 fn failed(error: impl fmt::Debug) -> io::Error {

@@ -3,19 +3,24 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use crate::date;
-use crate::der::{self, Malformed, Reader};
+use x509_parser::asn1_rs::{BitString, FromDer, Tag, ToDer};
+use x509_parser::certificate::X509CertificateParser;
+use x509_parser::extensions::{
+    BasicConstraints, ExtendedKeyUsage, GeneralName, KeyUsage, SubjectAlternativeName,
+    X509Extension,
+};
+use x509_parser::nom::Parser;
+use x509_parser::x509::{AlgorithmIdentifier, X509Version};
+
+use crate::error::Malformed;
 use crate::name::{self, Name};
 
-pub(crate) const KEY_USAGE: &[u8] = &[0x55, 29, 15];
-pub(crate) const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
-pub(crate) const BASIC_CONSTRAINTS: &[u8] = &[0x55, 29, 19];
+const KEY_USAGE: &[u8] = &[0x55, 29, 15];
+const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+const BASIC_CONSTRAINTS: &[u8] = &[0x55, 29, 19];
 const NAME_CONSTRAINTS: &[u8] = &[0x55, 29, 30];
-pub(crate) const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
-pub(crate) const SERVER_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
-pub(crate) const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
-pub(crate) const DNS_NAME: u8 = 0x82;
-pub(crate) const IP_ADDRESS: u8 = 0x87;
+const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
+const DNS_NAME: Tag = Tag(2);
 
 /// A subject alternative name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +42,7 @@ impl fmt::Display for AlternativeName {
     }
 }
 
-/// A certificate that was read, not one that was checked. Names, keys and algorithms are the content of their element.
+/// A certificate that was read, not one that was checked. Keys and algorithms are the content of their element.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Certificate {
     pub(crate) der: Vec<u8>,
@@ -46,6 +51,7 @@ pub(crate) struct Certificate {
     pub(crate) signature: Vec<u8>,
     pub(crate) is_version_1: bool,
     pub(crate) issuer: Vec<u8>,
+    pub(crate) issuer_name: Name,
     pub(crate) subject: Vec<u8>,
     pub(crate) name: Name,
     pub(crate) not_before_ms: i64,
@@ -58,84 +64,67 @@ pub(crate) struct Certificate {
     pub(crate) is_authority: bool,
     pub(crate) max_authorities_below: Option<u32>,
     pub(crate) may_not_sign_certificates: bool,
-    pub(crate) purposes: Option<Vec<Vec<u8>>>,
+    pub(crate) is_not_for_servers: bool,
+    pub(crate) is_not_for_clients: bool,
     /// It has name constraints or an unknown critical extension.
     pub(crate) has_other_constraints: bool,
 }
 
 impl Certificate {
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
-        let whole = Reader(bytes).element(der::SEQUENCE)?;
-        let mut outer = Reader(whole.content);
-        let signed = outer.element(der::SEQUENCE)?;
-        let mut fields = Reader(signed.content);
-        let is_version_1 = fields.optional(der::EXPLICIT)?.is_none();
-        fields.take(der::INTEGER)?;
-        let signature_algorithm = fields.take(der::SEQUENCE)?;
-        if outer.take(der::SEQUENCE)? != signature_algorithm {
+        // A stranger's certificate comes here: only the extensions that count are looked into.
+        let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
+        let (_, whole) = parser.parse(bytes)?;
+        let (fields, key_info) = (&whole.tbs_certificate, whole.public_key());
+        let signature_algorithm = algorithm(&fields.signature)?;
+        if algorithm(&whole.signature_algorithm)? != signature_algorithm {
             return Err(Malformed);
         }
-        let issuer = fields.take(der::SEQUENCE)?;
-        let mut validity = fields.sequence()?;
-        let subject = fields.take(der::SEQUENCE)?;
-        let key_info = fields.element(der::SEQUENCE)?;
-        let mut key = Reader(key_info.content);
         let mut certificate = Self {
-            der: whole.whole.to_vec(),
-            signed_part: signed.whole.to_vec(),
-            signature_algorithm: signature_algorithm.to_vec(),
-            signature: outer.bits()?.to_vec(),
-            is_version_1,
-            issuer: issuer.to_vec(),
-            subject: subject.to_vec(),
-            name: name::parse(subject)?,
-            not_before_ms: date::parse(validity.any()?)?,
-            not_after_ms: date::parse(validity.any()?)?,
-            key_info: key_info.whole.to_vec(),
-            key_algorithm: key.take(der::SEQUENCE)?.to_vec(),
-            key: key.bits()?.to_vec(),
+            der: whole.as_raw().to_vec(),
+            signed_part: fields.as_ref().to_vec(),
+            signature_algorithm,
+            signature: whole_bytes(&whole.signature_value)?,
+            is_version_1: fields.version == X509Version::V1,
+            issuer: fields.issuer.as_raw().to_vec(),
+            issuer_name: name::read(&fields.issuer)?,
+            subject: fields.subject.as_raw().to_vec(),
+            name: name::read(&fields.subject)?,
+            not_before_ms: fields.validity.not_before.timestamp() * 1000,
+            not_after_ms: fields.validity.not_after.timestamp() * 1000,
+            key_info: key_info.raw.to_vec(),
+            key_algorithm: algorithm(&key_info.algorithm)?,
+            key: whole_bytes(&key_info.subject_public_key)?,
             ..Self::default()
         };
-        while !fields.is_empty() {
-            let field = fields.any()?;
-            if field.tag == der::EXPLICIT + 3 {
-                let mut extensions = Reader(field.content).sequence()?;
-                while !extensions.is_empty() {
-                    certificate.read_extension(extensions.sequence()?)?;
-                }
-            }
+        for extension in fields.extensions() {
+            certificate.read_extension(extension)?;
         }
         Ok(certificate)
     }
 
-    fn read_extension(&mut self, mut extension: Reader<'_>) -> Result<(), Malformed> {
-        let is_true = |flag: Option<&[u8]>| flag.is_some_and(|flag| flag != [0]);
-        let oid = extension.take(der::OID)?;
-        let is_critical = is_true(extension.optional(der::BOOLEAN)?);
-        let mut value = extension.enter(der::OCTET_STRING)?;
-        match oid {
+    fn read_extension(&mut self, extension: &X509Extension<'_>) -> Result<(), Malformed> {
+        match extension.oid.as_bytes() {
             BASIC_CONSTRAINTS => {
-                let mut constraints = value.sequence()?;
-                self.is_authority = is_true(constraints.optional(der::BOOLEAN)?);
-                self.max_authorities_below = constraints.optional_number()?;
+                let (_, constraints) = BasicConstraints::from_der(extension.value)?;
+                self.is_authority = constraints.ca;
+                self.max_authorities_below = constraints.path_len_constraint;
             }
             KEY_USAGE => {
-                let bits = value.take(der::BIT_STRING)?.get(1);
-                self.may_not_sign_certificates = bits.is_none_or(|bits| bits & 0x04 == 0);
+                let (_, usage) = KeyUsage::from_der(extension.value)?;
+                self.may_not_sign_certificates = !usage.key_cert_sign();
             }
             EXTENDED_KEY_USAGE => {
-                let (mut list, purposes) = (value.sequence()?, self.purposes.insert(Vec::new()));
-                while !list.is_empty() {
-                    purposes.push(list.take(der::OID)?.to_vec());
-                }
+                let (_, usage) = ExtendedKeyUsage::from_der(extension.value)?;
+                self.is_not_for_servers = !usage.server_auth;
+                self.is_not_for_clients = !usage.client_auth;
             }
             ALTERNATIVE_NAMES => {
-                let mut names = value.sequence()?;
-                while !names.is_empty() {
-                    self.alternative_names.push(alternative_name(names.any()?));
-                }
+                let (_, names) = SubjectAlternativeName::from_der(extension.value)?;
+                let names = names.general_names.iter().map(alternative_name);
+                self.alternative_names.extend(names);
             }
-            _ => self.has_other_constraints |= is_critical || oid == NAME_CONSTRAINTS,
+            oid => self.has_other_constraints |= extension.critical || oid == NAME_CONSTRAINTS,
         }
         Ok(())
     }
@@ -167,15 +156,39 @@ impl Certificate {
     }
 }
 
-fn alternative_name(name: der::Element<'_>) -> AlternativeName {
-    let v4 = <[u8; 4]>::try_from(name.content).map(IpAddr::from);
-    let address = v4.or_else(|_| <[u8; 16]>::try_from(name.content).map(IpAddr::from));
-    match (name.tag, address) {
-        (DNS_NAME, _) => {
-            AlternativeName::Dns(String::from_utf8_lossy(name.content).to_ascii_lowercase())
+/// In the form in which rustls names algorithms.
+fn algorithm(identifier: &AlgorithmIdentifier<'_>) -> Result<Vec<u8>, Malformed> {
+    let mut bytes = identifier.algorithm.to_der_vec().map_err(|_| Malformed)?;
+    if let Some(parameters) = &identifier.parameters {
+        parameters.write_der(&mut bytes).map_err(|_| Malformed)?;
+    }
+    Ok(bytes)
+}
+
+fn whole_bytes(bits: &BitString<'_>) -> Result<Vec<u8>, Malformed> {
+    let bytes = (bits.unused_bits == 0).then(|| bits.data.to_vec());
+    bytes.ok_or(Malformed)
+}
+
+fn alternative_name(name: &GeneralName<'_>) -> AlternativeName {
+    let other = |bytes: &[u8]| AlternativeName::Other(bytes.to_vec());
+    match name {
+        GeneralName::DNSName(name) => AlternativeName::Dns(name.to_ascii_lowercase()),
+        // Even one that is no text keeps the CN from counting.
+        GeneralName::Invalid(DNS_NAME, bytes) => {
+            AlternativeName::Dns(String::from_utf8_lossy(bytes).to_ascii_lowercase())
         }
-        (IP_ADDRESS, Ok(address)) => AlternativeName::Ip(address),
-        _ => AlternativeName::Other(name.content.to_vec()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+            address.map_or_else(|_| other(bytes), AlternativeName::Ip)
+        }
+        GeneralName::RFC822Name(text) | GeneralName::URI(text) => other(text.as_bytes()),
+        GeneralName::OtherName(oid, value) => other(&[oid.as_bytes(), value].concat()),
+        GeneralName::X400Address(any) | GeneralName::EDIPartyName(any) => other(any.data),
+        GeneralName::DirectoryName(name) => other(name.as_raw()),
+        GeneralName::RegisteredID(oid) => other(oid.as_bytes()),
+        GeneralName::Invalid(_, bytes) => other(bytes),
     }
 }
 

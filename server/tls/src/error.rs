@@ -114,3 +114,13 @@ impl From<Error> for HandshakeError {
         Self::Refused(explain(&error))
     }
 }
+
+/// The bytes are not the expected structure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Malformed;
+
+impl<E> From<x509_parser::nom::Err<E>> for Malformed {
+    fn from(_: x509_parser::nom::Err<E>) -> Self {
+        Self
+    }
+}

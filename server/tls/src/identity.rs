@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
+use pkcs8::{ObjectIdentifier, PrivateKeyInfoRef};
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
+use yasna::Tag;
 
 use crate::certificate::{AlternativeName, Certificate};
 use crate::date::{self, DAY_MS};
-use crate::der::{self, Malformed, Reader};
-use crate::error::TlsError;
+use crate::error::{Malformed, TlsError};
 use crate::options::{Settings, value};
 use crate::stores::{self, Files, KEY_STORE, KeyEntry, StoreError, StoredKey};
 
 const KEY_PASSWORD: &str = "ssl.key.password";
-const RSA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01";
-const EC: &[u8] = b"\x2a\x86\x48\xce\x3d\x02\x01";
+const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
+const EC: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.10045.2.1");
 const WARNING_DAYS: i64 = 30;
 
 #[derive(Clone)]
@@ -146,11 +147,9 @@ impl Identity {
 
 /// Takes RSA and EC keys out of their PKCS#8 wrapping, of which ring knows only some forms.
 fn unwrap_pkcs8(bytes: Vec<u8>) -> Result<StoredKey, Malformed> {
-    let mut fields = Reader(&bytes).sequence()?;
-    fields.take(der::INTEGER)?;
-    let algorithm = fields.sequence()?.take(der::OID)?;
-    let key = fields.take(der::OCTET_STRING)?.to_vec();
-    Ok(match algorithm {
+    let info = PrivateKeyInfoRef::try_from(bytes.as_slice()).map_err(|_| Malformed)?;
+    let key = info.private_key.as_bytes().to_vec();
+    Ok(match info.algorithm.oid {
         RSA => StoredKey::Rsa(key),
         EC => StoredKey::Ec(key),
         _ => StoredKey::Plain(bytes),
@@ -162,14 +161,24 @@ fn signing_key(key: &StoredKey, certificate: &Certificate) -> Option<Arc<dyn Sig
         StoredKey::Rsa(bytes) => PrivateKeyDer::Pkcs1(bytes.clone().into()),
         StoredKey::Plain(bytes) => PrivateKeyDer::Pkcs8(bytes.clone().into()),
         StoredKey::Ec(bytes) => {
-            // Java leaves the public key out. ring needs it, and checks that it is the right one.
-            let mut fields = Reader(bytes).sequence().ok()?;
-            let (version, secret) = (fields.any().ok()?, fields.any().ok()?);
-            let public = der::encode(der::BIT_STRING, &[&[0], &certificate.key]);
-            let public = der::encode(der::EXPLICIT + 1, &[&public]);
-            PrivateKeyDer::Sec1(der::sequence(&[version.whole, secret.whole, &public]).into())
+            PrivateKeyDer::Sec1(with_public_key(bytes, &certificate.key)?.into())
         }
         StoredKey::Encrypted(_) => return None,
     };
     any_supported_type(&key).ok()
+}
+
+/// Java leaves the public key out of an EC key. ring needs it, and checks that it is the right one.
+fn with_public_key(sec1: &[u8], public: &[u8]) -> Option<Vec<u8>> {
+    let old = yasna::parse_ber(sec1, |key| key.collect_sequence_of(|it| it.read_der())).ok()?;
+    let [version, secret] = old.first_chunk()?;
+    Some(yasna::construct_der(|out| {
+        out.write_sequence(|new| {
+            new.next().write_der(version);
+            new.next().write_der(secret);
+            new.next().write_tagged(Tag::context(1), |out| {
+                out.write_bitvec_bytes(public, public.len() * 8);
+            });
+        });
+    }))
 }

@@ -8,7 +8,6 @@ mod authority;
 mod certificate;
 mod client;
 mod date;
-mod der;
 mod error;
 mod identity;
 mod name;

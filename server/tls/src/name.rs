@@ -1,8 +1,11 @@
 //! Distinguished names as Java prints them by RFC 2253, since ACLs and `super.users` compare that text.
 
-use crate::der::{self, Element, Malformed, Reader};
+use x509_parser::asn1_rs::{Any, Class, FromDer, Tag, ToDer};
+use x509_parser::x509::X509Name;
 
-pub(crate) const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+use crate::error::Malformed;
+
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 
 const KEYWORDS: [(&[u8], &str); 9] = [
     (COMMON_NAME, "CN"),
@@ -25,18 +28,24 @@ pub(crate) struct Name {
     pub(crate) common_name: Option<String>,
 }
 
-/// Reads the content of a `Name`.
-pub(crate) fn parse(content: &[u8]) -> Result<Name, Malformed> {
-    let (mut sets, mut parts, mut common_name) = (Reader(content), Vec::new(), None);
-    while !sets.is_empty() {
-        let (mut set, mut attributes) = (sets.enter(der::SET)?, Vec::new());
-        while !set.is_empty() {
-            let mut attribute = set.sequence()?;
-            let (oid, value) = (attribute.take(der::OID)?, attribute.any()?);
+pub(crate) fn read(name: &X509Name<'_>) -> Result<Name, Malformed> {
+    // x509-parser silently ends a name at a part that it cannot read, and the rest could be another's name.
+    let sets = children(&Any::from_der(name.as_raw())?.1)?;
+    if sets.len() != name.iter().count() {
+        return Err(Malformed);
+    }
+    let (mut parts, mut common_name) = (Vec::new(), None);
+    for (part, set) in name.iter().zip(&sets) {
+        let mut attributes = Vec::new();
+        for attribute in part.iter() {
+            let (oid, value) = (attribute.attr_type().as_bytes(), attribute.attr_value());
             if oid == COMMON_NAME {
                 common_name = string(value);
             }
-            attributes.push(attribute_text(oid, value));
+            attributes.push(attribute_text(oid, value)?);
+        }
+        if attributes.len() != children(set)?.len() {
+            return Err(Malformed);
         }
         parts.push(attributes.join("+"));
     }
@@ -45,28 +54,55 @@ pub(crate) fn parse(content: &[u8]) -> Result<Name, Malformed> {
     Ok(Name { text, common_name })
 }
 
-fn attribute_text(oid: &[u8], value: Element<'_>) -> String {
-    let keyword = KEYWORDS.iter().find(|it| it.0 == oid).map(|it| it.1);
-    if let (Some(keyword), Some(text)) = (keyword, string(value)) {
-        return format!("{keyword}={}", escape(&text));
+fn children<'a>(parent: &Any<'a>) -> Result<Vec<Any<'a>>, Malformed> {
+    let (mut rest, mut children) = (parent.data, Vec::new());
+    while !rest.is_empty() {
+        let (after, child) = Any::from_der(rest)?;
+        children.push(child);
+        rest = after;
     }
-    let hex: String = value.whole.iter().map(|b| format!("{b:02x}")).collect();
-    let kind = keyword.map_or_else(|| der::dotted(oid), str::to_owned);
-    format!("{kind}=#{hex}")
+    Ok(children)
 }
 
-fn string(value: Element<'_>) -> Option<String> {
-    const PRINTABLE: u8 = 0x13;
-    const TELETEX: u8 = 0x14;
-    const IA5: u8 = 0x16;
-    const GENERAL: u8 = 0x1b;
-    match value.tag {
-        der::UTF8_STRING | PRINTABLE | IA5 | GENERAL => {
-            String::from_utf8(value.content.to_vec()).ok()
+fn attribute_text(oid: &[u8], value: &Any<'_>) -> Result<String, Malformed> {
+    let keyword = KEYWORDS.iter().find(|it| it.0 == oid).map(|it| it.1);
+    if let (Some(keyword), Some(text)) = (keyword, string(value)) {
+        return Ok(format!("{keyword}={}", escape(&text)));
+    }
+    let whole = value.to_der_vec().map_err(|_| Malformed)?;
+    let hex: String = whole.iter().map(|b| format!("{b:02x}")).collect();
+    let kind = keyword.map_or_else(|| dotted(oid), str::to_owned);
+    Ok(format!("{kind}=#{hex}"))
+}
+
+/// x509-parser's own text is wrong from 2.40 on.
+fn dotted(oid: &[u8]) -> String {
+    let (mut arcs, mut arc) = (Vec::new(), 0_u128);
+    for byte in oid {
+        arc = arc << 7 | u128::from(byte & 0x7f);
+        if byte & 0x80 == 0 {
+            if arcs.is_empty() {
+                let top = (arc / 40).min(2);
+                arcs.push(top.to_string());
+                arc -= top * 40;
+            }
+            arcs.push(std::mem::take(&mut arc).to_string());
         }
-        TELETEX => Some(value.content.iter().map(|&b| char::from(b)).collect()),
-        der::BMP_STRING => {
-            let (units, []) = value.content.as_chunks() else {
+    }
+    arcs.join(".")
+}
+
+fn string(value: &Any<'_>) -> Option<String> {
+    if value.class() != Class::Universal || value.header.is_constructed() {
+        return None;
+    }
+    match value.tag() {
+        Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::GeneralString => {
+            String::from_utf8(value.data.to_vec()).ok()
+        }
+        Tag::TeletexString => Some(value.data.iter().map(|&b| char::from(b)).collect()),
+        Tag::BmpString => {
+            let (units, []) = value.data.as_chunks() else {
                 return None;
             };
             let units = units.iter().map(|&unit| u16::from_be_bytes(unit));

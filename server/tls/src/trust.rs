@@ -12,8 +12,8 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 
-use crate::certificate::{CLIENT_AUTH, Certificate, SERVER_AUTH};
-use crate::{date, der, name};
+use crate::certificate::Certificate;
+use crate::{date, name};
 
 /// The most intermediate authorities that are looked at.
 const MAX_INTERMEDIATES: usize = 8;
@@ -56,7 +56,7 @@ impl Trust {
                 &it.issuer
             }
         });
-        let mut names: Vec<_> = names.map(|name| der::sequence(&[name])).collect();
+        let mut names: Vec<_> = names.cloned().collect();
         names.sort();
         names.dedup();
         // More does not fit into a message that Java reads. With no names, clients show what they have.
@@ -134,11 +134,6 @@ impl Trust {
         role: Role,
         now_ms: i64,
     ) -> Result<(), Error> {
-        let purpose = if role == Role::Server {
-            SERVER_AUTH
-        } else {
-            CLIENT_AUTH
-        };
         let shown = intermediates.iter().take(MAX_INTERMEDIATES);
         let mut unused: Vec<_> = shown.filter_map(|it| Certificate::parse(it).ok()).collect();
         let (mut current, mut below) = (own.clone(), 0);
@@ -147,11 +142,11 @@ impl Trust {
             if current.has_other_constraints {
                 return Err(CertificateError::UnhandledCriticalExtension.into());
             }
-            if current
-                .purposes
-                .as_ref()
-                .is_some_and(|all| all.iter().all(|it| it != purpose))
-            {
+            let is_for_others = match role {
+                Role::Server => current.is_not_for_servers,
+                Role::Client => current.is_not_for_clients,
+            };
+            if is_for_others {
                 return Err(CertificateError::InvalidPurpose.into());
             }
             let issued = |issuer: &Certificate| {
@@ -222,7 +217,7 @@ fn check_dates(certificate: &Certificate, now_ms: i64) -> Result<(), Error> {
 
 fn explain(error: &Error, own: &Certificate, role: Role, now_ms: i64) -> String {
     use CertificateError as E;
-    let issuer = name::for_log(&name::parse(&own.issuer).unwrap_or_default().text);
+    let issuer = name::for_log(&own.issuer_name.text);
     match error {
         _ if now_ms > own.not_after_ms => format!("expired on {}", date::display(own.not_after_ms)),
         _ if now_ms < own.not_before_ms => {

@@ -5,7 +5,7 @@ use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY as SHA1};
 use super::encryption::utf16;
 use super::store::{KeyEntry, Store, StoreError, StoredKey};
 use crate::certificate::Certificate;
-use crate::der::Malformed;
+use crate::error::Malformed;
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 

@@ -1,21 +1,38 @@
 //! PKCS#12 (RFC 7292), as keytool and OpenSSL write it.
+//!
+//! p12-keystore's reader would not do: it takes no BER, opens keys only with the store's password, and cannot leave the
+//! MAC unchecked when no password is set.
 
+use pkcs12::kdf::Pkcs12KeyType;
 use ring::hmac;
+use sha1::Sha1;
+use sha2::{Sha256, Sha384, Sha512};
+use x509_parser::asn1_rs::{Any, FromBer};
+use yasna::models::ObjectIdentifier;
+use yasna::{ASN1Result, BERReader, Tag, TagClass, parse_ber};
 
-use super::encryption::{decrypt, derive, iterations, unsupported};
+use super::encryption::{Algorithm, decrypt, derive, unsupported};
 use super::store::{KeyEntry, Store, StoreError, StoredKey, chain_from};
 use crate::certificate::Certificate;
-use crate::der::{self, Reader};
+use crate::error::Malformed;
 
-pub(super) const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
-const ENCRYPTED_DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x06";
-const KEY_BAG: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x01";
-pub(super) const ENCRYPTED_KEY_BAG: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
-pub(super) const CERTIFICATE_BAG: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x03";
-pub(super) const LOCAL_KEY_ID: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x09\x15";
+pub(super) const DATA: &[u64] = &[1, 2, 840, 113_549, 1, 7, 1];
+const ENCRYPTED_DATA: &[u64] = &[1, 2, 840, 113_549, 1, 7, 6];
+const KEY_BAG: &[u64] = &[1, 2, 840, 113_549, 1, 12, 10, 1, 1];
+const ENCRYPTED_KEY_BAG: &[u64] = &[1, 2, 840, 113_549, 1, 12, 10, 1, 2];
+pub(super) const CERTIFICATE_BAG: &[u64] = &[1, 2, 840, 113_549, 1, 12, 10, 1, 3];
+const LOCAL_KEY_ID: &[u64] = &[1, 2, 840, 113_549, 1, 9, 21];
 /// The attribute by which Java knows a trusted certificate.
-pub(super) const JAVA_TRUSTED: &[u8] = b"\x60\x86\x48\x01\x86\xf9\x66\xad\xca\x7b\x01\x01";
-pub(super) const SHA256: &[u8] = b"\x60\x86\x48\x01\x65\x03\x04\x02\x01";
+pub(super) const JAVA_TRUSTED: &[u64] = &[2, 16, 840, 1, 113_894, 746_875, 1, 1];
+const SHA1: &[u64] = &[1, 3, 14, 3, 2, 26];
+const SHA256: &[u64] = &[2, 16, 840, 1, 101, 3, 4, 2, 1];
+const SHA384: &[u64] = &[2, 16, 840, 1, 101, 3, 4, 2, 2];
+const SHA512: &[u64] = &[2, 16, 840, 1, 101, 3, 4, 2, 3];
+/// The tag of a value that follows its kind.
+pub(super) const VALUE: Tag = Tag {
+    tag_class: TagClass::ContextSpecific,
+    tag_number: 0,
+};
 
 #[derive(Default)]
 struct Attributes {
@@ -31,80 +48,111 @@ struct Bags {
 
 /// Without a password the MAC is not checked.
 pub(super) fn parse(bytes: &[u8], password: Option<&str>) -> Result<Store, StoreError> {
-    let mut file = Reader(bytes).sequence()?;
-    file.take(der::INTEGER)?;
-    let mut content = file.sequence()?;
-    content.take(der::OID)?;
-    let content = content.enter(der::EXPLICIT)?.any()?.octets()?;
-    if let (Some(password), Some(mac)) = (password, file.optional(der::SEQUENCE)?) {
-        check_mac(Reader(mac), &content, password)?;
+    // Bytes behind the store, such as a line end, do not count.
+    let (rest, _) = Any::from_ber(bytes).map_err(Malformed::from)?;
+    let ((_, content), mac) = parse_ber(&bytes[..bytes.len() - rest.len()], |file| {
+        file.read_sequence(|file| {
+            file.next().read_u8()?;
+            Ok((typed(file.next())?, file.read_optional(|it| it.read_der())?))
+        })
+    })?;
+    let content = octets(&content)?;
+    if let (Some(password), Some(mac)) = (password, mac) {
+        check_mac(&mac, &content, password)?;
     }
-    let (mut parts, mut bags) = (Reader(&content).sequence()?, Bags::default());
-    while !parts.is_empty() {
-        let mut part = parts.sequence()?;
-        match (part.take(der::OID)?, part.enter(der::EXPLICIT)?) {
-            (DATA, mut value) => bags.read(&value.any()?.octets()?)?,
-            (ENCRYPTED_DATA, mut value) => {
-                let mut value = value.sequence()?;
-                value.take(der::INTEGER)?;
-                let mut value = value.sequence()?;
-                value.take(der::OID)?;
-                let (algorithm, data) = (value.sequence()?, value.any()?.octets()?);
-                bags.read(&decrypt(algorithm, &data, password.unwrap_or(""))?)?;
+    let mut bags = Bags::default();
+    for (kind, value) in parse_ber(&content, |parts| parts.collect_sequence_of(typed))? {
+        bags.read(&match kind.components().as_slice() {
+            DATA => octets(&value)?,
+            ENCRYPTED_DATA => {
+                let (algorithm, data) = parse_ber(&value, encrypted_data)?;
+                decrypt(&algorithm, &data, password.unwrap_or(""))?
             }
-            (other, _) => return Err(unsupported(other)),
-        }
+            _ => return Err(unsupported(kind)),
+        })?;
     }
     Ok(bags.into_store())
 }
 
-fn check_mac(mut fields: Reader<'_>, content: &[u8], password: &str) -> Result<(), StoreError> {
-    let mut mac = fields.sequence()?;
-    let algorithm = match mac.sequence()?.take(der::OID)? {
-        b"\x2b\x0e\x03\x02\x1a" => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-        SHA256 => hmac::HMAC_SHA256,
-        b"\x60\x86\x48\x01\x65\x03\x04\x02\x02" => hmac::HMAC_SHA384,
-        b"\x60\x86\x48\x01\x65\x03\x04\x02\x03" => hmac::HMAC_SHA512,
-        other => return Err(unsupported(other)),
+/// A kind and a value that is still encoded.
+fn typed(reader: BERReader<'_, '_>) -> ASN1Result<(ObjectIdentifier, Vec<u8>)> {
+    reader.read_sequence(|fields| Ok((fields.next().read_oid()?, value(fields.next())?)))
+}
+
+fn value(reader: BERReader<'_, '_>) -> ASN1Result<Vec<u8>> {
+    reader.read_tagged(VALUE, |it| it.read_der())
+}
+
+fn octets(encoded: &[u8]) -> ASN1Result<Vec<u8>> {
+    parse_ber(encoded, |it| it.read_bytes())
+}
+
+fn encrypted_data(reader: BERReader<'_, '_>) -> ASN1Result<(Algorithm, Vec<u8>)> {
+    reader.read_sequence(|fields| {
+        fields.next().read_u8()?;
+        fields.next().read_sequence(|fields| {
+            fields.next().read_oid()?;
+            let algorithm = Algorithm::read(fields.next())?;
+            let data = (fields.next()).read_tagged_implicit(VALUE, |it| it.read_bytes())?;
+            Ok((algorithm, data))
+        })
+    })
+}
+
+fn check_mac(mac: &[u8], content: &[u8], password: &str) -> Result<(), StoreError> {
+    let ((hash, expected), salt, rounds) = parse_ber(mac, |mac| {
+        mac.read_sequence(|fields| {
+            let digest = (fields.next())
+                .read_sequence(|it| Ok((Algorithm::read(it.next())?, it.next().read_bytes()?)))?;
+            let salt = fields.next().read_bytes()?;
+            Ok((digest, salt, fields.read_default(1, |it| it.read_i32())?))
+        })
+    })?;
+    type Derive = fn(&str, &[u8], i32, Pkcs12KeyType, usize) -> Result<Vec<u8>, StoreError>;
+    let (algorithm, derive): (_, Derive) = match hash.oid.components().as_slice() {
+        SHA1 => (hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, derive::<Sha1>),
+        SHA256 => (hmac::HMAC_SHA256, derive::<Sha256>),
+        SHA384 => (hmac::HMAC_SHA384, derive::<Sha384>),
+        SHA512 => (hmac::HMAC_SHA512, derive::<Sha512>),
+        _ => return Err(unsupported(hash.oid)),
     };
-    let (salt, rounds) = (fields.take(der::OCTET_STRING)?, iterations(&mut fields)?);
-    let hash = algorithm.digest_algorithm();
-    let key = hmac::Key::new(
-        algorithm,
-        &derive(hash, password, salt, rounds, 3, hash.output_len()),
-    );
-    hmac::verify(&key, content, mac.take(der::OCTET_STRING)?).map_err(|_| StoreError::Password)
+    let length = algorithm.digest_algorithm().output_len();
+    let key = derive(password, &salt, rounds, Pkcs12KeyType::Mac, length)?;
+    hmac::verify(&hmac::Key::new(algorithm, &key), content, &expected)
+        .map_err(|_| StoreError::Password)
+}
+
+fn bag(reader: BERReader<'_, '_>) -> ASN1Result<(ObjectIdentifier, Vec<u8>, Attributes)> {
+    reader.read_sequence(|fields| {
+        let (kind, value) = (fields.next().read_oid()?, value(fields.next())?);
+        let mut attributes = Attributes::default();
+        fields.read_optional(|set| set.read_set_of(|it| attributes.read(it)))?;
+        Ok((kind, value, attributes))
+    })
+}
+
+impl Attributes {
+    fn read(&mut self, reader: BERReader<'_, '_>) -> ASN1Result<()> {
+        let (kind, values) =
+            reader.read_sequence(|it| Ok((it.next().read_oid()?, it.next().read_der()?)))?;
+        match kind.components().as_slice() {
+            LOCAL_KEY_ID => self.key_id = Some(values),
+            JAVA_TRUSTED => self.is_trusted = true,
+            _ => {}
+        }
+        Ok(())
+    }
 }
 
 impl Bags {
     fn read(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
-        let mut bags = Reader(bytes).sequence()?;
-        while !bags.is_empty() {
-            let mut bag = bags.sequence()?;
-            let (kind, value) = (bag.take(der::OID)?, bag.take(der::EXPLICIT)?);
-            let mut list = Reader(bag.optional(der::SET)?.unwrap_or_default());
-            let mut attributes = Attributes::default();
-            while !list.is_empty() {
-                let mut attribute = list.sequence()?;
-                match (attribute.take(der::OID)?, attribute.take(der::SET)?) {
-                    (LOCAL_KEY_ID, id) => attributes.key_id = Some(id.to_vec()),
-                    (JAVA_TRUSTED, _) => attributes.is_trusted = true,
-                    _ => {}
-                }
-            }
-            match kind {
-                KEY_BAG => self
-                    .keys
-                    .push((StoredKey::Plain(value.to_vec()), attributes)),
-                ENCRYPTED_KEY_BAG => self
-                    .keys
-                    .push((StoredKey::Encrypted(value.to_vec()), attributes)),
+        for (kind, value, attributes) in parse_ber(bytes, |bags| bags.collect_sequence_of(bag))? {
+            match kind.components().as_slice() {
+                KEY_BAG => self.keys.push((StoredKey::Plain(value), attributes)),
+                ENCRYPTED_KEY_BAG => self.keys.push((StoredKey::Encrypted(value), attributes)),
                 CERTIFICATE_BAG => {
-                    let mut value = Reader(value).sequence()?;
-                    value.take(der::OID)?;
-                    let bytes = value.enter(der::EXPLICIT)?.any()?.octets()?;
-                    self.certificates
-                        .push((Certificate::parse(&bytes)?, attributes));
+                    let certificate = Certificate::parse(&octets(&parse_ber(&value, typed)?.1)?)?;
+                    self.certificates.push((certificate, attributes));
                 }
                 // Secret keys and revocation lists, which Java's TLS does not use either.
                 _ => {}

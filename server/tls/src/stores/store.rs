@@ -1,7 +1,7 @@
 //! What a store holds, whatever its format.
 
 use crate::certificate::Certificate;
-use crate::der::Malformed;
+use crate::error::Malformed;
 
 /// A private key as it is stored.
 pub(crate) enum StoredKey {
@@ -41,6 +41,12 @@ pub(crate) enum StoreError {
 
 impl From<Malformed> for StoreError {
     fn from(_: Malformed) -> Self {
+        Self::Malformed
+    }
+}
+
+impl From<yasna::ASN1Error> for StoreError {
+    fn from(_: yasna::ASN1Error) -> Self {
         Self::Malformed
     }
 }

@@ -3,7 +3,6 @@ use highwater_host::clock;
 use super::*;
 use crate::certificate::Certificate;
 use crate::date::DAY_MS;
-use crate::der::{self, Reader};
 use crate::{Authority, Issued, check_handshake};
 
 #[test]
@@ -71,20 +70,20 @@ fn pem_is_read_as_people_save_it() {
 fn a_store_with_indefinite_lengths_is_read() {
     let bytes = std::fs::read(path("openssl.p12")).unwrap();
     let open = |tag: u8, parts: &[&[u8]]| [&[tag, 0x80], &*parts.concat(), &[0, 0]].concat();
-    let mut file = Reader(&bytes).sequence().unwrap();
-    let (version, mut info) = (file.any().unwrap().whole, file.sequence().unwrap());
-    let kind = info.any().unwrap().whole;
-    let content = info.enter(der::EXPLICIT).unwrap().any().unwrap().content;
-    let pieces: Vec<u8> = content.chunks(1000).flat_map(der::octet_string).collect();
-    let info = open(
-        der::SEQUENCE,
-        &[kind, &open(der::EXPLICIT, &[&open(0x24, &[&pieces])])],
-    );
-    let store = crate::stores::parse(
-        &open(der::SEQUENCE, &[version, &info, file.0]),
-        Some("secret"),
-        "",
-    );
+    let fields = |bytes: &[u8]| {
+        yasna::parse_der(bytes, |it| it.collect_sequence_of(|it| it.read_der())).unwrap()
+    };
+    let file = fields(&bytes);
+    let info = fields(&file[1]);
+    let content = yasna::parse_der(&info[1], |it| {
+        it.read_tagged(yasna::Tag::context(0), |it| it.read_bytes())
+    });
+    let piece = |bytes| yasna::construct_der(|out| out.write_bytes(bytes));
+    let content = content.unwrap();
+    let pieces: Vec<u8> = content.chunks(1000).flat_map(piece).collect();
+    let info = open(0x30, &[&info[0], &open(0xa0, &[&open(0x24, &[&pieces])])]);
+    let saved = [open(0x30, &[&file[0], &info, &file[2]]), b"\n".to_vec()].concat();
+    let store = crate::stores::parse(&saved, Some("secret"), "");
     assert_eq!(store.unwrap().keys[0].certificates.len(), 3);
 }
 
@@ -119,6 +118,10 @@ fn errors_name_the_key_and_the_cause_and_no_secret() {
         ),
         (
             store("keytool.jks keystore.password=secret key.password=hunter2"),
+            "ssl.key.password: is wrong",
+        ),
+        (
+            store("openssl.p12 keystore.password=secret key.password=hunter2"),
             "ssl.key.password: is wrong",
         ),
         (
@@ -201,6 +204,24 @@ fn damaged_stores_and_certificates_are_refused_without_a_panic() {
     }
     assert!(refused > 1000);
     assert!(Certificate::parse(&[0x30, 0x80].repeat(100_000)).is_err());
+}
+
+#[test]
+fn a_subject_is_not_cut_at_a_part_that_cannot_be_read() {
+    let mut der = crate::stores::pem::parse(&text("rsa.pem")).unwrap().trusted[0]
+        .der
+        .clone();
+    assert_eq!(
+        Certificate::parse(&der).unwrap().name.text,
+        "CN=broker,O=acme"
+    );
+    let value = der.windows(6).position(|it| it == b"broker").unwrap();
+    // The tags of the attribute and of the set around it.
+    for at in [value - 9, value - 11] {
+        der[at] ^= 0x04;
+        assert!(Certificate::parse(&der).is_err());
+        der[at] ^= 0x04;
+    }
 }
 
 #[test]

@@ -25,10 +25,11 @@ fn the_defaults_are_those_of_a_single_node_on_loopback() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 21] = [
+    const READ_BY_HAND: [&str; 27] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
+        "connections.max.reauth.ms",
         "controller.listener.names",
         "controller.quorum.bootstrap.servers",
         "controller.quorum.voters",
@@ -40,12 +41,17 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "http.ssl.keystore.password",
         "http.username",
         "inter.broker.listener.name",
+        "java.security.auth.login.config",
         "listener.security.protocol.map",
         "listeners",
         "log.dir",
         "log.dirs",
         "max.connections.per.ip.overrides",
         "process.roles",
+        "sasl.enabled.mechanisms",
+        "sasl.mechanism.controller.protocol",
+        "sasl.mechanism.inter.broker.protocol",
+        "sasl.server.max.receive.size",
         "security.inter.broker.protocol",
     ];
     let synonyms: Vec<&str> = highwater_storage::TOPIC_CONFIG_KEYS
@@ -61,9 +67,11 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .chain(crate::authorizer::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)
         .collect();
+    // Those of TLS and of the mechanisms are handed on.
+    let handed_on = |name: &str| name.starts_with("ssl.") || highwater_sasl::KEYS.contains(&name);
     for key in keys::all().filter(|key| key.support == Support::Active) {
         assert!(
-            read.contains(key.name),
+            read.contains(key.name) || handed_on(key.name),
             "{} is said to act, but nothing reads it",
             key.name
         );

@@ -186,7 +186,6 @@ fn what_cannot_work_is_refused_with_the_reason() {
         DEFAULT_MAP,
         "an entry for the listener OTHER",
     );
-    refused("SSL://h:1", None, DEFAULT_MAP, "only PLAINTEXT is served");
     refused(
         "PLAINTEXT://0.0.0.0:1",
         None,

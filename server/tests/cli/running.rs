@@ -148,7 +148,7 @@ fn unknown_and_unsupported_keys_are_warned_of() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut command = start_in(
         dir.path(),
-        &["zookeeper.connect=x:2181", "quota.window.num=5"],
+        &["zookeeper.connect=x:2181", "telemetry.max.bytes=5"],
     );
     command
         .env("KAFKA_NUM_IO_THREADS", "16")
@@ -159,7 +159,7 @@ fn unknown_and_unsupported_keys_are_warned_of() {
     assert_eq!(status.code(), Some(0), "{log}");
     for part in [
         "unknown configuration key zookeeper.connect",
-        "quota.window.num is not supported yet and has no effect",
+        "telemetry.max.bytes is not supported yet and has no effect",
         "num.io.threads has no effect here",
     ] {
         assert!(log.contains(part), "{part} is missing: {log}");

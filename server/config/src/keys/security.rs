@@ -12,7 +12,7 @@ table! {
         "connection.failed.authentication.delay.ms": Int = "100", at_least(0) => "Delay before a connection is closed that failed to log in.";
         "connections.max.reauth.ms": Long = "0" => "Longest life of a login before the client must log in again; 0 for no limit. Also for one listener and mechanism.";
         "connections.max.login.ms": Long = "10000", at_least(1) => "Time that a connection has for TLS and SASL together. Not in Apache Kafka.";
-        "max.connections.before.login": Int = "1024", at_least(1).cluster_wide() => "Connections of one listener that may be amid TLS or SASL; further ones are closed at once. Not in Apache Kafka.";
+        "max.connections.before.login": Int = "1024", at_least(1) => "Connections of one listener that may be amid TLS or SASL; further ones are closed at once. Not in Apache Kafka.";
     }
     CLIENT_QUOTAS {
         "quota.window.num": Int = "11", at_least(1) => "Samples kept for client quotas.";

@@ -1,11 +1,13 @@
 //! Tests of the order and the writing of responses.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Wake;
 
 use futures_util::task::noop_waker_ref;
 use highwater_wire::ResponseWriter;
+use tokio::io::AsyncWrite;
 use proptest::prelude::*;
 use tokio::sync::oneshot;
 

@@ -246,7 +246,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 16] = [
+    const FOLLOWED_BY_A_PART: [&str; 17] = [
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
         "listener.security.protocol.map",
@@ -254,6 +254,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.backoff.ms",
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
+        "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",
         "max.connections.per.ip.overrides",
@@ -269,7 +270,10 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         .flat_map(|key| key.synonyms.iter().map(|synonym| synonym.name))
         .collect();
     for key in keys::all().filter(|key| key.support == Support::Active) {
-        let followed = synonyms.contains(&key.name) || FOLLOWED_BY_A_PART.contains(&key.name);
+        // With a listener's prefix: the stores of one that runs, and all of one that is added.
+        let followed = synonyms.contains(&key.name)
+            || FOLLOWED_BY_A_PART.contains(&key.name)
+            || keys::is_of_security(key.name);
         let dynamic = key.update_mode != UpdateMode::ReadOnly;
         assert!(
             !dynamic || followed,

@@ -284,7 +284,9 @@ impl DynamicConfig {
 
 /// Whether a key changes at run time only with a listener's prefix.
 fn is_only_for_listeners(key: &ConfigKey) -> bool {
-    key.name.starts_with("ssl.") && key.update_mode != UpdateMode::ReadOnly
+    keys::is_of_security(key.name)
+        && key.support == Support::Active
+        && key.update_mode != UpdateMode::ReadOnly
 }
 
 /// Entries that take effect in this scope.

@@ -127,7 +127,8 @@ fn a_wrong_password_and_a_wrong_mechanism_are_answered() {
     };
     let answer: SaslHandshakeResponse = response(&failure.response.unwrap(), 1);
     assert_eq!(answer.error_code, 33);
-    assert_eq!(answer.mechanisms, ["PLAIN", "SCRAM-SHA-256"]);
+    let expected = ["PLAIN", "SCRAM-SHA-256"].map(StrBytes::from_static_str);
+    assert_eq!(answer.mechanisms, expected);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use crate::text::Place;
 
 /// An entry of a properties file, the environment or the command line.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Property {
     /// The key.
     pub key: String,
@@ -19,6 +19,16 @@ pub struct Property {
     pub(crate) unresolved: Option<String>,
     /// The line that ends in a backslash and blanks.
     pub(crate) broken_line: Option<usize>,
+}
+
+/// Without the value, which may be a secret.
+impl std::fmt::Debug for Property {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Property")
+            .field("key", &self.key)
+            .field("place", &self.place)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Property {

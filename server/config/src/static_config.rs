@@ -15,10 +15,17 @@ use crate::providers::is_provider_key;
 use crate::security::JAAS_CONFIG;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct StaticConfig {
     entries: BTreeMap<String, String>,
     given: Given,
+}
+
+/// The keys alone: values may be secrets.
+impl std::fmt::Debug for StaticConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.entries.keys()).finish()
+    }
 }
 
 /// Where the entries were written makes no difference.
@@ -361,8 +368,17 @@ mod tests {
         assert!(
             StaticConfig::from_entries([("remote.log.storage.system.enable", "true")]).is_err()
         );
-        let error = StaticConfig::from_entries([("delegation.token.secret.key", "s3cret")])
-            .expect_err("refused");
-        assert!(!error.to_string().contains("s3cret"), "{error}");
+    }
+
+    #[test]
+    fn no_secret_is_shown_for_debugging() {
+        let config = StaticConfig::from_entries([("delegation.token.secret.key", "s3cret")]);
+        let config = config.expect("accepted");
+        let shown = format!(
+            "{:?} {:?}",
+            config.given,
+            crate::DynamicConfig::new(config.clone())
+        );
+        assert!(!shown.contains("s3cret"), "{shown}");
     }
 }

@@ -112,7 +112,10 @@ fn a_bad_value_is_named_with_its_key_and_what_is_allowed() {
         "highwater: invalid value 'none' for num.partitions: a whole number from 1 to 2147483647 is expected\n"
     );
     let error = refusal(&["start", "--override", "listeners=SASL_SSL://127.0.0.1:0"]);
-    assert!(error.contains("'GSSAPI' for sasl.enabled.mechanisms"), "{error}");
+    assert!(
+        error.contains("'GSSAPI' for sasl.enabled.mechanisms"),
+        "{error}"
+    );
     let error = refusal(&["start", "--override", "num.partitions"]);
     assert_eq!(
         error,

@@ -142,6 +142,7 @@ fn an_envelope_holds_a_request_for_the_controller_and_its_answer() {
     let envelope = |data: BytesMut, address: &'static [u8]| {
         EnvelopeRequest::default()
             .with_request_data(data.freeze())
+            .with_request_principal(Some(Bytes::from_static(b"\0\0\x05User\x02a\0\0")))
             .with_client_host_address(Bytes::from_static(address))
     };
     let inside = |request: &DescribeQuorumRequest| {

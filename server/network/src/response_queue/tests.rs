@@ -7,8 +7,8 @@ use std::task::Wake;
 
 use futures_util::task::noop_waker_ref;
 use highwater_wire::ResponseWriter;
-use tokio::io::AsyncWrite;
 use proptest::prelude::*;
+use tokio::io::AsyncWrite;
 use tokio::sync::oneshot;
 
 use super::*;

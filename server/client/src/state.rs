@@ -265,6 +265,11 @@ impl State {
             }
             let reading = pin!(stream.read_buf(&mut self.read_buffer));
             match reading.poll(cx) {
+                // At ApiVersions, or at the first request after it.
+                Poll::Ready(Ok(0)) if self.queued <= 2 => {
+                    let reason = "the node closed it at once, as a listener does that needs TLS or a login (security.protocol)";
+                    return Err(endpoint.closed_error(reason));
+                }
                 Poll::Ready(Ok(0)) => return Err(endpoint.closed_error("the node closed it")),
                 Poll::Ready(Ok(_)) => {}
                 Poll::Ready(Err(error)) => return Err(endpoint.io_error(&error)),

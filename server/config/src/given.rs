@@ -12,6 +12,7 @@ use crate::properties::read_properties_file;
 use crate::property::{Property, drop_overridden};
 use crate::providers::{Variables, resolve_references};
 use crate::security::JAAS_FILE;
+use crate::stray_keys::{LooseLines, loose_lines};
 use crate::text::{Place, TextError};
 
 /// The entry that counts for each key, with its references resolved.
@@ -73,7 +74,16 @@ impl Given {
     }
 
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(Property::warning)
+        let loose = self.loose_lines();
+        let own = self
+            .0
+            .iter()
+            .filter(move |property| !loose.keys.contains(property.key.as_str()));
+        own.filter_map(Property::warning).chain(loose.warnings)
+    }
+
+    pub(crate) fn loose_lines(&self) -> LooseLines<'_> {
+        loose_lines(&self.0)
     }
 
     /// Adds file, line and likely cause to an error, and takes out what a config provider gave.
@@ -105,7 +115,9 @@ impl Given {
             }
         }
         // The cause may be in another entry: a list of listeners that ends early makes their names wrong.
-        let others = self.0.iter().filter(|property| property.key != *key);
+        let loose = self.loose_lines().keys;
+        let others = (self.0.iter())
+            .filter(|property| property.key != *key && !loose.contains(property.key.as_str()));
         for warning in others.filter_map(Property::warning) {
             reason.extend(["\n  also: ", &warning]);
         }

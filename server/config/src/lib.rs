@@ -34,6 +34,7 @@ mod secret;
 mod security;
 pub mod settings;
 mod static_config;
+mod stray_keys;
 pub mod text;
 mod value;
 

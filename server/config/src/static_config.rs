@@ -13,6 +13,7 @@ use crate::keys;
 use crate::property::Property;
 use crate::providers::is_provider_key;
 use crate::security::JAAS_CONFIG;
+use crate::stray_keys::listener_warnings;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
 #[derive(Clone, Default)]
@@ -171,9 +172,16 @@ impl StaticConfig {
 
     /// What should be said about these entries at start: about keys, sorted, then about values.
     pub fn notices(&self) -> Vec<ConfigNotice> {
+        let loose = self.given.loose_lines().keys;
         self.entries
             .iter()
+            .filter(|(name, _)| !loose.contains(name.as_str()))
             .filter_map(|(name, text)| notice(name, text))
+            .chain(
+                listener_warnings(&self.entries)
+                    .into_iter()
+                    .map(ConfigNotice::Suspicious),
+            )
             .chain(self.given.warnings().map(ConfigNotice::Suspicious))
             .chain(authorizer_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
@@ -343,6 +351,7 @@ mod tests {
         );
         assert_eq!(
             notices(&[
+                ("listeners", "A://:1"),
                 ("listener.name.a.max.connections", "5"),
                 ("listener.name.a.plain.sasl.jaas.config", "x"),
                 ("listener.name.a.sasl.jaas.config", "x"),

@@ -1,5 +1,6 @@
 //! `highwater start`.
 
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -76,6 +77,12 @@ fn load(
             .filter(|_| !settings.without_variables)
     };
     let wanted = arguments.security.wanted(variable)?;
+    // The error of a missing file would repeat the password.
+    let is_user = |file: &Path| !file.exists() && file.to_string_lossy().contains(':');
+    anyhow::ensure!(
+        wanted.is_none() || !settings.file.as_deref().is_some_and(is_user),
+        "the argument that stands for the configuration file names none: each user needs a --sasl of its own"
+    );
     let (config, notices) = settings.load(std::env::vars_os())?;
     let Some(wanted) = wanted else {
         return Ok((config, notices, None));

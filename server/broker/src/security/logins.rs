@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use highwater_config::{ListenerSecurityConfig, OutgoingSecurityConfig, SecurityConfig};
+use highwater_config::{
+    ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
+};
 use highwater_network::{ListenerSasl, OfferedMechanism};
 use highwater_sasl::{ClientLogin, Credentials, JaasEntry, JaasFile, SaslError, ServerMechanism};
 
@@ -37,7 +39,8 @@ impl Logins {
                     config.mechanism,
                     &config.settings.0,
                     self.section(name),
-                )?,
+                )
+                .map_err(|error| with_full_key(error, name, config))?,
                 max_lifetime_ms: config.max_lifetime_ms,
             });
         }
@@ -59,9 +62,22 @@ impl Logins {
                 &config.settings.0,
                 self.section(&to.listener),
             )
+            .map_err(|error| with_full_key(error, &to.listener, config))
         });
         login.transpose()
     }
+}
+
+/// A JAAS entry counts only with both prefixes, so its errors name them.
+fn with_full_key(mut error: SaslError, listener: &str, config: &MechanismConfig) -> SaslError {
+    if error.key == "sasl.jaas.config" {
+        let key = format!(
+            "listener.name.{listener}.{}.{}",
+            config.mechanism, error.key
+        );
+        error.key = key.to_ascii_lowercase();
+    }
+    error
 }
 
 /// Gets the mechanisms of a listener ready, and says what the operator should know of them.

@@ -20,6 +20,14 @@ pub(super) fn parse_settings(text: &str) -> Result<Settings, ToolError> {
                  \"key=[val1,val2]\" to group values which contain commas.",
             ));
         };
+        let inside = value.trim().trim_start_matches('[');
+        let inside = inside.strip_suffix(']').unwrap_or(inside);
+        // Kafka drops them, and so sets another password than was given.
+        if key.trim().starts_with("SCRAM-") && inside.contains(['[', ']']) {
+            return Err(ToolError::failed(
+                "A password that is given here cannot have [ or ].",
+            ));
+        }
         let value = value.replace(['[', ']'], "");
         settings.insert(key.trim().to_owned(), value.trim().to_owned());
     }
@@ -85,6 +93,7 @@ mod tests {
 
     #[test]
     fn what_is_no_setting_is_refused() {
+        assert!(parse_settings("SCRAM-SHA-256=[password=a]b]").is_err());
         for text in ["a", "a=1,b", "a=b=c", ""] {
             let error = parse_settings(text).expect_err(text);
             assert!(

@@ -35,8 +35,7 @@ use tokio::time::Instant;
 
 use self::admission::admit;
 use self::authorization::{denials, names_forbidden_topic};
-use self::refusal::Refusal;
-use self::transactional::Checks;
+use self::refusal::{Checks, Refusal};
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::pending::{EntryIndex, settle_each};
 use crate::part::RecordsPart;

@@ -5,7 +5,7 @@ use highwater_network::RequestContext;
 use kafka_protocol::messages::ProduceRequest;
 
 use super::admission::TOPIC_IDS_FROM;
-use super::transactional::Checks;
+use super::refusal::Checks;
 use crate::api::partitions::check_topic_id;
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;

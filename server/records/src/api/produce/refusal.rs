@@ -1,13 +1,19 @@
 //! What a producer is told about a batch that was not appended.
 
+use std::collections::BTreeMap;
+
 use highwater_host::clock;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
-use highwater_storage::{AppendError, RecordError};
+use highwater_storage::{AppendError, RecordError, TxnCheck};
 use highwater_wire::error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 
+use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
+
+/// What to append an entry of a request with, or why not to. Entries that are left out need no check.
+pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
 
 /// Why one partition's records are refused, with what the client is sent. As in Apache Kafka there is a text only beside
 /// single records that are at fault, and after a failed verification.

@@ -1,11 +1,8 @@
 //! What precedes the appends of a request with transactional batches.
 
-use std::collections::BTreeMap;
-
 use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::TxnWrite;
-use highwater_storage::TxnCheck;
 use highwater_storage::record_batch::BatchHeader;
 use highwater_transactions::ProducerIdAndEpoch;
 use kafka_protocol::ResponseError;
@@ -14,7 +11,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 
 use super::admission::admit;
 use super::authorization::denials;
-use super::refusal::Refusal;
+use super::refusal::{Checks, Refusal};
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
@@ -22,9 +19,6 @@ use crate::part::RecordsPart;
 const TRANSACTION_ABORTABLE_FROM: i16 = 11;
 /// The first version that adds its partitions to the transaction (KIP-890).
 const ADDS_PARTITIONS_FROM: i16 = 12;
-
-/// What to append an entry of a request with, or why not to. Entries that are left out need no check.
-pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
 
 pub(super) fn is_transactional(request: &ProduceRequest) -> bool {
     entries(request).any(|(_, _, data)| transactional_header(data).is_some())

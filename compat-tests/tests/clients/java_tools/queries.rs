@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 51] = [
+const APIS: [(&str, &str, Option<&str>); 61] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -154,6 +154,7 @@ const APIS: [(&str, &str, Option<&str>); 51] = [
     ("SyncGroup(14)", "0 to 5", None),
     ("DescribeGroups(15)", "0 to 6", None),
     ("ListGroups(16)", "0 to 5", None),
+    ("SaslHandshake(17)", "0 to 1", None),
     ("ApiVersions(18)", "0 to 5", Some("0 to 4")),
     ("CreateTopics(19)", "2 to 7", None),
     ("DeleteTopics(20)", "1 to 6", None),
@@ -172,13 +173,22 @@ const APIS: [(&str, &str, Option<&str>); 51] = [
     ("AlterConfigs(33)", "0 to 2", None),
     ("AlterReplicaLogDirs(34)", "1 to 2", None),
     ("DescribeLogDirs(35)", "1 to 5", Some("1 to 4")),
+    ("SaslAuthenticate(36)", "0 to 2", None),
     ("CreatePartitions(37)", "0 to 3", None),
+    ("CreateDelegationToken(38)", "1 to 3", None),
+    ("RenewDelegationToken(39)", "1 to 2", None),
+    ("ExpireDelegationToken(40)", "1 to 2", None),
+    ("DescribeDelegationToken(41)", "1 to 3", None),
     ("DeleteGroups(42)", "0 to 3", Some("0 to 2")),
     ("ElectLeaders(43)", "0 to 2", None),
     ("IncrementalAlterConfigs(44)", "0 to 1", None),
     ("AlterPartitionReassignments(45)", "0 to 1", None),
     ("ListPartitionReassignments(46)", "0", None),
     ("OffsetDelete(47)", "0", None),
+    ("DescribeClientQuotas(48)", "0 to 1", None),
+    ("AlterClientQuotas(49)", "0 to 1", None),
+    ("DescribeUserScramCredentials(50)", "0", None),
+    ("AlterUserScramCredentials(51)", "0", None),
     ("DescribeQuorum(55)", "0 to 2", None),
     ("UpdateFeatures(57)", "0 to 2", None),
     ("DescribeCluster(60)", "0 to 2", None),

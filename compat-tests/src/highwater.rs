@@ -22,12 +22,24 @@ pub fn binary() -> Result<PathBuf> {
         .map_err(anyhow::Error::msg)
 }
 
+/// Cargo as a shell would start it. ring is built anew, and all above it, whenever it sees other variables of the calling
+/// package.
+pub fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(&name);
+        }
+    }
+    cargo
+}
+
 fn build() -> Result<PathBuf> {
     if let Some(binary) = std::env::var_os("HIGHWATER_BIN").filter(|v| !v.is_empty()) {
         return Ok(PathBuf::from(binary));
     }
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let output = Command::new(cargo)
+    let output = cargo()
         .args([
             "build",
             "--release",

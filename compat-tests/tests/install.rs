@@ -14,8 +14,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 fn install(root: &Path) -> PathBuf {
     // `cargo install --path` builds in the workspace's target directory, so it reuses this release build.
     highwater::binary().unwrap();
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    run(Command::new(cargo)
+    run(highwater::cargo()
         .args([
             "install",
             "--path",

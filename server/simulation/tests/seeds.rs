@@ -23,6 +23,13 @@ static RELEASE: LazyLock<PathBuf> = LazyLock::new(|| {
 fn run(program: impl AsRef<Path>, arguments: &str) -> String {
     let mut command = Command::new(program.as_ref());
     command.args(arguments.split(' ')).stderr(Stdio::inherit());
+    // ring is built anew, and all above it, whenever it sees other variables of the calling package.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
+        }
+    }
     let output = command.output().expect("it starts");
     let text = String::from_utf8(output.stdout).expect("text");
     let last_lines = Vec::from_iter(text.lines().rev().take(40));

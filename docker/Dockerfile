@@ -67,7 +67,7 @@ COPY --from=build /src/docker/rootfs/ /
 # Set-ups for Confluent's image edit its scripts, and count on sh being bash.
 RUN set -eu; \
     groupadd --gid 1000 highwater; \
-    useradd --uid 1000 --gid 1000 --home-dir /var/lib/highwater --no-create-home --shell /usr/sbin/nologin highwater; \
+    useradd --no-log-init --uid 1000 --gid 1000 --home-dir /var/lib/highwater --no-create-home --shell /usr/sbin/nologin highwater; \
     mkdir -p /etc/kafka/secrets /opt/kafka/config /opt/kafka/logs /var/log/kafka; \
     chown -R 1000:0 /etc/kafka /etc/confluent /opt/kafka/* /var/log/kafka; \
     chmod -R g+w /etc/kafka /etc/confluent /opt/kafka/* /var/log/kafka; \

@@ -150,7 +150,10 @@ fn librdkafka() {
         PlainPassword => &["code=_AUTHENTICATION", PLAIN_REFUSAL],
         ScramPassword => &["code=_AUTHENTICATION", SCRAM_REFUSAL],
         ForgedToken => &["code=_AUTHENTICATION", "invalid_token"],
-        ExpiredBroker | UnknownBroker | OtherHost => &["code=_SSL", "certificate verify failed"],
+        // The code depends on how soon the broker answers; see its FINDINGS.md.
+        ExpiredBroker | UnknownBroker | OtherHost => {
+            &["code=_SSL|code=_TRANSPORT", "certificate verify failed"]
+        }
         Certificate => &["SSL alert number"],
         Topic => &["TOPIC_AUTHORIZATION_FAILED"],
         Group => &["GROUP_AUTHORIZATION_FAILED"],

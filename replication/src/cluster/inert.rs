@@ -1,5 +1,7 @@
 //! The kinds of metadata that have an effect only on a node that is set up for them.
 
+use std::convert::Infallible;
+
 /// A kind of metadata that a node may hold without acting on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InertKind {
@@ -11,4 +13,37 @@ pub enum InertKind {
     UserScramCredential,
     /// Delegation tokens.
     DelegationToken,
+}
+
+/// What an [`InertRecord`] is about. There is no value of it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct InertKey(Infallible);
+
+impl InertKey {
+    /// What kind of thing it is about.
+    pub fn kind(&self) -> InertKind {
+        match self.0 {}
+    }
+}
+
+/// A record that is kept without being understood. There is no value of it: every record that is read has a type of its
+/// own in [`MetadataRecord`](super::MetadataRecord). It stays for the code that names it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InertRecord(pub(super) Infallible);
+
+impl InertRecord {
+    /// Kafka's id of this type of record.
+    pub fn api_key(&self) -> i16 {
+        match self.0 {}
+    }
+
+    /// The version that it was written in.
+    pub fn version(&self) -> i16 {
+        match self.0 {}
+    }
+
+    /// What it is about.
+    pub fn key(&self) -> &InertKey {
+        match self.0 {}
+    }
 }

@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 pub use super::codec::RecordError;
 use super::codec::{Field, Reader, write_tagged_fields, write_unsigned_varint};
+use super::inert::InertRecord;
 use super::record_struct::record_struct;
 pub use security::*;
 
@@ -304,6 +305,8 @@ macro_rules! metadata_records {
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord {
             $( $(#[$doc])* $variant($struct), )*
+            /// Never occurs.
+            Inert(InertRecord),
         }
 
         impl MetadataRecord {
@@ -311,6 +314,7 @@ macro_rules! metadata_records {
             pub fn api_key(&self) -> i16 {
                 match self {
                     $( Self::$variant(_) => $api_key, )*
+                    Self::Inert(record) => match record.0 {},
                 }
             }
 
@@ -322,6 +326,7 @@ macro_rules! metadata_records {
                         let version: fn(&$struct) -> i16 = $write;
                         version(record)
                     } )*
+                    Self::Inert(record) => match record.0 {},
                 }
             }
 
@@ -333,6 +338,7 @@ macro_rules! metadata_records {
                 write_unsigned_varint(version as u32, &mut out);
                 match self {
                     $( Self::$variant(record) => record.encode(version, &mut out), )*
+                    Self::Inert(record) => match record.0 {},
                 }
                 out
             }

@@ -1,10 +1,12 @@
 //! The notice of a broker that has ACLs in its metadata and no authorizer.
 
+use std::path::Path;
+
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::inert::InertKind;
 use parking_lot::Mutex;
 
-use super::MetadataSubscriber;
+use super::{MetadataError, MetadataSubscriber};
 
 /// For a broker without an authorizer: says once that the cluster's ACLs have no effect on it.
 #[derive(Debug, Default)]
@@ -34,6 +36,15 @@ impl InertNotices {
         let notices = Mutex::new(notices);
         Box::new(move |image, _| drop(notices.lock().on_image(image)))
     }
+}
+
+/// Refuses to be the controller of a cluster whose rules this release does not keep.
+///
+/// # Errors
+/// None: a controller keeps ACLs, quotas, SCRAM users and delegation tokens.
+#[deprecated(note = "a controller runs with every kind of metadata")]
+pub fn refuse_inert(_image: &ClusterImage, _dir: &Path) -> Result<(), MetadataError> {
+    Ok(())
 }
 
 #[cfg(test)]

@@ -12,9 +12,12 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest,
-    CreateTopicsRequest, DeleteAclsRequest,
+    CreateTopicsRequest, DeleteAclsRequest, IncrementalAlterConfigsRequest,
 };
 
 use crate::support::{LIMIT, end_offset};
@@ -154,4 +157,20 @@ pub(crate) fn create_topics(admin: &mut Connection, names: &[&str]) {
             end_offset(admin, name, 0).ok()
         });
     }
+}
+
+/// Sets keys of one broker, and gives the error code.
+pub(crate) fn alter_broker(admin: &mut Connection, node: i32, changes: &[(&str, &str)]) -> i16 {
+    const BROKER: i8 = 4;
+    let configs = changes.iter().map(|(key, value)| {
+        AlterableConfig::default()
+            .with_name(s(key))
+            .with_value(Some(s(value)))
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(BROKER)
+        .with_resource_name(s(&node.to_string()))
+        .with_configs(configs.collect());
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    admin.call(1, &request).unwrap().responses[0].error_code
 }

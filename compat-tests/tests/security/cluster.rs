@@ -9,24 +9,18 @@ use std::time::{Duration, Instant};
 use compat_tests::clients::Client;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster, for_highwater_cluster};
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, code, fetch_partition, fetch_request, s};
+use compat_tests::raw::{Connection, code, fetch_partition, fetch_request};
 use compat_tests::security::stores::path;
 use compat_tests::security::{Access, Mechanism, Tls};
-use kafka_protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AlterPartitionRequest, ApiVersionsRequest, BrokerHeartbeatRequest,
-    BrokerRegistrationRequest, EnvelopeRequest, IncrementalAlterConfigsRequest,
-    UnregisterBrokerRequest,
+    BrokerRegistrationRequest, EnvelopeRequest, UnregisterBrokerRequest,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use tempfile::TempDir;
 
 use crate::admin::{self, AUTHORIZER, Operation, Resource, allow};
 use crate::secure_broker::{MAPPING_RULES, assert_no_secret, login, plain_users};
-use crate::support::{FETCH, LIMIT, end_offset, produce};
+use crate::support::{FETCH, LIMIT, end_offset, produce, shows};
 use crate::trial::{Load, Outcome, Trial};
 
 const NODES: [i32; 3] = [1, 2, 3];
@@ -184,12 +178,6 @@ fn listeners(cluster: &Cluster, node: i32) -> [SocketAddr; 3] {
         let address = listeners.split(',').find_map(|one| one.strip_prefix(name));
         address.unwrap().parse().unwrap()
     })
-}
-
-fn shows(address: SocketAddr, name: &str) -> bool {
-    let connection = Tls::trusting("both-cas").connect(address).unwrap();
-    let expected = CertificateDer::from_pem_file(path(&format!("{name}.crt"))).unwrap();
-    connection.tls().unwrap().peer_certificates().unwrap()[0] == expected
 }
 
 fn at_controller(cluster: &Cluster, node: i32, name: &str) -> Connection {
@@ -408,21 +396,11 @@ fn certificates_and_the_mechanism_change_under_load() {
 }
 
 fn alter_key_store(cluster: &Cluster, node: i32, file: &str) -> i16 {
-    const BROKER: i8 = 4;
-    let configs = ["client", "broker"].map(|listener| {
-        AlterableConfig::default()
-            .with_name(s(&format!(
-                "listener.name.{listener}.ssl.keystore.location"
-            )))
-            .with_value(Some(s(&path(file))))
-    });
-    let resource = AlterConfigsResource::default()
-        .with_resource_type(BROKER)
-        .with_resource_name(s(&node.to_string()))
-        .with_configs(configs.into());
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    let reply = cluster.connect(node).unwrap().call(1, &request).unwrap();
-    reply.responses[0].error_code
+    let file = path(file);
+    let keys =
+        ["client", "broker"].map(|name| format!("listener.name.{name}.ssl.keystore.location"));
+    let changes = keys.each_ref().map(|key| (key.as_str(), file.as_str()));
+    admin::alter_broker(&mut cluster.connect(node).unwrap(), node, &changes)
 }
 
 /// Apache Kafka does not look at its files by itself.

@@ -9,6 +9,7 @@ mod flags;
 mod java;
 mod login;
 mod quotas;
+mod reload;
 mod secure_broker;
 mod sessions;
 mod support;

@@ -1,12 +1,17 @@
 //! Names, and the few calls that most tests make.
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use compat_tests::java_tools::{self, ToolRun};
 use compat_tests::raw::{Batch, Connection, code, list_offsets_request, produce_request};
+use compat_tests::security::Tls;
+use compat_tests::security::stores::path;
 use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 
 /// How long anything may take that needs no more than a few round trips, on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(120);
@@ -69,4 +74,11 @@ pub(crate) fn assert_served(connection: &mut Connection) {
 #[track_caller]
 pub(crate) fn assert_closed(connection: &mut Connection) {
     assert_eq!(connection.read_frame().unwrap(), None);
+}
+
+/// Whether a listener shows the certificate of this name.
+pub(crate) fn shows(address: SocketAddr, name: &str) -> bool {
+    let connection = Tls::trusting("both-cas").connect(address).unwrap();
+    let expected = CertificateDer::from_pem_file(path(&format!("{name}.crt"))).unwrap();
+    connection.tls().unwrap().peer_certificates().unwrap()[0] == expected
 }

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use highwater_config::{BrokerConfig, DynamicConfig, SecurityConfig};
+use highwater_config::settings::ClientSecurity;
+use highwater_config::{BrokerConfig, DynamicConfig, OutgoingSecurityConfig, SecurityConfig};
 use highwater_controller::ControllerHandle;
 use highwater_host::{clock, task};
 use highwater_network::{ListenerSasl, ListenerSecurity, NetworkSettings};
@@ -24,6 +25,9 @@ use self::stores::Stores;
 
 /// How often a certificate that is near its end is warned of again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// Each begins with its listener.
+type Errors = BTreeSet<String>;
 
 /// What is in effect, by the name of the listener.
 #[derive(Clone, Default)]
@@ -64,11 +68,15 @@ impl NodeSecurity {
             loaded: ArcSwap::default(),
             look_again: Notify::new(),
         };
-        let (loaded, errors) = security.load(&current.security);
-        if let Some(error) = errors.into_iter().next() {
-            return Err(error);
+        let (mut loaded, errors) = security.load(&current.security, |_| true);
+        first_of(errors)?;
+        first_of(security.prepare(&mut loaded).await)?;
+        for (outgoing, shared) in outgoing(&current) {
+            let login = Logins::read(&current.security).and_then(|logins| logins.own(outgoing));
+            let login = login.map_err(|error| format!("listener {}: {error}", outgoing.listener));
+            shared.replace(None, login?);
         }
-        security.put_into_effect(loaded, &current).await?;
+        security.put_into_effect(loaded, &current);
         Ok(Arc::new(security))
     }
 
@@ -83,10 +91,15 @@ impl NodeSecurity {
         self.look_again.notify_one();
     }
 
-    /// Whether this node could run with `changed`. Reads what is new in it, and so may block.
-    pub(crate) fn check(&self, changed: &SecurityConfig) -> Result<(), String> {
-        let (_, errors) = self.load(changed);
-        errors.into_iter().next().map_or(Ok(()), Err)
+    /// Whether this node could run with `changed`. Reads what is new in the listeners that it changes and in those that
+    /// are `named`, and so may block. A broken file of any other listener is not this change's fault.
+    pub(crate) fn check(&self, changed: &SecurityConfig, named: &[&str]) -> Result<(), String> {
+        let now = &self.config.current().security;
+        let is_concerned = |name: &str| {
+            now.listeners.get(name) != changed.listeners.get(name)
+                || named.iter().any(|one| one.eq_ignore_ascii_case(name))
+        };
+        first_of(self.load(changed, is_concerned).1)
     }
 
     /// When the certificate of each listener ends, in milliseconds since 1970.
@@ -98,11 +111,12 @@ impl NodeSecurity {
         loaded.stores.iter().filter_map(end).collect()
     }
 
-    /// What `config` gives. A listener for which that fails keeps what it has.
-    fn load(&self, config: &SecurityConfig) -> (Loaded, BTreeSet<String>) {
+    /// What `config` gives the listeners that are asked for. One for which that fails keeps what it has.
+    fn load(&self, config: &SecurityConfig, is_asked: impl Fn(&str) -> bool) -> (Loaded, Errors) {
         let (before, mut loaded, mut errors) =
-            (self.loaded.load(), Loaded::default(), BTreeSet::new());
-        for (name, wanted) in stores::wanted(config) {
+            (self.loaded.load(), Loaded::default(), Errors::new());
+        let with_tls = stores::wanted(config).into_iter();
+        for (name, wanted) in with_tls.filter(|(name, _)| is_asked(name)) {
             let old = before.stores.get(name);
             let stores = Stores::load(wanted, old)
                 .map_err(|error| errors.insert(format!("listener {name}: {error}")));
@@ -111,7 +125,7 @@ impl NodeSecurity {
                 .stores
                 .extend(stores.map(|stores| (name.to_owned(), stores)));
         }
-        let listeners = config.listeners.iter();
+        let listeners = config.listeners.iter().filter(|(name, _)| is_asked(name));
         for (name, listener) in listeners.filter(|(_, listener)| listener.protocol.has_sasl()) {
             let load = || Logins::read(config)?.served(name, listener, self.credentials.clone());
             match before.sasl.get(name).cloned().map_or_else(load, Ok) {
@@ -122,13 +136,22 @@ impl NodeSecurity {
         (loaded, errors)
     }
 
-    async fn put_into_effect(&self, loaded: Loaded, current: &BrokerConfig) -> Result<(), String> {
-        let (before, config) = (self.loaded.load_full(), &current.security);
-        for (name, sasl) in &loaded.sasl {
-            if !before.sasl.contains_key(name) {
-                logins::prepare(name, sasl).await?;
+    /// Gets the mechanisms of new listeners ready. One for which that fails is left out, and tried at the next look.
+    async fn prepare(&self, loaded: &mut Loaded) -> Errors {
+        let (before, mut errors) = (self.loaded.load_full(), Errors::new());
+        for (name, sasl) in loaded.sasl.clone() {
+            if !before.sasl.contains_key(&name)
+                && let Err(error) = logins::prepare(&name, &sasl).await
+            {
+                errors.insert(error);
+                loaded.sasl.remove(&name);
             }
         }
+        errors
+    }
+
+    fn put_into_effect(&self, loaded: Loaded, current: &BrokerConfig) {
+        let (before, config) = (self.loaded.load_full(), &current.security);
         let is_new = |name: &String| {
             let [old, new] = [&*before, &loaded].map(|all| all.stores.get(name).map(Arc::as_ptr));
             old != new
@@ -139,26 +162,10 @@ impl NodeSecurity {
             }
             stores.warn(name);
         }
-        for (outgoing, security) in [
-            (&config.inter_broker, &current.inter_broker_security),
-            (&config.controller, &current.controller_security),
-        ] {
-            let is_first = before.stores.is_empty() && before.sasl.is_empty();
-            if let Some(outgoing) = outgoing
-                .as_ref()
-                .filter(|to| is_first || is_new(&to.listener))
-            {
-                let name = &outgoing.listener;
-                let tls = loaded
-                    .stores
-                    .get(name)
-                    .and_then(|stores| stores.client.clone());
-                let login = Logins::read(config).and_then(|logins| logins.own(outgoing));
-                security.replace(
-                    tls,
-                    login.map_err(|error| format!("listener {name}: {error}"))?,
-                );
-            }
+        for (outgoing, shared) in outgoing(current).filter(|(to, _)| is_new(&to.listener)) {
+            let stores = loaded.stores.get(&outgoing.listener);
+            let tls = stores.and_then(|stores| stores.client.clone());
+            shared.replace(tls, shared.current().login.clone());
         }
         let listeners = config.listeners.iter().filter_map(|(name, listener)| {
             let security = ListenerSecurity {
@@ -175,28 +182,29 @@ impl NodeSecurity {
         });
         self.network.set_security(listeners.collect());
         self.loaded.store(Arc::new(loaded));
-        Ok(())
     }
 
     async fn keep_current(self: Arc<Self>) {
-        let (mut logged, mut warned) = (BTreeSet::new(), clock::now());
+        let (mut logged, mut warned) = (Errors::new(), clock::now());
         loop {
             let interval = self.config.current().security.reload_interval;
-            match interval.filter(|_| !self.loaded.load().stores.is_empty()) {
+            let has_cause = !self.loaded.load().stores.is_empty() || !logged.is_empty();
+            match interval.filter(|_| has_cause) {
                 Some(interval) => drop(timeout(interval, self.look_again.notified()).await),
                 None => self.look_again.notified().await,
             }
             let current = self.config.current();
             let (security, config) = (Arc::clone(&self), Arc::clone(&current));
-            let Ok((loaded, mut errors)) =
-                task::spawn_blocking(move || security.load(&config.security)).await
+            let Ok((mut loaded, mut errors)) =
+                task::spawn_blocking(move || security.load(&config.security, |_| true)).await
             else {
                 // The panic hook has logged it, or the runtime ends.
                 continue;
             };
-            errors.extend(self.put_into_effect(loaded, &current).await.err());
+            errors.extend(self.prepare(&mut loaded).await);
+            self.put_into_effect(loaded, &current);
             for error in errors.difference(&logged) {
-                tracing::error!(error, "TLS and SASL stay as they were");
+                tracing::error!(error, "TLS and SASL of this listener stay as they were");
             }
             logged = errors;
             if warned.elapsed() >= WARNING_INTERVAL {
@@ -209,4 +217,20 @@ impl NodeSecurity {
             }
         }
     }
+}
+
+fn first_of(errors: Errors) -> Result<(), String> {
+    errors.into_iter().next().map_or(Ok(()), Err)
+}
+
+/// The secure ways to other nodes, each with what its connections read. Their logins do not change at run time.
+fn outgoing(
+    config: &BrokerConfig,
+) -> impl Iterator<Item = (&OutgoingSecurityConfig, &ClientSecurity)> {
+    let both = [
+        (&config.security.inter_broker, &config.inter_broker_security),
+        (&config.security.controller, &config.controller_security),
+    ];
+    both.into_iter()
+        .filter_map(|(to, shared)| Some((to.as_ref()?, shared)))
 }

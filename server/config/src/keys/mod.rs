@@ -144,6 +144,12 @@ pub fn find_for_listener(name: &str) -> Option<(&str, &'static ConfigKey)> {
     find(rest).or_else(of_mechanism).map(|key| (listener, key))
 }
 
+/// The listener whose TLS or SASL a key with its prefix is about, as the key spells it.
+pub fn secured_listener(name: &str) -> Option<&str> {
+    let (listener, key) = find_for_listener(name)?;
+    is_of_security(key.name).then_some(listener)
+}
+
 /// Whether a key can be set for one SASL mechanism of a listener.
 pub(crate) fn is_of_mechanism(name: &str) -> bool {
     name.starts_with("sasl.") || name == "connections.max.reauth.ms"

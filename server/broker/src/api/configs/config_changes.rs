@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use highwater_authorizer::denial_text;
-use highwater_config::{ConfigType, DynamicScope, LISTENER_KEYS, keys};
+use highwater_config::{ConfigType, DynamicScope, keys};
 use highwater_controller::ServerConfigRules;
 use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::configs::{
@@ -328,19 +328,13 @@ fn check_broker_change(
         .config
         .after_change(scope, &entries, &all_brokers, &this_broker);
     let security = after.map_err(invalid)?.security;
-    if changed.iter().any(|key| is_of_listeners(key)) {
-        part.security.check(&security).map_err(invalid)?;
+    let named = Vec::from_iter(changed.iter().filter_map(|key| keys::secured_listener(key)));
+    part.security.check(&security, &named).map_err(invalid)?;
+    if !named.is_empty() {
         // Setting a store's location to what it is changes no record, and is how operators ask for a reload.
         part.security.look_again();
     }
     Ok(())
-}
-
-/// Whether only the broker that it is for can judge a key.
-pub(super) fn is_of_listeners(key: &str) -> bool {
-    let is_security = |key: &str| key.starts_with("ssl.") || key.starts_with("sasl.");
-    LISTENER_KEYS.contains(&key)
-        || keys::find_for_listener(key).is_some_and(|(_, key)| is_security(key.name))
 }
 
 /// The entries of a broker resource after the operations.

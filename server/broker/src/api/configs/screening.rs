@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use highwater_config::{LISTENER_KEYS, keys};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ResourceType;
 use tokio::time::timeout;
 
-use super::config_changes::{Refusal, ResourceChange, check, is_of_listeners, repeated_resources};
+use super::config_changes::{Refusal, ResourceChange, check, repeated_resources};
 use crate::node::ClusterPart;
 
 /// How long a refusal is held back. A change may build on the one before it, which the controller has acknowledged
@@ -38,4 +39,9 @@ pub(super) async fn refusals(
         Ok(_) => vec![None; changes.len()],
         Err(_) => changes.iter().map(refusal).collect(),
     }
+}
+
+/// Whether only the broker that it is for can judge a key.
+fn is_of_listeners(key: &str) -> bool {
+    LISTENER_KEYS.contains(&key) || keys::secured_listener(key).is_some()
 }

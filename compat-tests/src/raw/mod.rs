@@ -8,6 +8,7 @@ mod batch;
 pub mod code;
 mod connection;
 mod group_script;
+mod patch;
 mod requests;
 mod txn_producer;
 
@@ -19,6 +20,7 @@ pub use connection::{
     Connection, Frame, encode_frame, frame_of, read_frame, request_header_version,
 };
 pub use group_script::GroupScript;
+pub use patch::replaced;
 pub use requests::{
     fetch_partition, fetch_request, group_id, list_offsets_request, produce_request, s, topic_name,
 };

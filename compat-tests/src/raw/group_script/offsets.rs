@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use super::step::{self, Partitions, Step};
 use super::{GroupScript, Member, text, until};
-use crate::raw::{TxnProducer, code, s, topic_name};
+use crate::raw::{TxnProducer, code, replaced, s, topic_name};
 
 /// The codec lacks the versions that name topics by id. Each is the version before it with the id in place of the name,
 /// so a request has one topic, whose name with its length takes as many bytes as an id.
@@ -214,12 +214,4 @@ fn errors<'a>(partitions: impl Iterator<Item = (&'a str, i32, i16)>) -> String {
     partitions.sort_unstable();
     let shown = |(topic, number, code)| format!("{topic}:{number} {}", text::error(code));
     Vec::from_iter(partitions.into_iter().map(shown)).join(", ")
-}
-
-/// An answer with an error for the whole group has no topic to replace.
-fn replaced(bytes: &[u8], old: &[u8], new: &[u8]) -> Vec<u8> {
-    match bytes.windows(old.len()).position(|found| found == old) {
-        Some(at) => [&bytes[..at], new, &bytes[at + old.len()..]].concat(),
-        None => bytes.to_vec(),
-    }
 }

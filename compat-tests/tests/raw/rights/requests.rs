@@ -43,7 +43,7 @@ pub(super) fn prepare(broker: &Broker, on: &Subject) -> Uuid {
     id
 }
 
-fn commit(group: &str, topics: &[&str]) -> OffsetCommitRequest {
+pub(super) fn commit(group: &str, topics: &[&str]) -> OffsetCommitRequest {
     let topics = topics.iter().map(|topic| {
         OffsetCommitRequestTopic::default()
             .with_name(topic_name(topic))

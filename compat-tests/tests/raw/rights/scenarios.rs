@@ -3,9 +3,10 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use bytes::BytesMut;
 use compat_tests::golden::Answers;
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, TxnProducer, produce_request};
+use compat_tests::raw::{Connection, TxnProducer, produce_request, replaced};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -14,7 +15,7 @@ use uuid::Uuid;
 
 use super::acl::{self, allow, deny};
 use super::replies::summary;
-use super::requests::SECRET;
+use super::requests::{SECRET, commit};
 use super::secured::{Secured, log_in};
 use crate::requests::Subject;
 use crate::support::{
@@ -48,6 +49,7 @@ pub(super) fn answers(node: &Secured, on: &Subject, secret_id: Uuid) -> Answers 
     stage.a_deletion_tells_only_who_may_describe(secret_id);
     stage.a_regular_expression_matches_only_what_may_be_described();
     stage.a_transaction_is_described_without_secret_topics();
+    stage.offsets_by_topic_id_need_the_right_to_the_topic(secret_id);
     stage.answers
 }
 
@@ -194,5 +196,78 @@ impl Stage<'_> {
         ]);
         let reply = self.user.call(0, &producer.describe()).unwrap();
         self.note("a transaction with a secret topic", &reply);
+    }
+
+    fn offsets_by_topic_id_need_the_right_to_the_topic(&mut self, secret_id: Uuid) {
+        let (on, group) = (self.on, &*self.on.group);
+        let names = ["first", "second", "third"];
+        let ids = [on.topic_id, Uuid::from_u128(7), secret_id];
+        let twins = names.iter().zip(ids).map(|(name, id)| {
+            let compact = [&[name.len() as u8 + 1], name.as_bytes()].concat();
+            (compact, id.into_bytes())
+        });
+        let twins = Vec::from_iter(twins);
+        // Each of these versions is the one before it, with ids in place of names.
+        let ask = |user: &mut Connection, key: ApiKey, version: i16, request: &RequestKind| {
+            let mut body = BytesMut::new();
+            request.encode(&mut body, version - 1).unwrap();
+            let body =
+                (twins.iter()).fold(body.to_vec(), |body, (name, id)| replaced(&body, name, id));
+            user.send_body(key as i16, version, &body).unwrap();
+            let mut frame = user.read_frame().unwrap().expect("an answer");
+            for (name, id) in &twins {
+                frame.0 = replaced(&frame.0, id, name).into();
+            }
+            frame.decode_kind(key, version - 1).unwrap()
+        };
+        let asked = names.map(|name| {
+            offset_fetch_request::OffsetFetchRequestTopics::default()
+                .with_name(topic_name(name))
+                .with_partition_indexes(vec![0])
+        });
+        let fetch = |topics| {
+            let group = offset_fetch_request::OffsetFetchRequestGroup::default()
+                .with_group_id(group_id(group))
+                .with_topics(topics);
+            OffsetFetchRequest::default()
+                .with_groups(vec![group])
+                .into()
+        };
+        let producer = TxnProducer::start(&mut self.admin, "by-id");
+        let mut in_transaction = producer.commit_offset(group, names[1], 0, 1);
+        let secret = producer.commit_offset(group, names[2], 0, 1).topics;
+        in_transaction.topics.extend(secret);
+        let requests: [(&str, _, _, RequestKind); 4] = [
+            (
+                "a commit",
+                ApiKey::OffsetCommit,
+                10,
+                commit(group, &names).into(),
+            ),
+            (
+                "some offsets",
+                ApiKey::OffsetFetch,
+                10,
+                fetch(Some(asked.into())),
+            ),
+            ("all offsets", ApiKey::OffsetFetch, 10, fetch(None)),
+            (
+                "a commit in a transaction",
+                ApiKey::TxnOffsetCommit,
+                6,
+                in_transaction.into(),
+            ),
+        ];
+        for (with, allowed_group) in [("with", group), ("without", "another")] {
+            self.set_acls([
+                allow(USER, "Read", "Topic", &on.topic),
+                allow(USER, "Write", "TransactionalId", "*"),
+                allow(USER, "Read", "Group", allowed_group),
+            ]);
+            for (what, key, version, request) in &requests {
+                let reply = ask(&mut self.user, *key, *version, request);
+                self.note(&format!("{what} by topic id, {with} the group"), &reply);
+            }
+        }
     }
 }

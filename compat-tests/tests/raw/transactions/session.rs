@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use compat_tests::broker::Broker;
 use compat_tests::golden::Answers;
-use compat_tests::raw::{Connection, TxnProducer};
+use compat_tests::raw::{Connection, TxnProducer, replaced};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
 use kafka_protocol::messages::{
@@ -220,12 +220,4 @@ impl Session {
             .unwrap();
         error_name(reply.markers[0].topics[0].partitions[0].error_code)
     }
-}
-
-fn replaced(bytes: &[u8], old: &[u8], new: &[u8]) -> Vec<u8> {
-    let at = bytes
-        .windows(old.len())
-        .position(|found| found == old)
-        .expect("the topic");
-    [&bytes[..at], new, &bytes[at + old.len()..]].concat()
 }

@@ -82,6 +82,36 @@ fn a_container_without_settings_is_healthy_and_sigterm_stops_it_cleanly() {
 }
 
 #[test]
+fn variables_or_flags_give_a_container_tls_and_users() {
+    let Some(docker) = docker() else { return };
+    let variables = [
+        "-e",
+        "HIGHWATER_TLS=true",
+        "-e",
+        "HIGHWATER_SASL=alice:hunter2 bob:other",
+        DEBIAN,
+    ];
+    let flags = [MINIMAL, "--tls", "--sasl", "alice:hunter2"];
+    for (name, arguments) in [("by-variables", &variables[..]), ("by-flags", &flags)] {
+        let _container = Container::start(docker, name, arguments);
+        docker.until_healthy(name);
+        let logs = docker.logs(name);
+        let said = String::from_utf8([logs.stdout, logs.stderr].concat()).unwrap();
+        assert!(
+            said.contains("is ready on SASL_SSL://localhost:9092"),
+            "{said}"
+        );
+        assert!(!said.contains("hunter2"), "{said}");
+        let create = format!(
+            "exec {name} kafka-topics.sh --bootstrap-server localhost:9092 --create --topic orders \
+             --command-config /var/lib/highwater/client.properties"
+        );
+        let created = docker.run(&Vec::from_iter(create.split(' '))).unwrap();
+        assert_eq!(created, "Created topic orders.\n");
+    }
+}
+
+#[test]
 fn the_environment_wins_over_a_mounted_file() {
     let Some(docker) = docker() else { return };
     let folder = docker.folder_of_root("mounted");

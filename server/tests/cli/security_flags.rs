@@ -228,6 +228,74 @@ fn made_certificates_serve_under_the_variables_of_apaches_image() {
     running.stop();
 }
 
+/// No user is in the metadata before the controllers have logged in to each other.
+#[test]
+fn a_new_quorum_logs_in_by_scram_as_the_user_that_it_is_started_with() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name).display().to_string();
+    let made = run(&["certs", &file("certs"), "--host", "127.0.0.1"]);
+    assert!(made.status.success(), "{}", stderr(&made));
+    let nodes = [1, 2, 3].map(|id| (id, reserve_port(), reserve_port()));
+    let voters = (nodes.each_ref()).map(|(id, _, (_, controller))| format!("{id}@{controller}"));
+    let login = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
+                 username=admin password=hunter2;";
+    let trust = format!(
+        "ssl.truststore.type=PEM\nssl.truststore.location={}",
+        file("certs/ca.pem")
+    );
+    let commands = nodes.each_ref().map(|(id, (_, client), (_, controller))| {
+        let settings = format!(
+            "process.roles=broker,controller
+             node.id={id}
+             log.dirs={data}
+             controller.quorum.voters={voters}
+             controller.listener.names=CONTROLLER
+             listeners=SASL_SSL://{client},CONTROLLER://{controller}
+             listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL
+             inter.broker.listener.name=SASL_SSL
+             ssl.keystore.type=PEM
+             ssl.keystore.location={keys}
+             {trust}
+             sasl.enabled.mechanisms=SCRAM-SHA-256
+             sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256
+             sasl.mechanism.controller.protocol=SCRAM-SHA-256
+             listener.name.sasl_ssl.scram-sha-256.{login}
+             listener.name.controller.scram-sha-256.{login}
+             authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+             super.users=User:admin",
+            data = file(&format!("data-{id}")),
+            voters = voters.join(","),
+            keys = file("certs/127.0.0.1.pem"),
+        );
+        let properties = file(&format!("{id}.properties"));
+        std::fs::write(&properties, settings).unwrap();
+        let mut start = command(&format!(
+            "start {properties} --add-scram SCRAM-SHA-256=[name=admin,password=hunter2]"
+        ));
+        start.env("CLUSTER_ID", "Highwater-with-scram-w");
+        start
+    });
+    // None is ready before the others run.
+    let _running = std::thread::scope(|scope| {
+        let starting = commands.map(|start| scope.spawn(|| Running::start(start)));
+        starting.map(|started| started.join().unwrap())
+    });
+
+    let settings =
+        format!("security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\n{trust}\n{login}");
+    std::fs::write(file("admin"), settings).unwrap();
+    for (id, (_, client), _) in &nodes {
+        let line = format!(
+            "topics --create --topic by-{id} --command-config {}",
+            file("admin")
+        );
+        assert_eq!(
+            tool(&client.to_string(), &line).unwrap(),
+            format!("Created topic by-{id}.\n")
+        );
+    }
+}
+
 #[test]
 fn what_cannot_work_is_refused_before_a_file_is_made() {
     let dir = tempfile::tempdir().unwrap();

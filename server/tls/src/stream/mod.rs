@@ -147,8 +147,9 @@ impl TlsStream {
         result
     }
 
-    /// The connection underneath, to drain it after a shutdown. What is unsent or unread is lost.
-    pub fn into_socket(self) -> Stream {
+    /// The connection underneath. What is unsent or unread is lost.
+    #[cfg(test)]
+    pub(crate) fn into_socket(self) -> Stream {
         self.socket
     }
 

@@ -152,7 +152,8 @@ struct Recent {
 impl Recent {
     fn note(&mut self, asked: &Question<'_>, now: Instant) -> Noted {
         let key = self.denials.hasher().hash_one(asked);
-        if !self.denials.contains_key(&key) && !self.make_room(now) {
+        let is_full = self.denials.len() >= CAPACITY;
+        if is_full && !self.denials.contains_key(&key) && !self.make_room(now) {
             let due = self.overflow.occur(now);
             return due.map_or(Noted::Quiet, |left_out| Noted::Overflow {
                 unlogged: left_out + 1,
@@ -163,7 +164,7 @@ impl Recent {
     }
 
     fn make_room(&mut self, now: Instant) -> bool {
-        if self.denials.len() >= CAPACITY && self.next_sweep.is_none_or(|next| next <= now) {
+        if self.next_sweep.is_none_or(|next| next <= now) {
             self.denials.retain(|_, denial| denial.is_quiet(now));
             self.next_sweep = Some(now + SWEEP_INTERVAL);
         }

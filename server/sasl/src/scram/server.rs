@@ -18,6 +18,9 @@ use crate::step::Step;
 /// How many delegation tokens have their keys kept.
 const MAX_KEPT_TOKENS: usize = 4096;
 
+const WRONG_STORED_PASSWORD: &str =
+    "wrong password: the one in the metadata counts, not that of --sasl or the JAAS entry";
+
 /// Makes salts of names. One for the process, so that all listeners give the same answer, as they do for a stored salt.
 static SALT_SECRET: LazyLock<String> = LazyLock::new(keys::random_text);
 
@@ -140,7 +143,7 @@ impl ScramServer {
         let of_jaas = self.users().get(&login.user);
         let known = match &login.claim {
             Claim::Stored(stored) => Ok(stored),
-            Claim::Other => of_jaas.ok_or("unknown user"),
+            Claim::Other => of_jaas.ok_or("unknown user for this mechanism"),
             Claim::Token(token, keys) => Ok(self.token_keys(&login.user, token, keys)),
             Claim::UnknownToken => Err("unknown delegation token"),
         };
@@ -153,6 +156,9 @@ impl ScramServer {
             credential.accepts(self.algorithm, &last.proof, &transcript),
         ) {
             (Err(reason), _) => return refused(reason),
+            (Ok(_), false) if of_jaas.is_some() && matches!(login.claim, Claim::Stored(_)) => {
+                return refused(WRONG_STORED_PASSWORD);
+            }
             (Ok(_), false) => return refused("wrong password"),
             (Ok(_), true) => {}
         }

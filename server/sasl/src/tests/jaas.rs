@@ -63,7 +63,7 @@ async fn a_listener_has_its_own_section_or_the_common_one() {
     let own_entry = with_entry(Mechanism::Plain, &[("user_a", "2")]);
     for (listener, settings, expected) in [
         ("OUTER", &none, Ok("User:a")),
-        ("INNER", &none, Err("unknown user")),
+        ("INNER", &none, Err("unknown user for this mechanism")),
         ("OUTER", &own_entry, Err("wrong password")),
     ] {
         let section = file.entries_for_listener(listener);

@@ -51,7 +51,7 @@ async fn only_the_right_password_logs_in_and_a_failure_does_not_tell_who_exists(
         let (wrong, wrong_rounds) = attempt(&server, "a,=:é", "x").await;
         let (unknown, unknown_rounds) = attempt(&server, "b\n", "x").await;
         assert_eq!(outcome(&wrong), Err("wrong password"));
-        assert_eq!(outcome(&unknown), Err("unknown user"));
+        assert_eq!(outcome(&unknown), Err("unknown user for this mechanism"));
         assert_eq!(
             (message(&wrong), wrong_rounds),
             (message(&unknown), unknown_rounds)
@@ -83,9 +83,11 @@ async fn a_stored_credential_replaces_that_of_the_jaas_entry() {
     let server = server(SCRAM, &[("user_stored", "old")]);
     let (new, _) = attempt(&server, "stored", "new").await;
     let (old, _) = attempt(&server, "stored", "old").await;
-    assert_eq!(
-        (outcome(&new), outcome(&old)),
-        (Ok("User:stored"), Err("wrong password"))
+    assert_eq!(outcome(&new), Ok("User:stored"));
+    let reason = outcome(&old).unwrap_err();
+    assert!(
+        reason.starts_with("wrong password: the one in the metadata counts"),
+        "{reason}"
     );
 }
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use highwater_config::{BrokerConfig, Secret};
 use highwater_controller::InitialCredentials;
-use highwater_metadata::metadata_topic_partition;
+use highwater_storage::LogManager;
 
 /// The first users of a cluster.
 #[derive(Debug, Clone, Default, Args)]
@@ -20,8 +20,12 @@ impl AddScram {
     }
 }
 
-/// Leaves `credentials` for the first start of a node, whose directories are open. Says so if it has had one.
-pub(super) fn store(credentials: &InitialCredentials, config: &BrokerConfig) -> anyhow::Result<()> {
+/// Leaves `credentials` for a node that has no metadata yet, also after a start that failed. Says so if it has some.
+pub(super) fn store(
+    credentials: &InitialCredentials,
+    config: &BrokerConfig,
+    logs: &LogManager,
+) -> anyhow::Result<()> {
     let settings = config.log_manager();
     let dir = settings
         .all_dirs()
@@ -32,7 +36,7 @@ pub(super) fn store(credentials: &InitialCredentials, config: &BrokerConfig) -> 
     };
     if !config.quorum.roles.controller {
         tracing::warn!("--add-scram has no effect on a node without the controller role");
-    } else if dir.join(metadata_topic_partition().to_string()).exists() {
+    } else if logs.has_metadata()? {
         tracing::info!(
             "--add-scram has no effect after the first start: change users with `highwater configs --entity-type users`"
         );

@@ -13,7 +13,7 @@ use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
 use super::ready::Ready;
-use super::secure::Secured;
+use super::secure::{Secured, has_made_certificates};
 use super::signals::StopSignals;
 use super::{StartArguments, add_scram, container, exposure, failed, logging, print};
 use crate::runtime;
@@ -134,7 +134,7 @@ async fn serve(
     for dir in &dirs.formatted {
         tracing::info!(dir = %dir.display(), cluster_id = dirs.cluster_id, "formatted an empty data directory");
     }
-    add_scram::store(&credentials, &current)?;
+    add_scram::store(&credentials, &current, &dirs.manager)?;
     // The directory's lock keeps other nodes from these files.
     secured.map(Secured::write_files).transpose()?;
     let web_security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
@@ -217,6 +217,15 @@ fn log_exposure(
             Some(warning) => tracing::warn!("{warning}"),
             None => {}
         }
+    }
+    let has_run_with_tls = config
+        .log_dirs
+        .first()
+        .is_some_and(|dir| has_made_certificates(dir));
+    if has_run_with_tls && config.security.listeners.is_empty() {
+        tracing::warn!(
+            "this data folder has run with --tls, and now every listener is open: --tls and --sasl are needed at each start"
+        );
     }
     for (index, address) in web.addresses().iter().enumerate() {
         if let Some(warning) = exposure::of_http(config, index, address) {

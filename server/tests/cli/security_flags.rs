@@ -296,6 +296,79 @@ fn a_new_quorum_logs_in_by_scram_as_the_user_that_it_is_started_with() {
     }
 }
 
+/// The failure of a start.
+fn refusal(line: &str) -> String {
+    let output = command(line).output().unwrap();
+    assert!(!output.status.success());
+    stderr(&output)
+}
+
+#[test]
+fn a_start_that_a_key_store_prevents_says_where_it_is_set_and_uses_nothing_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name).display().to_string();
+    assert!(
+        run(&["certs", &file(""), "--host", "127.0.0.1"])
+            .status
+            .success()
+    );
+    let (_port, address) = reserve_port();
+    let start = format!(
+        "--override log.dirs={} --override listeners=SSL://{address} --override ssl.keystore.type=PEM \
+         --override ssl.keystore.location={} --override ssl.truststore.type=PEM --override ssl.truststore.location={}",
+        file("data"),
+        file("keys.pem"),
+        file("ca.pem")
+    );
+    let configs = |options: &str| {
+        let line = format!(
+            "configs {options} --command-config {}",
+            file("client.properties")
+        );
+        tool(&address.to_string(), &line).unwrap()
+    };
+    let said = refusal(&start);
+    assert!(
+        said.contains("keys.pem") && !said.contains("`configs`"),
+        "{said}"
+    );
+
+    for name in ["keys.pem", "later.pem"] {
+        std::fs::copy(file("127.0.0.1.pem"), file(name)).unwrap();
+    }
+    let running = Running::start(command(&format!(
+        "{start} --add-scram SCRAM-SHA-256=[name=admin,password=hunter2]"
+    )));
+    assert!(configs("--describe --entity-type users").contains("'admin'"));
+    configs(&format!(
+        "--alter --broker 1 --add-config listener.name.ssl.ssl.keystore.location={}",
+        file("later.pem")
+    ));
+    running.stop();
+
+    std::fs::remove_file(file("later.pem")).unwrap();
+    let said = refusal(&start);
+    assert!(
+        said.contains("later.pem") && said.contains("set by `configs`"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_start_that_has_lost_its_flags_warns() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = format!(
+        "--override log.dirs={} --override listeners=PLAINTEXT://127.0.0.1:0",
+        dir.path().display()
+    );
+    let warns = ["", "--tls", "--tls", ""].map(|flags| {
+        let mut running = Running::start(command(&format!("{start} {flags}")));
+        running.signal("TERM");
+        running.wait().1.contains("has run with --tls")
+    });
+    assert_eq!(warns, [false, false, false, true]);
+}
+
 #[test]
 fn what_cannot_work_is_refused_before_a_file_is_made() {
     let dir = tempfile::tempdir().unwrap();

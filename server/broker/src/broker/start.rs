@@ -124,15 +124,15 @@ impl RunningBroker {
             ..
         } = log_dirs;
         let logs = Arc::new(manager);
-        let current = config.current();
-        let replica = recover_metadata(&logs, &cluster_id, &current)?;
-        let id = BrokerId(current.node_id);
+        let configured = config.current();
+        let replica = recover_metadata(&logs, &cluster_id, &configured)?;
+        let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
         let current = apply_dynamic_config(&config, &image, id);
         server.settings().replace(current.network());
         server.settings().set_listeners(current.network_listeners());
         logs.reconfigure(current.log_manager());
-        let security = NodeSecurity::start(&config, server.settings())
+        let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;
 

@@ -26,6 +26,9 @@ use self::stores::Stores;
 /// How often a certificate that is near its end is warned of again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
+const SET_AT_RUN_TIME: &str = "this was set by `configs`, which counts above the properties file: put a working file in \
+                               that place, start, and then change or delete the setting";
+
 /// Each begins with its listener.
 type Errors = BTreeSet<String>;
 
@@ -55,9 +58,11 @@ impl Drop for Reloading {
 }
 
 impl NodeSecurity {
-    /// Reads all that the configuration names, and hands it to the listeners and to this node's own connections. Blocks.
+    /// Reads all that the configuration names, and hands it to the listeners and to this node's own connections.
+    /// `configured` is what it says without the settings in the metadata. Blocks.
     pub(crate) async fn start(
         config: &Arc<DynamicConfig>,
+        configured: &SecurityConfig,
         network: NetworkSettings,
     ) -> Result<Arc<Self>, String> {
         let current = config.current();
@@ -69,7 +74,13 @@ impl NodeSecurity {
             look_again: Notify::new(),
         };
         let (mut loaded, errors) = security.load(&current.security, |_| true);
-        first_of(errors)?;
+        // No falling back to `configured`: its trust store may vouch for an authority that was removed since.
+        first_of(errors).map_err(|error| {
+            match security.load(configured, |_| true).1.contains(&error) {
+                true => error,
+                false => format!("{error}; {SET_AT_RUN_TIME}"),
+            }
+        })?;
         first_of(security.prepare(&mut loaded).await)?;
         for (outgoing, shared) in outgoing(&current) {
             let login = Logins::read(&current.security).and_then(|logins| logins.own(outgoing));

@@ -70,7 +70,7 @@ fn checked_nodes(arguments: &CertsArguments) -> anyhow::Result<Vec<Vec<String>>>
     {
         ensure!(
             taken.insert(name.to_lowercase()),
-            "the name {name} is taken by another file of the folder"
+            "the name {name} is taken: a node's first host and a client's name each name a file, as ca and truststore do"
         );
     }
     Ok(nodes)

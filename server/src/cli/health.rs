@@ -92,11 +92,7 @@ async fn ask_node(config: &BrokerConfig) -> anyhow::Result<()> {
         tls_of(&listener.name),
     );
     // A health check does not see whether the node was started with --tls.
-    let may_have_flag = tls.is_none()
-        && config
-            .log_dirs
-            .first()
-            .is_some_and(|dir| secure::has_made_certificates(dir));
+    let may_have_flag = tls.is_none() && secure::has_made_certificates(config);
     if may_have_flag && ask_listener(host, port, Some(&no_key)).await.is_ok() {
         return Ok(());
     }

@@ -218,11 +218,7 @@ fn log_exposure(
             None => {}
         }
     }
-    let has_run_with_tls = config
-        .log_dirs
-        .first()
-        .is_some_and(|dir| has_made_certificates(dir));
-    if has_run_with_tls && config.security.listeners.is_empty() {
+    if config.security.listeners.is_empty() && has_made_certificates(config) {
         tracing::warn!(
             "this data folder has run with --tls, and now every listener is open: --tls and --sasl are needed at each start"
         );

@@ -21,9 +21,12 @@ pub(in crate::cli) struct Secured {
     has_client_auth: bool,
 }
 
-/// Whether a node with this data folder has ever run with `--tls`.
-pub(in crate::cli) fn has_made_certificates(dir: &Path) -> bool {
-    key_file(dir, BROKER).exists()
+/// Whether a node's data folder has ever run with `--tls`.
+pub(in crate::cli) fn has_made_certificates(config: &BrokerConfig) -> bool {
+    config
+        .log_dirs
+        .first()
+        .is_some_and(|dir| key_file(dir, BROKER).exists())
 }
 
 impl Secured {

@@ -190,11 +190,20 @@ impl Session {
         );
         let mut body = Vec::new();
         request.encode(&mut body, 5).unwrap();
+        let with_topic = |bytes: &[u8], old: &[u8], new: &[u8]| {
+            let changed = replaced(bytes, old, new);
+            assert_ne!(changed, bytes, "the topic is missing");
+            changed
+        };
         self.connection
-            .send_body(TxnOffsetCommitRequest::KEY, 6, &replaced(&body, &name, &id))
+            .send_body(
+                TxnOffsetCommitRequest::KEY,
+                6,
+                &with_topic(&body, &name, &id),
+            )
             .unwrap();
         let mut frame = self.connection.read_frame().unwrap().expect("an answer");
-        frame.0 = replaced(&frame.0, &id, &name).into();
+        frame.0 = with_topic(&frame.0, &id, &name).into();
         let reply = frame.decode::<TxnOffsetCommitRequest>(5).unwrap();
         error_name(reply.topics[0].partitions[0].error_code)
     }

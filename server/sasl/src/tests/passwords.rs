@@ -83,11 +83,11 @@ async fn a_stored_credential_replaces_that_of_the_jaas_entry() {
     let server = server(SCRAM, &[("user_stored", "old")]);
     let (new, _) = attempt(&server, "stored", "new").await;
     let (old, _) = attempt(&server, "stored", "old").await;
-    assert_eq!(outcome(&new), Ok("User:stored"));
-    let reason = outcome(&old).unwrap_err();
-    assert!(
-        reason.starts_with("wrong password: the one in the metadata counts"),
-        "{reason}"
+    let reason =
+        "wrong password: the one in the metadata counts, not that of --sasl or the JAAS entry";
+    assert_eq!(
+        (outcome(&new), outcome(&old)),
+        (Ok("User:stored"), Err(reason))
     );
 }
 

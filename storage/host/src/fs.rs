@@ -126,6 +126,12 @@ pub fn cache_id(file: &File) -> Option<String> {
     host::with(|host| host.cache_id(file))
 }
 
+/// Tells a file from its copies: it lasts through renames and reboots, and a file that is created later has another.
+/// A copy of the whole device has the same.
+pub fn birth(path: impl AsRef<Path>) -> io::Result<String> {
+    host::with(|host| host.birth(path.as_ref()))
+}
+
 /// The size of the file system that holds `path`.
 pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.space(path.as_ref()))

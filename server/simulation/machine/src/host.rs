@@ -119,6 +119,10 @@ impl Host for Machine {
         self.disk.cache_id(file)
     }
 
+    fn birth(&self, path: &Path) -> io::Result<String> {
+        self.disk.birth(path)
+    }
+
     fn space(&self, path: &Path) -> io::Result<Space> {
         self.disk.space(path)
     }

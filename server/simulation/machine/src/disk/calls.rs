@@ -202,6 +202,14 @@ impl Disk {
         })
     }
 
+    pub(crate) fn birth(&self, path: &Path) -> io::Result<String> {
+        let path = self.relative(path).ok_or(Errno::NOENT)?;
+        let state = self.state();
+        state.real_path(path)?;
+        let id = state.model.find(path).ok_or(Errno::NOENT)?;
+        Ok(format!("{}/{id}", self.root().display()))
+    }
+
     pub(crate) fn modified(&self, path: &Path) -> io::Result<SystemTime> {
         let Some(path) = self.relative(path) else {
             return fs::metadata(path)?.modified();

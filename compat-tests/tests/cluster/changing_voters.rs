@@ -270,12 +270,12 @@ fn the_disk_of_an_initial_controller_is_replaced() {
         cluster.kill(3003).unwrap();
         cluster.wipe(3003).unwrap();
         let file = format_and_start(cluster, 3003, &all, "--no-initial-controllers");
-        eventually(Cluster::PATIENCE, "it has caught up", || {
+        eventually(Cluster::PATIENCE, "it observes", || {
             cluster
                 .node(3003)
                 .unwrap()
                 .log()
-                .contains("is up to date")
+                .contains("in as an observer")
                 .then_some(())
         });
         for line in [remove, format!("--command-config {file} add-controller")] {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_config::QuorumVoter;
 use highwater_metadata::MetadataLog;
@@ -9,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use uuid::Uuid;
 
+use crate::quorum::node_id;
 use crate::voter_set::VoterSet;
 
 /// An observer that has not fetched for so long is forgotten, as in Kafka.
@@ -111,6 +113,8 @@ impl Progress {
 struct Replicas {
     voters: BTreeMap<i32, Progress>,
     observers: BTreeMap<i32, Progress>,
+    /// The learners that have the `node.id` of a voter, by their ids in the consensus.
+    doubles: BTreeMap<u64, Progress>,
 }
 
 /// The quorum as this node sees it; shared by all handles of the controller.
@@ -123,6 +127,7 @@ pub struct QuorumView {
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
+    is_seated_voter: AtomicBool,
 }
 
 impl QuorumView {
@@ -138,6 +143,7 @@ impl QuorumView {
             active: watch::Sender::new(None),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
+            is_seated_voter: AtomicBool::new(false),
         }
     }
 
@@ -159,6 +165,32 @@ impl QuorumView {
     /// Whether the controller `id` votes.
     pub fn is_voter(&self, id: i32) -> bool {
         self.voters.borrow().contains(id)
+    }
+
+    /// Whether this node votes with the directory that it runs on, by the newest membership that it knows to be committed.
+    #[doc(hidden)]
+    pub fn is_seated_voter(&self) -> bool {
+        self.is_seated_voter.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether that is a change, of which [`Self::voter_set`] gives word.
+    pub(super) fn set_seated_voter(&self, votes: bool) -> bool {
+        self.voters
+            .send_if_modified(|_| self.is_seated_voter.swap(votes, Ordering::Relaxed) != votes)
+    }
+
+    /// Notes the learners that have the `node.id` of a voter, with their directories.
+    pub(super) fn set_doubles(&self, doubles: impl Iterator<Item = (u64, Uuid)>) {
+        let mut replicas = self.replicas.lock();
+        let with_progress = |(id, directory_id)| {
+            let known = *replicas.doubles.get(&id).unwrap_or(&Progress::NONE);
+            let progress = Progress {
+                directory_id,
+                ..known
+            };
+            (id, progress)
+        };
+        replicas.doubles = doubles.map(with_progress).collect();
     }
 
     /// The controllers, and word of each change.
@@ -215,9 +247,13 @@ impl QuorumView {
     }
 
     /// Notes that another controller has everything below `log_end_offset`, -1 for unknown.
-    pub(super) fn on_voter_progress(&self, id: i32, log_end_offset: i64, now_ms: i64) {
+    pub(super) fn on_voter_progress(&self, raft_id: u64, log_end_offset: i64, now_ms: i64) {
         let leader_end = self.log.log().log_end_offset();
         let mut replicas = self.replicas.lock();
+        if let Some(progress) = replicas.doubles.get_mut(&raft_id) {
+            return progress.on_fetch(log_end_offset, leader_end, now_ms);
+        }
+        let id = node_id(raft_id);
         // It may have been only a broker before.
         replicas.observers.remove(&id);
         let progress = replicas.voters.entry(id).or_insert(Progress::NONE);
@@ -290,6 +326,10 @@ impl QuorumView {
             .iter()
             .map(|(id, progress)| (*id, progress.replica(*id)));
         let observers: BTreeMap<_, _> = learners.chain(brokers).collect();
+        let doubles = replicas.doubles.iter();
+        let doubles = doubles.map(|(id, progress)| progress.replica(node_id(*id)));
+        let mut observers = Vec::from_iter(observers.into_values().chain(doubles));
+        observers.sort_by_key(|observer| observer.id);
         QuorumStatus {
             leader_id: active.as_ref().map(|node| node.id),
             leader_epoch: active.map_or_else(
@@ -298,7 +338,7 @@ impl QuorumView {
             ),
             high_watermark: self.log.log().high_watermark(),
             voters,
-            observers: observers.into_values().collect(),
+            observers,
         }
     }
 }

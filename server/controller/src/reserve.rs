@@ -6,6 +6,8 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_host::fs;
 use highwater_metadata::MetadataError;
@@ -15,11 +17,26 @@ const FILE_NAME: &str = "reserve";
 /// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
 const RESERVE_BYTES: usize = 1 << 20;
 
+/// Whether the disk takes writes, for those who must not wait for it.
+#[derive(Debug, Clone)]
+pub(super) struct Room(Arc<AtomicBool>);
+
+impl Room {
+    pub(super) fn get(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set(&self, has_room: bool) {
+        self.0.store(has_room, Ordering::Relaxed);
+    }
+}
+
 /// The space that is kept back.
 #[derive(Debug)]
 pub(super) struct Reserve {
     path: PathBuf,
     is_held: bool,
+    room: Room,
 }
 
 impl Reserve {
@@ -29,7 +46,17 @@ impl Reserve {
         let is_held = path
             .metadata()
             .is_ok_and(|file| file.len() >= RESERVE_BYTES as u64);
-        Self { path, is_held }
+        let room = Room(Arc::new(AtomicBool::new(true)));
+        Self {
+            path,
+            is_held,
+            room,
+        }
+    }
+
+    /// Is set to false when a write finds the disk full.
+    pub(super) fn room(&self) -> Room {
+        self.room.clone()
     }
 
     /// Does `write`; if the disk is full, gives the space back and does it once more.
@@ -37,7 +64,11 @@ impl Reserve {
         &mut self,
         mut write: impl FnMut() -> Result<T, MetadataError>,
     ) -> Result<T, MetadataError> {
-        match write() {
+        let written = write();
+        if written.as_ref().is_err_and(MetadataError::is_storage_full) {
+            self.room.set(false);
+        }
+        match written {
             Err(error) if self.is_held && error.is_storage_full() => {
                 tracing::warn!(%error, "the disk is full, using the reserve of the metadata log");
                 self.release()?;
@@ -63,7 +94,7 @@ impl Reserve {
     }
 
     /// Whether there is more space than the reserve takes: the last of it belongs to those who write records.
-    fn has_free_space(&self) -> bool {
+    pub(super) fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
         fs::space(dir).is_ok_and(|space| space.usable_bytes > 4 * RESERVE_BYTES as u64)
     }

@@ -9,10 +9,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::election::Electorate;
-use super::member::Ids;
 use super::message::ANY_NODE;
 use super::network::QuorumNetwork;
-use super::types::Raft;
+use super::seat::Round;
+use super::types::{Raft, node_id, node_ids};
 
 /// Rounds without a leader after which the log says what is waited for.
 const ROUNDS_BEFORE_WARNING: u64 = 10;
@@ -43,47 +43,56 @@ pub(super) async fn announce(raft: Raft, electorate: Electorate, network: Quorum
 }
 
 /// Pings every controller that this one knows of, and the leader that they name.
-async fn ping_all(network: &QuorumNetwork) {
-    let settings = &network.roster.settings;
+pub(super) async fn ping_all(network: &QuorumNetwork) -> Round {
+    let roster = &network.roster;
+    let ping = |id, address| {
+        let client = network.client(id, address);
+        async move { (id, client.ping().await) }
+    };
     let mut pings = JoinSet::new();
     let mut asked = BTreeSet::new();
-    for id in network.roster.others() {
-        asked.insert((id, network.roster.address(id)));
-        pings.spawn(network.client(id, None).ping());
+    for id in roster.others() {
+        asked.insert((id, roster.address(id)));
+        pings.spawn(ping(id, None));
     }
-    if settings.voters.is_empty() {
-        for address in &settings.bootstrap_servers {
-            pings.spawn(network.client(ANY_NODE, Some(address.clone())).ping());
+    if roster.settings.voters.is_empty() {
+        for address in &roster.settings.bootstrap_servers {
+            pings.spawn(ping(ANY_NODE, Some(address.clone())));
         }
     }
-    let listed = network.roster.listed();
-    while let Some(answer) = pings.join_next().await {
+    let mut round = Round {
+        listed: node_ids(&roster.listed()),
+        ..Round::default()
+    };
+    while let Some(Ok((id, answer))) = pings.join_next().await {
         // The client logs who does not answer.
-        if let Ok(Ok(Some((leader, address)))) = answer
-            && !listed.contains(&leader)
-            && asked.insert((leader, Some(address.clone())))
-        {
-            pings.spawn(network.client(leader, Some(address)).ping());
+        let Ok(answer) = answer else {
+            round.has_silent_server |= id == ANY_NODE;
+            continue;
+        };
+        if let Some((leader, address)) = &answer.leader {
+            if *leader == id && answer.standing.is_none() {
+                round.committed_by_earlier_release = roster.committed_by(id);
+            }
+            if !round.listed.contains(&node_id(*leader))
+                && asked.insert((*leader, Some(address.clone())))
+            {
+                pings.spawn(ping(*leader, Some(address.clone())));
+            }
         }
+        let standing = answer.into_standing(id, &roster.membership());
+        round
+            .answers
+            .extend(standing.filter(|it| it.id != roster.id()));
     }
+    round
 }
 
 fn explain(electorate: &Electorate) {
     let roster = &electorate.roster;
-    let voters: Ids = roster.membership().voter_ids().collect();
-    let listed = roster.listed();
-    if voters.is_empty() {
-        tracing::warn!(
-            "no active controller found through controller.quorum.bootstrap.servers. A new cluster needs \
-             controller.quorum.voters, or directories formatted with --standalone or --initial-controllers"
-        );
-    } else if electorate.needs_all_voters(electorate.store.last_log_id()) {
-        tracing::warn!(
-            ?voters,
-            "waiting for all voters: if the missing ones stay away, a majority of empty nodes starts a new cluster \
-             without them. To join an existing cluster, start its controllers now"
-        );
-    } else if !listed.is_empty() && listed != voters {
+    let voters = node_ids(roster.membership().get_joint_config().iter().flatten());
+    let listed = node_ids(&roster.listed());
+    if !listed.is_empty() && listed != voters {
         tracing::warn!(
             ?voters,
             ?listed,

@@ -1,6 +1,7 @@
 //! Three controllers in one process, each with its own files and sockets, and a network that can be cut.
 
 mod histories;
+mod seats;
 mod support;
 mod voters;
 
@@ -130,7 +131,7 @@ fn a_controller_whose_log_was_purged_for_a_snapshot_that_it_never_wrote_catches_
 }
 
 #[test]
-fn a_leader_without_space_to_begin_its_epoch_begins_once_there_is_some() {
+fn voters_without_space_elect_nobody_until_there_is_some() {
     let mut cluster = Cluster::start();
     let first = cluster.leader();
     cluster.create(first, "a").expect("created");
@@ -145,7 +146,7 @@ fn a_leader_without_space_to_begin_its_epoch_begins_once_there_is_some() {
         server.full_disk().set(true);
     }
     cluster.kill(first);
-    // Elected; it gives up the reserve and tries once more, and tries again although nothing happens meanwhile.
+    // Each gives up the reserve and tries once more, and tries again although nothing happens meanwhile.
     wait_until("one of them tries to begin more than once", || {
         servers
             .iter()
@@ -297,6 +298,7 @@ fn a_voter_whose_disk_was_emptied_makes_nobody_leader_who_lacks_what_it_had() {
     // With the one that has all, it is brought up to date, and votes as before.
     cluster.restart(leader);
     cluster.until_alike(&["a", "b"]);
+    cluster.until_all_vote();
     let second = cluster.leader();
     assert_ne!(second, emptied);
     cluster.create(second, "c").expect("created");

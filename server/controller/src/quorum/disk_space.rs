@@ -7,7 +7,7 @@ use highwater_storage::Log;
 use parking_lot::Mutex;
 
 use super::log_store::LogStore;
-use crate::reserve::Reserve;
+use crate::reserve::{Reserve, Room};
 
 /// Reserved in the metadata log beyond what is needed, so that not every entry asks the file system.
 const STEP_BYTES: u64 = 64 << 10;
@@ -17,16 +17,19 @@ pub(crate) struct DiskSpace {
     store: LogStore,
     log: Arc<Log>,
     reserve: Arc<Mutex<Reserve>>,
+    room: Room,
     #[cfg(test)]
     full_disk: full_disk::FullDisk,
 }
 
 impl DiskSpace {
     pub(super) fn new(store: LogStore, log: Arc<Log>, reserve: Arc<Mutex<Reserve>>) -> Self {
+        let room = reserve.lock().room();
         Self {
             store,
             log,
             reserve,
+            room,
             #[cfg(test)]
             full_disk: full_disk::FullDisk::default(),
         }
@@ -41,10 +44,16 @@ impl DiskSpace {
             self.store.reserve(bytes)?;
             Ok(self.log.reserve_space(bytes + STEP_BYTES)?)
         };
-        match may_use_reserve {
+        let reserved = match may_use_reserve {
             true => self.reserve.lock().write_when_full(take),
             false => take(),
-        }
+        };
+        reserved.inspect_err(|_| self.room.set(false))
+    }
+
+    /// False from a write or reservation that failed until the disk has space again. Never waits for the disk.
+    pub(super) fn has_room(&self) -> bool {
+        self.room.get()
     }
 
     /// How much of the quorum's log is on disk for sure.
@@ -65,14 +74,20 @@ impl DiskSpace {
         &self.full_disk
     }
 
-    /// Whether space is kept back for the day the disk is full.
+    /// Whether the disk has room, and space is kept back for the day it is full.
     pub(crate) fn holds_reserve(&self) -> bool {
-        self.reserve.lock().is_held()
+        self.has_room() && self.reserve.lock().is_held()
     }
 
-    /// Keeps space back again for the day the disk is full, if there is enough.
+    /// Keeps space back again for the day the disk is full, and notes that it has room, if there is enough.
     pub(crate) fn hold_reserve(&self) {
-        self.reserve.lock().hold();
+        let mut reserve = self.reserve.lock();
+        reserve.hold();
+        let may_have_room = !self.has_room() && reserve.has_free_space();
+        drop(reserve);
+        if may_have_room && self.reserve(0, false).is_ok() {
+            self.room.set(true);
+        }
     }
 }
 

@@ -10,30 +10,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::{clock, random};
-use highwater_metadata::RECOVERY_HINT;
 use openraft::ServerState;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
+use super::disk_space::DiskSpace;
 use super::lease::Lease;
 use super::log_store::LogStore;
-use super::member::{Ids, is_alone, is_leaving, is_majority};
+use super::member::{Ids, entry_bytes, is_leaving, is_majority};
 use super::message::PreVote;
 use super::network::{QuorumClient, QuorumNetwork};
 use super::roster::Roster;
-use super::types::{LogId, Raft, is_handing_over};
+use super::seat::Standing;
+use super::types::{LogId, Raft};
 
-/// Signs of life of a leader while one of them counts: some may be late or lost.
-const HEARTBEATS_IN_LEASE: u32 = 4;
-/// Leases of silence after which a voter that is being removed stands for election: those that stay go first.
-const LEAVING_LEASES: u32 = 3;
-/// Leases for which a leader that hands over is silent. If nobody takes over, a follower may need its entries.
-const HAND_OVER_LEASES: u32 = 5;
-/// Election timeouts for which a new cluster waits for all its voters, before a majority is enough.
-const ALL_VOTERS_TIMEOUTS: u32 = 20;
-/// The limit of that wait: brokers give up their registration after a minute.
-const MAX_ALL_VOTERS_WAIT: Duration = Duration::from_secs(30);
+/// Leases of silence after which a voter stands for election that is being removed or is short of space. The others go
+/// first, but may need its entries.
+const RELUCTANT_LEASES: u32 = 3;
 
 /// When a leader, or a candidate that this node votes for, was last heard from.
 #[derive(Debug)]
@@ -64,7 +58,6 @@ impl Contact {
 /// What decides over pre-votes: how long a leader counts as present after its last sign of life, and the log.
 #[derive(Clone)]
 pub(super) struct Electorate {
-    pub(super) node: u64,
     pub(super) contact: Arc<Contact>,
     pub(super) store: LogStore,
     /// As long as openraft votes for nobody else.
@@ -72,60 +65,43 @@ pub(super) struct Electorate {
     /// What this node may do while it leads.
     pub(super) lease: Arc<Lease>,
     pub(super) roster: Arc<Roster>,
-    /// Whether this node has records or metadata that its quorum's log does not account for.
-    pub(super) has_older_data: bool,
-    /// Whether its directory was formatted with the voters of a new cluster.
-    pub(super) is_declared_new: bool,
+    pub(super) disk_space: Arc<DiskSpace>,
+    /// [`Standing::has_data`].
+    pub(super) has_data: bool,
 }
 
 impl Electorate {
-    /// Whether this node may have a say in who leads. One whose log was begun anew may have forgotten what was agreed on
-    /// with its vote, and could make one leader who does not have it; until it is up to date, it votes only where nothing
-    /// was agreed on yet: in a new cluster.
-    pub(super) fn may_vote_for(&self, last_log_id: Option<LogId>) -> bool {
-        !self.forbids_new_cluster(last_log_id)
-            && (!self.store.may_lack_entries() || has_only_begun(last_log_id))
+    /// What this node says of its log to `asker`.
+    pub(super) fn standing(&self, asker: Option<u64>) -> Standing {
+        // In this order: the store has a seat before the roster says so.
+        let (id, is_seated) = self.roster.own();
+        let vote = self.store.vote().unwrap_or_default().leader_id;
+        Standing {
+            id,
+            is_seated,
+            last_log_id: self.store.last_log_id(),
+            floor: self.floor(),
+            unused_term: vote.term + u64::from(vote.voted_for.is_some()),
+            voters: self.roster.membership().get_joint_config().clone(),
+            has_data: self.has_data,
+            has_room: self.disk_space.has_room(),
+            knows_asker: asker.is_some_and(|id| self.roster.is_committed_member(id)),
+        }
     }
 
-    /// Whether a candidate with this log would start a new cluster, in which the records of this node belong to no topic.
-    pub(super) fn forbids_new_cluster(&self, last_log_id: Option<LogId>) -> bool {
-        self.has_older_data && has_only_begun(last_log_id)
-    }
-
-    /// Whether this node is about to have a part in the first election of a new cluster: from then on it lacks nothing.
-    pub(super) fn is_first_election(&self, last_log_id: Option<LogId>) -> bool {
-        self.store.may_lack_entries()
-            && has_only_begun(last_log_id)
-            && has_only_begun(self.store.last_log_id())
-    }
-
-    /// Whether a majority is not enough at first. Empty nodes cannot tell a new cluster from one that they are to join,
-    /// whose only node with data is the one that does not answer.
-    pub(super) fn needs_all_voters(&self, last_log_id: Option<LogId>) -> bool {
-        self.is_first_election(last_log_id) && !self.is_declared_new
+    /// The shortest log that this node votes for, however short its own is.
+    pub(super) fn floor(&self) -> Option<LogId> {
+        self.store.seat()?.floor
     }
 
     /// Whether this node would vote for one whose log ends with `last_log_id`: it hears from no leader, is none that a
     /// majority answers, and has no more itself. Promises nothing.
-    pub(super) fn would_vote(
-        &self,
-        raft: &Raft,
-        last_log_id: Option<LogId>,
-        has_same_voters: bool,
-    ) -> bool {
-        if !self.may_vote_for(last_log_id) || (has_only_begun(last_log_id) && !has_same_voters) {
-            return false;
-        }
+    pub(super) fn would_vote(&self, raft: &Raft, last_log_id: Option<LogId>) -> bool {
         let is_leader = raft.metrics().borrow().state == ServerState::Leader;
         let leads = is_leader && self.lease.is_valid();
         let hears_a_leader = self.contact.until(self.leader_lease) > clock::now();
-        !leads && !hears_a_leader && last_log_id >= self.store.last_log_id()
+        !leads && !hears_a_leader && last_log_id >= self.store.last_log_id().max(self.floor())
     }
-}
-
-/// Whether a log has nothing but the entry that every log begins with, or not even that.
-fn has_only_begun(last_log_id: Option<LogId>) -> bool {
-    last_log_id.is_none_or(|last| last.index == 0)
 }
 
 /// Asks for elections.
@@ -144,8 +120,6 @@ impl ElectionTimer {
         let started = clock::now();
         // A veto holds until the log changes, also if its sender stops.
         let mut vetoed = None;
-        // A node that starts just after the first election gets a veto too, and then the leader's entries.
-        let mut warning_due = None;
         let mut due = self.next_due();
         loop {
             sleep_until(due).await;
@@ -154,30 +128,15 @@ impl ElectionTimer {
                 continue;
             }
             let last_log_id = self.electorate.store.last_log_id();
-            let outcome = if vetoed == Some(last_log_id) {
-                PreVote::Refused
-            } else if self.electorate.forbids_new_cluster(last_log_id) {
-                PreVote::Vetoed
-            } else if self.is_voter() && self.electorate.may_vote_for(last_log_id) {
-                self.pre_vote(&mut clients, last_log_id, started).await
-            } else {
-                PreVote::Refused
+            let outcome = match vetoed != Some(last_log_id) && self.may_stand(last_log_id) {
+                true => self.pre_vote(&mut clients, last_log_id, started).await,
+                false => PreVote::Refused,
             };
             if outcome == PreVote::Vetoed {
                 vetoed = Some(last_log_id);
-                warning_due = Some(clock::now() + self.election_timeout * 3);
-            }
-            if warning_due.take_if(|due| *due <= clock::now()).is_some()
-                && self.electorate.store.may_lack_entries()
-            {
-                tracing::warn!(
-                    "this controller has no metadata, but the cluster is not new: waiting for an active controller. \
-                     If a majority of the voters have lost their metadata there will be none; {RECOVERY_HINT}"
-                );
             }
             if outcome == PreVote::Granted
                 && self.lease_end() <= clock::now()
-                && self.may_ask(last_log_id)
                 && let Err(error) = self.raft.trigger().elect().await
             {
                 tracing::debug!(%error, "no election, the consensus has ended");
@@ -188,33 +147,28 @@ impl ElectionTimer {
         }
     }
 
-    fn is_voter(&self) -> bool {
-        let membership = self.electorate.roster.membership();
-        membership.voter_ids().any(|id| id == self.electorate.node)
-    }
-
-    /// Notes that this node lacks nothing, if this is the first election of a new cluster.
-    fn may_ask(&self, last_log_id: Option<LogId>) -> bool {
-        if !self.electorate.is_first_election(last_log_id) {
-            return true;
-        }
-        let noted = self.electorate.store.set_up_to_date();
-        if let Err(error) = &noted {
-            tracing::error!(%error, "no election, the quorum's log cannot be written");
-        }
-        noted.is_ok()
+    /// Whether this node is a voter whose log reaches its floor, and can write what an epoch begins with.
+    fn may_stand(&self, last_log_id: Option<LogId>) -> bool {
+        let Electorate {
+            roster, disk_space, ..
+        } = &self.electorate;
+        roster.membership().voter_ids().any(|id| id == roster.id())
+            && last_log_id >= self.electorate.floor()
+            && disk_space.reserve(entry_bytes(0), true).is_ok()
     }
 
     /// When whoever leads, if it is silent from now on, has been silent for its lease.
     fn lease_end(&self) -> Instant {
+        let Electorate {
+            roster, contact, ..
+        } = &self.electorate;
         let lease = self.electorate.leader_lease;
-        let is_leaving = is_leaving(&self.electorate.roster.membership(), self.electorate.node);
+        let is_reluctant =
+            is_leaving(&roster.membership(), roster.id()) || !self.electorate.disk_space.has_room();
         match self.raft.metrics().borrow().state {
             ServerState::Leader => clock::now() + lease,
-            _ if is_leaving && self.is_voter() => {
-                self.electorate.contact.until(lease * LEAVING_LEASES)
-            }
-            _ => self.electorate.contact.until(lease),
+            _ if is_reluctant => contact.until(lease * RELUCTANT_LEASES),
+            _ => contact.until(lease),
         }
     }
 
@@ -232,9 +186,6 @@ impl ElectionTimer {
         started: Instant,
     ) -> PreVote {
         let membership = self.electorate.roster.membership();
-        let wait = (self.election_timeout * ALL_VOTERS_TIMEOUTS).min(MAX_ALL_VOTERS_WAIT);
-        let needs_all =
-            self.electorate.needs_all_voters(last_log_id) && clock::now() < started + wait;
         let mut asked = JoinSet::new();
         // Those without a vote have a veto too: this log may be a backup from before they became voters.
         for other in self.electorate.roster.others() {
@@ -254,17 +205,11 @@ impl ElectionTimer {
             is_vetoed |= answer == PreVote::Vetoed;
             (answer == PreVote::Granted).then_some(other)
         };
-        let is_enough = |votes: &Ids| match needs_all {
-            true => membership.voter_ids().all(|id| votes.contains(&id)),
-            false => is_majority(membership.get_joint_config(), votes),
-        };
-        let node = self.electorate.node;
+        let is_enough = |votes: &Ids| is_majority(membership.get_joint_config(), votes);
+        let node = self.electorate.roster.id();
         let is_granted = is_granted_by(node, is_enough, &mut asked, &mut count).await;
         if !self.electorate.contact.is_after(started) {
-            let limit = match has_only_begun(last_log_id) {
-                true => self.election_timeout,
-                false => self.election_timeout / 4,
-            };
+            let limit = self.election_timeout / 4;
             // Silence is no veto.
             let _ = timeout(
                 limit,
@@ -295,25 +240,6 @@ async fn is_granted_by<T: 'static>(
         votes.extend(answer.ok().and_then(&mut granted));
     }
     is_enough(&votes)
-}
-
-/// Sends signs of life while this node leads others, until the consensus ends on it.
-pub(super) async fn send_heartbeats(raft: Raft, lease: Duration) {
-    let mut metrics = raft.metrics();
-    loop {
-        let leads = metrics.wait_for(|now| {
-            now.state == ServerState::Leader
-                && !is_alone(now.membership_config.membership(), now.id)
-        });
-        let has_ended = leads.await.is_err() || raft.trigger().heartbeat().await.is_err();
-        if has_ended {
-            return;
-        }
-        sleep(lease / HEARTBEATS_IN_LEASE).await;
-        let stays = metrics.wait_for(|now| !is_handing_over(now));
-        // Either way the next round decides.
-        let _ = timeout(lease * HAND_OVER_LEASES, stays).await;
-    }
 }
 
 /// Any time from nothing to `longest`.

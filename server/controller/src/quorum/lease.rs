@@ -7,15 +7,15 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::member::Ids;
+use super::types::{LogId, node_id};
 
 /// The time in which a leader may act on the last word from a majority: as long as a follower that answered votes for
 /// nobody else, counted from when the leader sent what was answered.
 #[derive(Debug)]
 pub(super) struct Lease {
     limit: Duration,
-    node: u64,
-    /// The sets of voters: two during a change.
-    voters: Mutex<Vec<Ids>>,
+    /// This node, and the sets of voters: two during a change.
+    voters: Mutex<(u64, Vec<Ids>)>,
     acks: Mutex<Acks>,
 }
 
@@ -25,13 +25,19 @@ struct Acks {
     term: u64,
     /// When each of the others was sent what it answered last.
     sent: BTreeMap<u64, Instant>,
+    /// The last entry that each has acknowledged.
+    matched: BTreeMap<u64, LogId>,
+    /// One of them has lost what it acknowledged, so what the leader has counted in this term is wrong.
+    is_void: bool,
 }
 
 impl Acks {
     fn on_term(&mut self, term: u64) {
         if term > self.term {
-            self.term = term;
-            self.sent.clear();
+            *self = Self {
+                term,
+                ..Self::default()
+            };
         }
     }
 }
@@ -41,14 +47,13 @@ impl Lease {
     pub(super) fn new(limit: Duration, node: u64, voters: Vec<Ids>) -> Self {
         Self {
             limit,
-            node,
-            voters: Mutex::new(voters),
+            voters: Mutex::new((node, voters)),
             acks: Mutex::default(),
         }
     }
 
-    pub(super) fn set_voters(&self, voters: Vec<Ids>) {
-        *self.voters.lock() = voters;
+    pub(super) fn set_voters(&self, node: u64, voters: Vec<Ids>) {
+        *self.voters.lock() = (node, voters);
     }
 
     /// How long the last word of a majority counts.
@@ -66,6 +71,29 @@ impl Lease {
         }
     }
 
+    /// Another one has the entries of `term`'s leader up to `last`.
+    pub(super) fn on_match(&self, other: u64, term: u64, last: Option<LogId>) {
+        let mut acks = self.acks.lock();
+        if term == acks.term && last > acks.matched.get(&other).copied() {
+            acks.matched.extend(last.map(|last| (other, last)));
+        }
+    }
+
+    /// Another one lacks `entry`. Returns whether it has acknowledged it in this term, which ends the lease for the term:
+    /// its disk was set back in a way that it cannot see itself.
+    pub(super) fn on_conflict(&self, other: u64, term: u64, entry: Option<LogId>) -> bool {
+        let mut acks = self.acks.lock();
+        let has_lost = term == acks.term && entry <= acks.matched.get(&other).copied();
+        if has_lost && !std::mem::replace(&mut acks.is_void, true) {
+            drop(acks);
+            tracing::warn!(
+                controller = node_id(other),
+                "a controller has lost metadata that it had acknowledged, as after a restore from a backup"
+            );
+        }
+        has_lost
+    }
+
     /// There is a term as new as this; what was answered in older ones counts no more.
     pub(super) fn on_term(&self, term: u64) {
         self.acks.lock().on_term(term);
@@ -74,8 +102,12 @@ impl Lease {
     /// What is left of the lease; zero when it is over.
     pub(super) fn remaining(&self) -> Duration {
         let (voters, acks) = (self.voters.lock(), self.acks.lock());
+        let (node, voters) = &*voters;
+        if acks.is_void {
+            return Duration::ZERO;
+        }
         let of_voter = |id: &u64| match acks.sent.get(id) {
-            _ if *id == self.node => Duration::MAX,
+            _ if id == node => Duration::MAX,
             Some(sent) => self.limit.saturating_sub(sent.elapsed()),
             None => Duration::ZERO,
         };
@@ -139,12 +171,27 @@ mod tests {
     #[test]
     fn during_a_change_both_majorities_count_and_learners_never() {
         let lease = first_of(1);
-        lease.set_voters(vec![[1].into(), [2, 3, 4].into()]);
+        lease.set_voters(1, vec![[1].into(), [2, 3, 4].into()]);
         lease.on_ack(2, 5, ago(0));
         lease.on_ack(9, 5, ago(0));
         assert!(!lease.is_valid());
         lease.on_ack(3, 5, ago(0));
         assert!(lease.is_valid());
+    }
+
+    #[test]
+    fn a_follower_that_lost_what_it_acknowledged_ends_the_lease_for_the_term() {
+        let entry = |index| Some(LogId::new(openraft::CommittedLeaderId::new(5, 0), index));
+        let lease = first_of(3);
+        lease.on_ack(2, 5, ago(0));
+        lease.on_match(2, 5, entry(7));
+        assert!(!lease.on_conflict(2, 5, entry(8)) && !lease.on_conflict(3, 5, entry(7)));
+        assert!(lease.is_valid());
+        assert!(lease.on_conflict(2, 5, entry(7)));
+        lease.on_ack(3, 5, ago(0));
+        assert!(!lease.is_valid());
+        lease.on_ack(2, 6, ago(0));
+        assert!(lease.is_valid() && !lease.on_conflict(2, 6, entry(7)));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::log_file::Extent;
 use super::member::{DetailsById, StoredMembership, details_of, restore, restore_stored};
+use super::seat::Seat;
 use super::types::{Entry, LogId, Vote};
 
 /// One change of the log, as it is in the file.
@@ -22,9 +23,10 @@ pub(super) enum Record {
     Purge(LogId),
     /// What the state machine has on disk.
     Applied(AppliedState),
-    /// Whether this node may lack entries that it had a part in agreeing on: its log was begun anew, maybe in place of
-    /// one that is lost, and no leader has brought it up to date yet.
-    MayLackEntries(bool),
+    /// Whether the log is without a seat: it was begun anew, maybe in place of one that is lost.
+    Unseated(bool),
+    /// Written only where it is not the default, since earlier releases cannot read it.
+    Seat(Seat),
 }
 
 /// What the state machine has applied and forced to disk.
@@ -49,7 +51,8 @@ pub(super) struct Replayed {
     pub(super) purged: Option<LogId>,
     pub(super) slots: VecDeque<Slot>,
     pub(super) applied: AppliedState,
-    pub(super) may_lack_entries: bool,
+    pub(super) is_unseated: bool,
+    pub(super) seat: Seat,
 }
 
 impl Replayed {
@@ -62,7 +65,8 @@ impl Replayed {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Applied(applied) => self.applied = applied,
-            Record::MayLackEntries(may) => self.may_lack_entries = may,
+            Record::Unseated(is_unseated) => self.is_unseated = is_unseated,
+            Record::Seat(seat) => self.seat = seat,
             Record::Truncate(from) => self.slots.retain(|slot| slot.log_id.index < from),
             Record::Purge(upto) => {
                 self.slots.retain(|slot| slot.log_id.index > upto.index);

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use super::log_file::{Extent, LogFile};
 use super::log_record::{AppliedState, Record, Replayed, Slot, decode, encode, encode_entry, slot};
 use super::member::StoredMembership;
+use super::seat::Seat;
 use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote};
 
 /// The newest entries are kept in memory, up to so many bytes: the followers that keep up, and the state machine, read
@@ -38,14 +39,15 @@ pub(super) enum Durability {
 struct Summary {
     vote: Option<Vote>,
     last_log_id: Option<LogId>,
-    may_lack_entries: bool,
+    seat: Option<Seat>,
 }
 
 struct Inner {
     file: LogFile,
     durability: Durability,
     vote: Option<Vote>,
-    may_lack_entries: bool,
+    is_unseated: bool,
+    seat: Seat,
     purged: Option<LogId>,
     /// A purge that is not in the file yet, because its snapshot is not on disk.
     pending_purge: Option<LogId>,
@@ -82,7 +84,8 @@ impl LogStore {
             file,
             durability,
             vote: state.vote,
-            may_lack_entries: state.may_lack_entries,
+            is_unseated: state.is_unseated,
+            seat: state.seat,
             purged: state.purged,
             pending_purge: None,
             snapshot_end: None,
@@ -115,12 +118,12 @@ impl LogStore {
     }
 
     /// Begins a log that is empty or unused: with the entry that says who votes, and a vote that keeps every later epoch above
-    /// those that the metadata log has. `may_lack_entries` says that this may be in place of a log that is lost.
+    /// those that the metadata log has. `is_unseated` says that this may be in place of a log that is lost.
     pub(super) fn begin(
         &self,
         first: Entry,
         vote: Vote,
-        may_lack_entries: bool,
+        is_unseated: bool,
     ) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
         if !inner.slots.is_empty() {
@@ -130,28 +133,32 @@ impl LogStore {
         }
         // A start that did not come to its end has left one.
         let vote = inner.vote.unwrap_or(vote);
-        let before = [Record::Vote(vote), Record::MayLackEntries(may_lack_entries)];
+        let before = [Record::Vote(vote), Record::Unseated(is_unseated)];
         inner.append_entries(&before, vec![first])?;
         inner.vote = Some(vote);
-        inner.may_lack_entries = may_lack_entries;
+        inner.is_unseated = is_unseated;
         inner.update_summary();
         inner.sync_unless_lazy()
     }
 
-    /// Whether this node may lack entries that it had a part in agreeing on.
-    pub(super) fn may_lack_entries(&self) -> bool {
-        self.summary.lock().may_lack_entries
+    /// The seat of this log, if it has one.
+    pub(super) fn seat(&self) -> Option<Seat> {
+        self.summary.lock().seat
     }
 
-    /// A leader has brought the log up to date: it has every entry that was agreed on.
-    pub(super) fn set_up_to_date(&self) -> Result<(), MetadataError> {
+    /// Gives the log a seat, and makes it vote in no term below `term`.
+    pub(super) fn take_seat(&self, seat: Seat, term: u64) -> Result<(), MetadataError> {
         let mut inner = self.inner.lock();
-        if !inner.may_lack_entries {
-            return Ok(());
+        if inner.vote.unwrap_or_default().leader_id().term < term {
+            let mut vote = Vote::default();
+            vote.leader_id.term = term;
+            inner.save_vote(vote)?;
         }
-        inner.append_records(&[Record::MayLackEntries(false)])?;
+        let changed = (seat != inner.seat).then_some(Record::Seat(seat));
+        let records = changed.into_iter().chain([Record::Unseated(false)]);
+        inner.append_records(&Vec::from_iter(records))?;
         inner.file.sync()?;
-        inner.may_lack_entries = false;
+        (inner.seat, inner.is_unseated) = (seat, false);
         inner.update_summary();
         Ok(())
     }
@@ -304,7 +311,7 @@ impl Inner {
         *self.summary.lock() = Summary {
             vote: self.vote,
             last_log_id: self.last_log_id(),
-            may_lack_entries: self.may_lack_entries,
+            seat: (!self.is_unseated).then_some(self.seat),
         };
     }
 
@@ -422,7 +429,8 @@ impl Inner {
     fn rewrite(&mut self, first: Option<&Entry>) -> Result<(), MetadataError> {
         let mut contents = Vec::new();
         contents.extend(self.vote.map(|vote| encode(&Record::Vote(vote))));
-        contents.push(encode(&Record::MayLackEntries(self.may_lack_entries)));
+        contents.extend((self.seat != Seat::default()).then(|| encode(&Record::Seat(self.seat))));
+        contents.push(encode(&Record::Unseated(self.is_unseated)));
         contents.push(encode(&Record::Applied(self.applied.clone())));
         contents.extend(self.purged.map(|purged| encode(&Record::Purge(purged))));
         let before = contents.len();

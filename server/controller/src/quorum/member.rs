@@ -43,9 +43,9 @@ pub(super) struct Details {
 pub(super) struct Profile {
     pub(super) address: Address,
     pub(super) directory_id: uuid::Bytes,
-    /// Its `controller.quorum.voters`.
+    /// The `node.id`s in its `controller.quorum.voters`.
     pub(super) listed: Ids,
-    /// False until a leader has brought a new log up to date.
+    /// Whether its log has a [seat](super::seat).
     pub(super) may_vote: bool,
 }
 

@@ -11,7 +11,10 @@ use openraft::raft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::member::{Address, DetailsById, Ids, Profile, details_of, restore, restore_stored};
+use super::member::{
+    Address, DetailsById, Ids, Membership, Profile, details_of, restore, restore_stored,
+};
+use super::seat::Standing;
 use super::types::{LogId, QuorumTypes};
 
 /// The api key of messages between controllers: none of Kafka's.
@@ -103,6 +106,42 @@ pub(super) struct SenderInfo {
 pub(super) struct ResponderInfo {
     pub(super) profile: Profile,
     pub(super) leader: Option<(u64, Address)>,
+}
+
+/// What an answer says of its sender, as far as its release does.
+#[derive(Default)]
+pub(super) struct Responder {
+    pub(super) profile: Option<Profile>,
+    pub(super) leader: Option<(u64, Address)>,
+    /// Follows the [`ResponderInfo`].
+    pub(super) standing: Option<Standing>,
+}
+
+impl Responder {
+    pub(super) fn decode(bytes: &[u8]) -> postcard::Result<Self> {
+        let (info, rest) = take_optional::<ResponderInfo>(bytes)?;
+        let (profile, leader) = info.map(|it| (it.profile, it.leader)).unzip();
+        Ok(Self {
+            profile,
+            leader: leader.flatten(),
+            standing: take_optional(rest)?.0,
+        })
+    }
+
+    /// The standing of the controller that was asked as `id`. One of an earlier release says only whether it is empty,
+    /// and is taken to begin with the same `membership`.
+    pub(super) fn into_standing(self, id: u64, membership: &Membership) -> Option<Standing> {
+        let is_seated = self.profile.is_none_or(|profile| profile.may_vote);
+        self.standing.or_else(|| {
+            (id != ANY_NODE).then(|| Standing {
+                id,
+                is_seated,
+                has_data: is_seated,
+                voters: membership.get_joint_config().clone(),
+                ..Standing::default()
+            })
+        })
+    }
 }
 
 /// Decodes a part that earlier releases do not send, and returns what follows it.

@@ -3,12 +3,14 @@
 //! It runs on a thread of its own, which may wait for the disk: an entry is on disk before anyone counts it. What comes
 //! of it goes to the controller's thread as [`QuorumEvent`]s, in the order in which it happened.
 
+mod admission;
 mod announce;
 mod dialer;
 mod disk_space;
 mod election;
 mod event;
 mod history_check;
+mod leading;
 mod lease;
 mod log_file;
 mod log_record;
@@ -17,6 +19,7 @@ mod member;
 mod message;
 mod network;
 mod origin;
+mod place;
 mod plan;
 mod reachable;
 mod rebuild;
@@ -24,6 +27,7 @@ mod reconfigure;
 mod roster;
 mod rpc;
 mod running;
+mod seat;
 mod snapshot_meta;
 mod start;
 mod state_machine;
@@ -42,4 +46,4 @@ pub use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use rpc::QuorumServer;
 pub(super) use running::Quorum;
 pub use types::QuorumVote;
-pub(super) use types::{Applied, MetadataEntry};
+pub(super) use types::{Applied, MetadataEntry, node_id};

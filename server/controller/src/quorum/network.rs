@@ -16,7 +16,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::dialer::{Dialer, Line};
 use super::history_check::Trailer;
@@ -24,12 +24,11 @@ use super::lease::Lease;
 use super::log_store::LogStore;
 use super::member::{Address, Member};
 use super::message::{
-    ANY_NODE, Answer, Envelope, Message, PreVote, ResponderInfo, SenderInfo, request_frame,
-    take_optional,
+    ANY_NODE, Answer, Envelope, Message, PreVote, Responder, SenderInfo, request_frame,
 };
 use super::reachable::Reachable;
 use super::roster::Roster;
-use super::types::{LogId, QuorumTypes, node_id, raft_id};
+use super::types::{LogId, QuorumTypes, node_id};
 use crate::QuorumView;
 
 /// The longest answer: none carries more than a vote, the name of a snapshot and two addresses.
@@ -68,8 +67,7 @@ impl QuorumNetwork {
             target,
             address,
             network: self.clone(),
-            leader: None,
-            answered: None,
+            responder: Responder::default(),
             line: None,
             correlation_id: 0,
         }
@@ -89,10 +87,8 @@ pub(super) struct QuorumClient {
     target: u64,
     address: Option<Address>,
     network: QuorumNetwork,
-    /// The active controller, by the last answer.
-    leader: Option<(u64, Address)>,
-    /// When the other one answered last.
-    answered: Option<Instant>,
+    /// By the last answer.
+    responder: Responder,
     /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
     /// the answer to the next.
     line: Option<Line>,
@@ -112,15 +108,12 @@ impl<E: std::error::Error> From<CallError> for RPCError<u64, Member, E> {
 impl QuorumClient {
     async fn call(&mut self, message: Message) -> Result<Answer, CallError> {
         let result = self.try_call(message).await;
-        let failure = match &result {
-            Ok(_) => {
-                self.answered = Some(clock::now());
-                None
-            }
-            Err(CallError(error)) => Some(error),
-        };
+        let failure = result.as_ref().err().map(|CallError(error)| error);
+        // The log of a node that is heard under another id is gone, which is no news.
+        let is_superseded = failure.is_some() && self.network.roster.has_double(self.target);
         match (&self.address, self.target) {
-            (None, id) => self.network.reachable.note(&id.to_string(), failure),
+            _ if is_superseded => return result,
+            (None, id) => (self.network.reachable).note(&node_id(id).to_string(), failure),
             (Some((host, port)), ANY_NODE) => self
                 .network
                 .reachable
@@ -147,13 +140,13 @@ impl QuorumClient {
         .map_err(|error| CallError(io::Error::other(error)))?;
         let roster = &self.network.roster;
         let sender = SenderInfo {
-            profile: roster.profile(!self.network.store.may_lack_entries()),
+            profile: roster.profile(),
             voters: roster.membership().get_joint_config().clone(),
             details: message.details(),
         };
         let envelope = Envelope {
             cluster_id: self.network.cluster_id.to_string(),
-            sender: raft_id(self.network.view.node_id()),
+            sender: roster.id(),
             target: self.target,
             message,
         };
@@ -175,7 +168,7 @@ impl QuorumClient {
         };
         let answer = answer.map_err(CallError)?;
         let (answer, responder) = postcard::take_from_bytes(&answer)
-            .and_then(|(answer, rest)| Ok((answer, take_optional::<ResponderInfo>(rest)?.0)))
+            .and_then(|(answer, rest)| Ok((answer, Responder::decode(rest)?)))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;
         match answer {
             // The connection is dropped: the address may be that of another node by now.
@@ -184,9 +177,8 @@ impl QuorumClient {
                 reason,
             ))),
             answer => {
-                let (profile, leader) = responder.map(|it| (it.profile, it.leader)).unzip();
-                self.network.roster.on_answer(self.target, profile);
-                self.leader = leader.flatten();
+                self.network.roster.on_answer(self.target, &responder);
+                self.responder = responder;
                 self.line = Some(line);
                 Ok(answer)
             }
@@ -204,11 +196,11 @@ impl QuorumClient {
         self.network.dialer.dial((host, port)).await
     }
 
-    /// Makes the two nodes known to each other. Returns the active controller, if the other one knows it.
-    pub(super) async fn ping(mut self) -> io::Result<Option<(u64, Address)>> {
+    /// Makes the two nodes known to each other.
+    pub(super) async fn ping(mut self) -> io::Result<Responder> {
         let answer = timeout(self.network.lease.limit(), self.call(Message::Ping)).await?;
         answer.map_err(|CallError(error)| error)?;
-        Ok(self.leader)
+        Ok(self.responder)
     }
 
     /// Whether the other one would vote for this node, whose log ends with `last_log_id`.
@@ -217,21 +209,6 @@ impl QuorumClient {
             Ok(Answer::PreVote(true)) => PreVote::Granted,
             Ok(Answer::Veto) => PreVote::Vetoed,
             _ => PreVote::Refused,
-        }
-    }
-
-    /// Makes sure that the other one is not made to follow a leader that hears nobody: while no majority answers, it is
-    /// told of a leader only if it has answered itself not long ago. What it cannot answer would keep it from electing
-    /// another.
-    async fn ask_for_an_answer(&mut self) -> Result<(), CallError> {
-        let limit = self.network.lease.limit();
-        let has_answered = self.answered.is_some_and(|last| last.elapsed() < limit);
-        if has_answered || self.network.lease.is_valid() {
-            return Ok(());
-        }
-        match self.call(Message::Ping).await? {
-            Answer::Ping => Ok(()),
-            other => Err(CallError(unexpected_answer(&other))),
         }
     }
 
@@ -245,8 +222,7 @@ impl QuorumClient {
             }
             end_offset => end_offset,
         });
-        let id = node_id(self.target);
-        view.on_voter_progress(id, end_offset, now_ms());
+        view.on_voter_progress(self.target, end_offset, now_ms());
     }
 }
 
@@ -290,26 +266,39 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         request: AppendEntriesRequest<QuorumTypes>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
-        let last = request.entries.last().map(|entry| entry.log_id);
-        let matching = last.or(request.prev_log_id).map(|log_id| log_id.index);
-        let term = request.vote.leader_id().term;
-        self.ask_for_an_answer().await?;
+        let previous = request.prev_log_id;
+        let last = request
+            .entries
+            .last()
+            .map(|entry| entry.log_id)
+            .or(previous);
+        let (term, lease) = (
+            request.vote.leader_id().term,
+            Arc::clone(&self.network.lease),
+        );
         let sent = clock::now();
         match self.call(Message::AppendEntries(request)).await? {
             // An election that this node won before it lost its disk does not make it the leader now.
             Answer::AppendEntries(AppendEntriesResponse::HigherVote(mut vote))
-                if vote.leader_id().voted_for() == Some(raft_id(self.network.view.node_id()))
+                if vote.leader_id().voted_for() == Some(self.network.roster.id())
                     && vote.leader_id().term > term =>
             {
                 vote.committed = false;
                 Ok(AppendEntriesResponse::HigherVote(vote))
             }
+            // openraft cannot take back what it has counted.
+            Answer::AppendEntries(AppendEntriesResponse::Conflict)
+                if lease.on_conflict(self.target, term, previous) =>
+            {
+                Err(CallError(io::Error::other("it has lost entries")).into())
+            }
             Answer::AppendEntries(response) => {
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-                    self.network.lease.on_ack(self.target, term, sent);
+                    lease.on_ack(self.target, term, sent);
                 }
                 if response.is_success() {
-                    self.note_progress(matching);
+                    lease.on_match(self.target, term, last);
+                    self.note_progress(last.map(|last| last.index));
                 }
                 Ok(response)
             }
@@ -325,9 +314,18 @@ impl RaftNetwork<QuorumTypes> for QuorumClient {
         InstallSnapshotResponse<u64>,
         RPCError<u64, Member, RaftError<u64, InstallSnapshotError>>,
     > {
-        self.ask_for_an_answer().await?;
+        let (vote, sent) = (request.vote, clock::now());
+        let last = request.meta.last_log_id.filter(|_| request.done);
         match self.call(Message::InstallSnapshot(request)).await? {
-            Answer::InstallSnapshot(response) => Ok(response),
+            Answer::InstallSnapshot(response) => {
+                // A snapshot may take many leases to send.
+                if response.vote <= vote {
+                    let (term, lease) = (vote.leader_id().term, &self.network.lease);
+                    lease.on_ack(self.target, term, sent);
+                    lease.on_match(self.target, term, last);
+                }
+                Ok(response)
+            }
             Answer::SnapshotMismatch(mismatch) => {
                 let error = RaftError::APIError(mismatch.into());
                 Err(RPCError::RemoteError(RemoteError::new(self.target, error)))

@@ -1,7 +1,7 @@
 //! Opens the quorum's log, or begins it with the voters that the settings suggest.
 //!
 //! That first entry is each node's own guess. It counts in the first election of a new cluster; a node that joins
-//! another one votes only when the leader's entries have replaced it.
+//! another one has a new id, which is not in it.
 
 use std::path::Path;
 
@@ -13,9 +13,11 @@ use openraft::entry::RaftEntry;
 use super::log_file::LOG_FILE;
 use super::log_store::LogStore;
 use super::member::{Details, Ids, Membership, is_alone, is_dynamic, restore};
+use super::place::Place;
 use super::rebuild::{adopt_rebuilt, is_rebuilt};
+use super::seat::has_only_begun;
 use super::snapshot_meta::SnapshotMetaFile;
-use super::types::{Entry, LogId, Vote, raft_id};
+use super::types::{Entry, LogId, Vote, node_id, node_ids, raft_id};
 use crate::error::ControllerError;
 use crate::initial_controllers::InitialControllers;
 use crate::quorum_state;
@@ -23,6 +25,8 @@ use crate::quorum_state;
 /// What a controller starts from.
 pub(super) struct Origin {
     pub(super) membership: Membership,
+    /// Its id in the consensus; `None` for a log that is new or a copy.
+    pub(super) seat: Option<u64>,
     /// Neither the log nor the list knows another controller: nobody is asked, and nothing ticks.
     pub(super) is_alone: bool,
     /// The directory was formatted for a new cluster of these voters, so none of them has an older history.
@@ -34,11 +38,14 @@ pub(super) fn prepare(
     store: &LogStore,
     replica: &MetadataReplica,
     settings: &QuorumSettings,
+    place: &Place,
 ) -> Result<Origin, ControllerError> {
     let id = raft_id(settings.node_id);
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
-    let is_declared_new =
-        settings.voters.is_empty() && matches!(initial, Some(InitialControllers::Listed(_)));
+    // Without a list, only a directory that was formatted so, or one of a single node, begins with voters.
+    let is_declared_new = settings.voters.is_empty();
+    let has_nobody_to_ask = settings.own.port == 0
+        || (settings.is_quorum_of_one() && foreign_bootstrap_server(settings).is_none());
     if store.is_empty()
         && initial.is_none()
         && let Some((host, port)) = foreign_bootstrap_server(settings)
@@ -50,16 +57,27 @@ pub(super) fn prepare(
     }
     let first = first_membership(settings, initial, replica.was_lost());
     // Until it has voted or received anything, a node may be given other settings.
-    let is_unused = store.may_lack_entries()
-        && store.last_log_id() == Some(LogId::default())
+    let is_unused = has_only_begun(store.last_log_id())
+        && store
+            .vote()
+            .is_none_or(|vote| vote.leader_id.voted_for.is_none())
+        && store.seat().is_none_or(|seat| seat == Default::default())
         && replica.image().offset() < 0;
     if store.is_empty() || (is_unused && newest_membership(store, None)? != first) {
-        begin(store, replica, id, &first)?;
+        begin(store, replica, id, &first, has_nobody_to_ask)?;
     }
     let snapshot = SnapshotMetaFile::read(replica.dir())?;
     let mut membership = newest_membership(store, snapshot.as_ref())?;
-    let is_alone =
-        is_alone(&membership, id) && settings.voters.len() <= 1 && !store.may_lack_entries();
+    let stored_seat = || store.seat().map(|seat| seat.id.unwrap_or(id));
+    let is_sole_voter = |membership: &Membership| membership.voter_ids().eq(stored_seat());
+    let mut is_copy = place.change()?.is_some();
+    if is_copy && has_nobody_to_ask && is_sole_voter(&membership) {
+        place.adopt()?;
+        is_copy = false;
+    }
+    let is_alone = !is_copy
+        && stored_seat().is_some_and(|id| is_alone(&membership, id))
+        && settings.voters.len() <= 1;
     if !is_alone {
         store.sync_always()?;
     }
@@ -77,6 +95,7 @@ pub(super) fn prepare(
     check_settings(&membership, settings)?;
     Ok(Origin {
         membership,
+        seat: stored_seat().filter(|_| !is_copy),
         is_alone,
         is_declared_new,
     })
@@ -159,6 +178,7 @@ fn begin(
     replica: &MetadataReplica,
     id: u64,
     first: &Membership,
+    has_nobody_to_ask: bool,
 ) -> Result<(), ControllerError> {
     let dir = replica.dir().display();
     if first.get_node(&id).is_none() && is_rebuilt(replica)? {
@@ -166,14 +186,25 @@ fn begin(
             "{dir} was rebuilt: for this start, controller.quorum.voters has to name the voters of the new quorum"
         )));
     }
+    let (is_rebuilt, image) = (adopt_rebuilt(replica, first)?, replica.image());
+    let has_metadata = image.offset() >= 0;
     // Others may know better: this may be a new controller, or a voter whose disk was replaced.
-    let may_lack_entries = !adopt_rebuilt(replica, first)? && !is_alone(first, id);
+    let is_seated = is_rebuilt || (is_alone(first, id) && (has_nobody_to_ask || has_metadata));
     // A broker that is given the controller role has metadata too, but no such file.
     let in_state = match store.is_empty() {
         true => quorum_state::read_leader_epoch(replica.dir())?,
         false => None,
     };
-    if may_lack_entries && replica.image().offset() >= 0 && in_state.is_some() {
+    let was_broker = in_state.is_none()
+        && !image.controllers().is_empty()
+        && !image.controllers().contains_key(&node_id(id));
+    if is_seated && !is_rebuilt && was_broker {
+        return Err(ControllerError::Incompatible(format!(
+            "{dir} is a broker's copy of the metadata, and as the only voter this node would begin a second history: \
+             name the cluster's controllers in controller.quorum.voters. If they are gone for good, {RECOVERY_HINT}"
+        )));
+    }
+    if !is_seated && has_metadata && in_state.is_some() {
         return Err(ControllerError::Incompatible(format!(
             "{dir} has metadata of Apache Kafka or of an early release: start this node once as the only voter \
              before others are added. If the file {LOG_FILE} was lost, {RECOVERY_HINT}"
@@ -188,15 +219,16 @@ fn begin(
     let mut vote = Vote::default();
     vote.leader_id.term = u64::from(epoch.max(0).unsigned_abs());
     let first = Entry::new_membership(LogId::default(), first.clone());
-    Ok(store.begin(first, vote, may_lack_entries)?)
+    Ok(store.begin(first, vote, !is_seated)?)
 }
 
 fn check_settings(
     membership: &Membership,
     settings: &QuorumSettings,
 ) -> Result<(), ControllerError> {
-    let (voters, listed) = (Ids::from_iter(membership.voter_ids()), listed(settings));
-    if settings.own.port == 0 && voters != [raft_id(settings.node_id)].into() {
+    let voters = node_ids(membership.get_joint_config().iter().flatten());
+    let listed = node_ids(&listed(settings));
+    if settings.own.port == 0 && voters != [settings.node_id].into() {
         return Err(ControllerError::Incompatible(format!(
             "this node is not the only controller of its cluster (voters: {voters:?}): listeners needs a controller listener"
         )));

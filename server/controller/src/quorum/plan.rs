@@ -3,6 +3,9 @@
 //! The log alone says who votes. Any controller of the cluster that turns up becomes a learner. The voters change on a
 //! request, or to a list on which all controllers that it names agree; each has one list, so lists that differ during a
 //! rolling restart cannot move the voters back and forth. A step is one entry, and any leader continues from any step.
+//!
+//! A controller that comes back on another directory has a new [seat](super::seat), so it is a learner beside the voter
+//! that it was, and takes that one's place by a change of the voters like any other.
 
 #[cfg(test)]
 mod tests;
@@ -16,7 +19,7 @@ use uuid::Uuid;
 use super::member::{
     Details, DetailsById, Ids, Membership, Profile, is_alone, is_dynamic, is_majority,
 };
-use super::types::raft_id;
+use super::types::{node_id, node_ids};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
 /// Voters and learners together.
@@ -33,7 +36,9 @@ pub(super) struct Situation {
     pub(super) live: BTreeMap<u64, Option<Profile>>,
     /// The members that have nearly all of the log.
     pub(super) caught_up: Ids,
-    /// The learners that have been silent for long.
+    /// The members that have missed some heartbeats.
+    pub(super) silent: Ids,
+    /// The members that have been silent for long.
     pub(super) expired: Ids,
     /// Whether an empty node would be sent a snapshot.
     pub(super) is_compacted: bool,
@@ -80,75 +85,76 @@ impl Situation {
         if !details.is_empty() {
             return Some(Step::SetMembers(details));
         }
-        if !self.expired.is_empty() {
-            return Some(Step::RemoveLearners(self.expired.clone()));
+        let expired = &self.expired & &self.membership.learner_ids().collect();
+        if !expired.is_empty() {
+            return Some(Step::RemoveLearners(expired));
         }
-        let goal = requested.or_else(|| self.agreed_list())?;
-        Some(Step::SetVoters(goal.clone()))
+        let goal = requested.cloned().or_else(|| self.agreed_list());
+        goal.or_else(|| self.replacement()).map(Step::SetVoters)
     }
 
     pub(super) fn judge(&self, change: &VoterChange) -> Verdict {
         let [voters] = self.membership.get_joint_config().as_slice() else {
             return Verdict::Wait("An earlier change of the voters is not complete.".to_owned());
         };
-        let mut goal = voters.clone();
-        let objection = match change {
+        let goal = match change {
             VoterChange::Add {
                 voter,
                 directory_id,
-            } => {
-                goal.insert(raft_id(voter.id));
-                self.against_adding(voters, raft_id(voter.id), *directory_id)
-            }
-            VoterChange::Remove { id, directory_id } => {
-                goal.remove(&raft_id(*id));
-                self.against_removing(voters, raft_id(*id), *directory_id)
-            }
+            } => self.with(voters, voter.id, *directory_id),
+            VoterChange::Remove { id, directory_id } => self.without(voters, *id, *directory_id),
         };
-        objection
-            .or_else(|| self.against_voters(&goal))
-            .unwrap_or(Verdict::Grant(goal))
+        match goal {
+            Ok(goal) => self.against_voters(&goal).unwrap_or(Verdict::Grant(goal)),
+            Err(objection) => objection,
+        }
     }
 
-    fn against_adding(&self, voters: &Ids, id: u64, directory_id: Uuid) -> Option<Verdict> {
-        let error = if voters.contains(&id) {
+    fn with(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
+        let given = directory_id.into_bytes();
+        let nodes = node_ids(voters);
+        let running = Vec::from_iter(self.running(node));
+        let named = running.iter().filter(|(_, it)| it.directory_id == given);
+        let error = if nodes.contains(&node) {
             VoterChangeError::Duplicate(format!(
-                "Controller {id} is already one of the voters {voters:?}."
+                "Controller {node} is already one of the voters {nodes:?}."
             ))
         } else if voters.len() >= MAX_VOTERS {
             VoterChangeError::Invalid(format!("A quorum has at most {MAX_VOTERS} voters."))
-        } else if let Some(profile) = self.profile(id)
-            && profile.directory_id != directory_id.into_bytes()
-        {
+        } else if let (None, Some((_, other))) = (named.clone().next(), running.first()) {
             VoterChangeError::TimedOut(format!(
-                "Controller {id} runs with directory id {}, not {}.",
-                TopicId(Uuid::from_bytes(profile.directory_id)),
+                "Controller {node} runs with directory id {}, not {}.",
+                TopicId(Uuid::from_bytes(other.directory_id)),
                 TopicId(directory_id)
             ))
         } else {
-            let wait = || Verdict::Wait(format!("Controller {id} has not caught up."));
-            return (!self.is_ready(id)).then(wait);
+            let ready = named.map(|(id, _)| *id).find(|id| self.is_ready(*id));
+            let wait = || Verdict::Wait(format!("Controller {node} has not caught up."));
+            return ready.map(|id| voters | &[id].into()).ok_or_else(wait);
         };
-        Some(Verdict::Refuse(error))
+        Err(Verdict::Refuse(error))
     }
 
-    fn against_removing(&self, voters: &Ids, id: u64, directory_id: Uuid) -> Option<Verdict> {
+    fn without(&self, voters: &Ids, node: i32, directory_id: Uuid) -> Result<Ids, Verdict> {
         let given = directory_id.into_bytes();
         // DescribeQuorum shows no directories for the voters of a list.
-        let matches = directory_id.is_nil()
-            || self.details(id).is_none_or(|it| it.directory_id == given)
-            || self.profile(id).is_some_and(|it| it.directory_id == given);
-        let text = if !voters.contains(&id) || !matches {
-            format!(
-                "Controller {id} with directory id {} is not one of the voters {voters:?}.",
-                TopicId(directory_id)
-            )
-        } else if voters.len() == 1 {
-            format!("Controller {id} is the only voter and cannot be removed.")
-        } else {
-            return None;
+        let matches = |id: &&u64| {
+            node_id(**id) == node
+                && (directory_id.is_nil()
+                    || self.details(**id).is_none_or(|it| it.directory_id == given))
         };
-        Some(Verdict::Refuse(VoterChangeError::NotFound(text)))
+        let text = match voters.iter().find(matches) {
+            None => format!(
+                "Controller {node} with directory id {} is not one of the voters {:?}.",
+                TopicId(directory_id),
+                node_ids(voters)
+            ),
+            Some(_) if voters.len() == 1 => {
+                format!("Controller {node} is the only voter and cannot be removed.")
+            }
+            Some(id) => return Ok(voters - &[*id].into()),
+        };
+        Err(Verdict::Refuse(VoterChangeError::NotFound(text)))
     }
 
     /// What speaks against `goal`, however it is asked for.
@@ -159,39 +165,73 @@ impl Situation {
         };
         if let Some(id) = self.membership.voter_ids().find(is_outdated) {
             return Some(Verdict::Refuse(VoterChangeError::Unsupported(format!(
-                "Controller {id} has to run a release that can change the voters."
+                "Controller {} has to run a release that can change the voters.",
+                node_id(id)
             ))));
         }
         let ready = Ids::from_iter(goal.iter().copied().filter(|id| self.is_ready(*id)));
         (!is_majority(std::slice::from_ref(goal), &ready)).then(|| {
             Verdict::Wait(format!(
-                "The voters {goal:?} would have no majority: only {ready:?} are running and caught up."
+                "The voters {:?} would have no majority: only {:?} are running and caught up.",
+                node_ids(goal),
+                node_ids(&ready)
             ))
         })
     }
 
-    /// The one list of a voter that all controllers in it have, if it differs from the voters.
-    fn agreed_list(&self) -> Option<&Ids> {
+    /// The voters by the one list of a voter that all controllers in it have, if it names other nodes than vote.
+    fn agreed_list(&self) -> Option<Ids> {
         if is_dynamic(&self.membership) {
             return None;
         }
         let voters: Ids = self.membership.voter_ids().collect();
-        let list_of = |id: &u64| Some(&self.profile(*id)?.listed);
-        let mut agreed = voters
+        // Of two with one `node.id`, the voter counts.
+        let of_node = |listed: &u64| {
+            let running = self.running(node_id(*listed));
+            running.max_by_key(|(id, _)| (voters.contains(id), self.is_ready(*id)))
+        };
+        let is_shared = |list: &&Ids| {
+            let has_it = |id| of_node(id).is_some_and(|(_, it)| it.listed == **list);
+            !list.is_empty() && list.iter().all(has_it)
+        };
+        let lists = voters
             .iter()
-            .filter_map(list_of)
-            .filter(|list| !list.is_empty() && list.iter().all(|id| list_of(id) == Some(list)));
+            .filter_map(|id| Some(&self.profile(*id)?.listed));
+        let mut agreed = lists.filter(is_shared);
         let list = agreed.next()?;
-        let is_due = *list != voters
+        let goal = Ids::from_iter(list.iter().filter_map(of_node).map(|(id, _)| id));
+        let is_due = node_ids(list) != node_ids(&voters)
             && agreed.all(|other| other == list)
-            && list.iter().all(|id| self.is_ready(*id))
-            && self.against_voters(list).is_none();
-        is_due.then_some(list)
+            && goal.iter().all(|id| self.is_ready(*id))
+            && self.against_voters(&goal).is_none();
+        is_due.then_some(goal)
+    }
+
+    /// The voters with a learner in place of the silent voter that has its `node.id`. A list names its voters by that id
+    /// alone. Without one, as in Kafka, only a request lets another directory vote.
+    fn replacement(&self) -> Option<Ids> {
+        let voters: Ids = self.membership.voter_ids().collect();
+        let has_list = |id: u64| self.profile(id).is_some_and(|it| !it.listed.is_empty());
+        let is_by_list = !is_dynamic(&self.membership) && has_list(self.leader);
+        let replace = |learner: u64| {
+            let voter = *voters.iter().find(|id| node_id(**id) == node_id(learner))?;
+            let (old, new) = (self.details(voter), self.profile(learner)?);
+            let is_named = (is_by_list && has_list(learner))
+                || old.is_some_and(|old| old.directory_id == new.directory_id);
+            // A voter at another address may only be restarting.
+            let is_gone = match old.is_none_or(|old| old.address == new.address) {
+                true => self.silent.contains(&voter),
+                false => self.expired.contains(&voter),
+            };
+            let goal = &voters ^ &[voter, learner].into();
+            (is_named && is_gone && self.against_voters(&goal).is_none()).then_some(goal)
+        };
+        let learners = self.membership.learner_ids();
+        learners.filter(|id| self.is_ready(*id)).find_map(replace)
     }
 
     fn changed_details(&self, becomes_dynamic: bool) -> DetailsById {
         let was_dynamic = is_dynamic(&self.membership);
-        let voters: Ids = self.membership.voter_ids().collect();
         let mut members = self.membership.nodes().count();
         let mut changed = DetailsById::new();
         for (id, profile) in &self.live {
@@ -203,12 +243,9 @@ impl Situation {
                 members += 1;
             }
             let stored = self.details(*id);
-            // Kafka's way to replace a disk removes the voter by its old directory.
-            let kept = stored
-                .filter(|_| voters.contains(id) && (was_dynamic || profile.listed.is_empty()));
             let details = Details {
                 address: profile.address.clone(),
-                directory_id: kept.map_or(profile.directory_id, |kept| kept.directory_id),
+                directory_id: profile.directory_id,
                 is_dynamic: was_dynamic || becomes_dynamic,
             };
             if self.is_first_entry || stored != Some(&details) {
@@ -220,6 +257,15 @@ impl Situation {
 
     fn is_ready(&self, id: u64) -> bool {
         self.caught_up.contains(&id) && self.profile(id).is_some_and(|profile| profile.may_vote)
+    }
+
+    /// The controllers that run with this `node.id`.
+    fn running(&self, node: i32) -> impl Iterator<Item = (u64, &Profile)> {
+        let live = self
+            .live
+            .iter()
+            .filter(move |(id, _)| node_id(**id) == node);
+        live.filter_map(|(id, profile)| Some((*id, profile.as_ref()?)))
     }
 
     fn profile(&self, id: u64) -> Option<&Profile> {

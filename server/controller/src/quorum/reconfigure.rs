@@ -1,5 +1,6 @@
 //! Carries out the [plan](super::plan) while this node is the active controller, and answers requests for changes.
 
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,11 +14,12 @@ use super::disk_space::DiskSpace;
 use super::member::{Ids, Member, entry_bytes};
 use super::network::QuorumNetwork;
 use super::plan::{MAX_MEMBERS, Situation, Step, Verdict};
-use super::types::{LogId, Metrics, Raft, is_membership_applied, raft_id};
+use super::types::{LogId, Metrics, Raft, is_membership_applied, node_ids, raft_id};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
-/// A learner is dropped after so many leases of silence. It announces itself when it is back.
-const LEARNER_LEASES: u32 = 30;
+/// After so many leases of silence a learner is dropped, and a voter may be replaced by a learner at another address.
+/// Either announces itself when it is back.
+const EXPIRY_LEASES: u32 = 10;
 /// For so many leases after it completed its predecessor's change, a leader expects the request to be sent again.
 const RESEND_LEASES: u32 = 5;
 /// Entries that a member may lack and still count as caught up.
@@ -49,7 +51,7 @@ pub(super) struct Reconfigurer {
     /// The last term in which this node was active, and since when.
     active: (u64, Instant),
     /// Who joined or left by the change that this node found half done, and when.
-    inherited: Option<(Ids, Instant)>,
+    inherited: Option<(BTreeSet<i32>, Instant)>,
 }
 
 impl Reconfigurer {
@@ -90,7 +92,7 @@ impl Reconfigurer {
                 Some(request) = requests.recv() => self.accept(request).await,
                 changed = metrics.changed() => if changed.is_err() { return },
                 Ok(()) = active.changed() => {}
-                () = self.network.roster.newcomer.notified() => {}
+                () = self.network.roster.news.notified() => {}
                 () = sleep_until(deadline.unwrap_or_else(clock::now)), if deadline.is_some() => {}
             }
         }
@@ -113,25 +115,30 @@ impl Reconfigurer {
         if self.active.0 != metrics.current_term {
             self.active = (metrics.current_term, clock::now());
             self.inherited = match membership.get_joint_config().as_slice() {
-                [old, new] => Some((old ^ new, clock::now())),
+                [old, new] => Some((&node_ids(old) ^ &node_ids(new), clock::now())),
                 _ => None,
             };
         }
         let mut live = roster.live();
-        live.insert(roster.id, Some(roster.profile(true)));
+        live.insert(metrics.id, Some(roster.profile()));
         let near_end = metrics.last_log_index.unwrap_or(0).saturating_sub(MAX_LAG);
         let caught_up = metrics.replication.iter().flatten().filter(|(_, matched)| {
             *matched >= stored.log_id() && matched.is_some_and(|it| it.index >= near_end)
         });
-        let expired = membership.learner_ids().filter(|id| {
-            let since = roster.last_heard(*id).unwrap_or(self.active.1);
-            since.max(self.active.1).elapsed() > lease.limit() * LEARNER_LEASES
-        });
+        let silent_for = |limit: Duration| {
+            let members = membership.nodes().map(|(id, _)| *id);
+            let silent = members.filter(|id| {
+                let since = roster.last_heard(*id).unwrap_or(self.active.1);
+                *id != metrics.id && since.max(self.active.1).elapsed() > limit
+            });
+            silent.collect()
+        };
         Some(Situation {
-            leader: roster.id,
+            leader: metrics.id,
             live,
             caught_up: caught_up.map(|(id, _)| *id).collect(),
-            expired: expired.collect(),
+            silent: silent_for(lease.limit() / 2),
+            expired: silent_for(lease.limit() * EXPIRY_LEASES),
             is_first_entry: !is_past_first(*stored.log_id()),
             is_compacted: is_past_first(metrics.purged),
             membership,
@@ -218,10 +225,12 @@ impl Reconfigurer {
     /// Whether this is the change that the leader before began: a broker forwards an open request to each new leader.
     fn is_resent(&mut self, change: &VoterChange, sets: &[Ids]) -> bool {
         let (id, is_added) = match change {
-            VoterChange::Add { voter, .. } => (raft_id(voter.id), true),
-            VoterChange::Remove { id, .. } => (raft_id(*id), false),
+            VoterChange::Add { voter, .. } => (voter.id, true),
+            VoterChange::Remove { id, .. } => (*id, false),
         };
-        let is_done = sets.iter().all(|set| set.contains(&id) == is_added);
+        let is_done = sets
+            .iter()
+            .all(|set| node_ids(set).contains(&id) == is_added);
         let limit = self.network.lease.limit() * RESEND_LEASES;
         self.inherited
             .take_if(|(ids, at)| is_done && ids.contains(&id) && at.elapsed() < limit)

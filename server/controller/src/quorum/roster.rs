@@ -14,7 +14,8 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::member::{Address, Ids, Membership, Profile, is_dynamic};
-use super::types::{node_id, raft_id};
+use super::message::{ANY_NODE, Responder};
+use super::types::{LogId, new_raft_id, node_id, node_ids, raft_id};
 use crate::quorum_view::QuorumView;
 use crate::voter_set::VoterSet;
 
@@ -22,27 +23,41 @@ use crate::voter_set::VoterSet;
 const MAX_HEARD: usize = 64;
 
 pub(super) struct Roster {
-    pub(super) id: u64,
     pub(super) settings: QuorumSettings,
-    /// Signalled when a controller that is no member was heard.
-    pub(super) newcomer: Notify,
+    /// Signalled when a controller is heard that was silent, or has changed.
+    pub(super) news: Notify,
     /// How long a controller counts as running after it was heard.
     live_for: Duration,
     /// From the metadata at the start: the last resort, for the log of an earlier release.
-    registered: BTreeMap<u64, Address>,
+    registered: BTreeMap<i32, Address>,
     view: Arc<QuorumView>,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
+    /// This node in the consensus, or the id that it asks for while it has no seat.
+    id: u64,
+    is_seated: bool,
     membership: Arc<Membership>,
-    /// Earlier releases send no profile.
-    heard: BTreeMap<u64, (Instant, Option<Profile>)>,
+    /// The members by the newest membership that is known to be committed.
+    committed: Ids,
+    heard: BTreeMap<u64, Heard>,
+    /// The last leader that called while this node had no seat, and what it had committed.
+    caller: Option<(u64, LogId)>,
+}
+
+struct Heard {
+    at: Instant,
+    /// Earlier releases send none.
+    profile: Option<Profile>,
+    has_room: bool,
 }
 
 impl Roster {
+    /// `seat` is this node's id in the consensus, if it has one.
     pub(super) fn new(
+        seat: Option<u64>,
         settings: QuorumSettings,
         live_for: Duration,
         image: &ClusterImage,
@@ -50,17 +65,64 @@ impl Roster {
     ) -> Self {
         let registered = image.controllers().iter().filter_map(|(id, controller)| {
             let end_point = controller.end_points.first()?;
-            Some((raft_id(*id), (end_point.host.clone(), end_point.port)))
+            Some((*id, (end_point.host.clone(), end_point.port)))
         });
+        let state = State {
+            id: seat.unwrap_or_else(|| new_raft_id(settings.node_id)),
+            is_seated: seat.is_some(),
+            ..State::default()
+        };
         Self {
-            id: raft_id(settings.node_id),
             settings,
-            newcomer: Notify::new(),
+            news: Notify::new(),
             live_for,
             registered: registered.collect(),
             view,
-            state: Mutex::default(),
+            state: Mutex::new(state),
         }
+    }
+
+    /// This node's id, and whether it has a seat under it.
+    pub(super) fn own(&self) -> (u64, bool) {
+        let state = self.state.lock();
+        (state.id, state.is_seated)
+    }
+
+    pub(super) fn id(&self) -> u64 {
+        self.own().0
+    }
+
+    pub(super) fn set_seat(&self, id: u64) {
+        let mut state = self.state.lock();
+        (state.id, state.is_seated) = (id, true);
+        self.publish(&state);
+    }
+
+    /// Notes that `membership` is committed.
+    pub(super) fn set_committed(&self, membership: &Membership) {
+        let mut state = self.state.lock();
+        state.committed = membership.nodes().map(|(id, _)| *id).collect();
+        let votes =
+            matches!(&membership.get_joint_config()[..], [voters] if voters.contains(&state.id));
+        let has_company = state.committed.len() > 1;
+        drop(state);
+        if self.view.set_seated_voter(votes) && votes && has_company {
+            tracing::info!("this controller is a voter");
+        }
+    }
+
+    pub(super) fn is_committed_member(&self, id: u64) -> bool {
+        self.state.lock().committed.contains(&id)
+    }
+
+    /// Notes what a leader has committed that calls this node before it has a seat.
+    pub(super) fn on_call(&self, leader: u64, committed: Option<LogId>) {
+        self.state.lock().caller = committed.map(|committed| (leader, committed));
+    }
+
+    pub(super) fn committed_by(&self, leader: u64) -> Option<LogId> {
+        let (caller, committed) = self.state.lock().caller?;
+        (caller == leader).then_some(committed)
     }
 
     /// The newest membership in the log, committed or not.
@@ -80,73 +142,124 @@ impl Roster {
         voters.map(|voter| raft_id(voter.id)).collect()
     }
 
-    /// The members and the listed voters, without this node.
+    /// The members and the listed voters that are none, without this node.
     pub(super) fn others(&self) -> Ids {
-        let mut others = self.listed();
-        others.extend(self.membership().nodes().map(|(id, _)| *id));
-        others.remove(&self.id);
+        let mut others = Ids::from_iter(self.membership().nodes().map(|(id, _)| *id));
+        let mut known = node_ids(&others);
+        known.insert(self.settings.node_id);
+        others.extend(
+            self.listed()
+                .iter()
+                .filter(|id| !known.contains(&node_id(**id))),
+        );
+        // Nobody else can be at this node's address.
+        let own = Some(own_address(&self.settings));
+        others.retain(|id| node_id(*id) != self.settings.node_id || self.address(*id) != own);
         others
     }
 
-    pub(super) fn profile(&self, may_vote: bool) -> Profile {
+    pub(super) fn profile(&self) -> Profile {
         Profile {
-            address: self.own_address(),
+            address: own_address(&self.settings),
             directory_id: self.settings.directory_id.into_bytes(),
             listed: self.listed(),
-            may_vote,
+            may_vote: self.own().1,
         }
     }
 
     /// Notes a message from `id`, unless another process with that id is running: it must not take that one's place.
     pub(super) fn on_message(&self, id: u64, profile: Profile) {
-        let is_taken = matches!(
-            self.state.lock().heard.get(&id),
-            Some((at, Some(known)))
-                if known.directory_id != profile.directory_id && at.elapsed() < self.live_for
-        );
+        let is_taken = self.state.lock().heard.get(&id).is_some_and(|heard| {
+            let known = heard.profile.as_ref();
+            self.is_live(heard) && known.is_some_and(|known| known.address != profile.address)
+        });
         if !is_taken {
-            self.on_answer(id, Some(profile));
+            self.on_heard(id, Some(profile), None);
         }
     }
 
-    pub(super) fn on_answer(&self, id: u64, profile: Option<Profile>) {
-        if id == self.id || i32::try_from(id).is_err() {
+    /// Notes the answer of the controller that was asked as `id`.
+    pub(super) fn on_answer(&self, id: u64, responder: &Responder) {
+        let standing = responder.standing.as_ref();
+        let id = standing.map_or(id, |standing| standing.id);
+        self.on_heard(
+            id,
+            responder.profile.clone(),
+            standing.map(|it| it.has_room),
+        );
+    }
+
+    fn on_heard(&self, id: u64, profile: Option<Profile>, has_room: Option<bool>) {
+        let mut state = self.state.lock();
+        if id == state.id || id == ANY_NODE {
             return;
         }
-        let mut state = self.state.lock();
         let known = state.heard.get(&id);
-        let is_news = known.is_none_or(|(_, known)| *known != profile);
-        state.heard.insert(id, (clock::now(), profile));
+        let has_changed = known.is_none_or(|known| known.profile != profile);
+        let was_live = known.is_some_and(|known| self.is_live(known));
+        let heard = Heard {
+            at: clock::now(),
+            profile,
+            has_room: has_room.or(known.map(|it| it.has_room)).unwrap_or(true),
+        };
+        state.heard.insert(id, heard);
         if state.heard.len() > MAX_HEARD
-            && let Some((&oldest, _)) = state.heard.iter().min_by_key(|(_, (at, _))| *at)
+            && let Some((&oldest, _)) = state.heard.iter().min_by_key(|(_, heard)| heard.at)
         {
             state.heard.remove(&oldest);
         }
-        if is_news {
+        if has_changed {
             self.publish(&state);
         }
-        if state.membership.get_node(&id).is_none() {
-            self.newcomer.notify_one();
+        // A leader without company has no heartbeats that make it look again.
+        if has_changed || !was_live || (state.is_seated && state.membership.get_node(&id).is_none())
+        {
+            self.news.notify_one();
         }
+    }
+
+    fn is_live(&self, heard: &Heard) -> bool {
+        heard.at.elapsed() < self.live_for
     }
 
     /// The others that are running.
     pub(super) fn live(&self) -> BTreeMap<u64, Option<Profile>> {
         let state = self.state.lock();
-        let heard = state.heard.iter();
-        heard
-            .filter(|(_, (at, _))| at.elapsed() < self.live_for)
-            .map(|(id, (_, profile))| (*id, profile.clone()))
+        let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
+        live.map(|(id, heard)| (*id, heard.profile.clone()))
             .collect()
     }
 
     pub(super) fn last_heard(&self, id: u64) -> Option<Instant> {
-        self.state.lock().heard.get(&id).map(|(at, _)| *at)
+        self.state.lock().heard.get(&id).map(|heard| heard.at)
+    }
+
+    /// Whether `id` is running, and its disk takes entries.
+    pub(super) fn has_room(&self, id: u64) -> bool {
+        let state = self.state.lock();
+        let heard = state.heard.get(&id);
+        heard.is_some_and(|heard| self.is_live(heard) && heard.has_room)
+    }
+
+    /// Whether a controller with the same `node.id` is running under another id than `id`.
+    pub(super) fn has_double(&self, id: u64) -> bool {
+        let state = self.state.lock();
+        let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
+        let mut running = live.map(|(other, _)| *other).chain([state.id]);
+        running.any(|other| other != id && node_id(other) == node_id(id))
+    }
+
+    /// The id in the consensus of the voter with this `node.id`; the newer one while one replaces the other.
+    pub(super) fn voter(&self, node: i32) -> u64 {
+        let membership = self.membership();
+        let mut voters = membership.get_joint_config().iter().rev().flatten();
+        let found = voters.find(|id| node_id(**id) == node);
+        found.copied().unwrap_or(raft_id(node))
     }
 
     /// The active controller, for one that looks for it.
     pub(super) fn leader(&self) -> Option<(u64, Address)> {
-        let id = raft_id(self.view.leader_id()?);
+        let id = self.voter(self.view.leader_id()?);
         Some((id, self.address(id)?))
     }
 
@@ -155,56 +268,61 @@ impl Roster {
     }
 
     fn address_in(&self, state: &State, id: u64) -> Option<Address> {
-        if id == self.id {
-            return Some(self.own_address());
+        if id == state.id {
+            return Some(own_address(&self.settings));
         }
-        let heard = || Some(state.heard.get(&id)?.1.as_ref()?.address.clone());
+        let heard = || Some(state.heard.get(&id)?.profile.as_ref()?.address.clone());
         let stored = || Some(state.membership.get_node(&id)?.0.as_ref()?.address.clone());
-        let (listed, reported) = (self.listed_address(id), heard().or_else(stored));
+        let listed = listed_address(&self.settings, node_id(id));
+        let reported = heard().or_else(stored);
         // The list may name another route to the same node, but nobody maintains that of a dynamic quorum.
         let address = match is_dynamic(&state.membership) {
             true => reported.or(listed),
             false => listed.or(reported),
         };
-        address.or_else(|| self.registered.get(&id).cloned())
-    }
-
-    fn listed_address(&self, id: u64) -> Option<Address> {
-        let mut voters = self.settings.voters.iter();
-        let voter = voters.find(|voter| raft_id(voter.id) == id)?;
-        Some((voter.host.clone(), voter.port))
-    }
-
-    fn own_address(&self) -> Address {
-        let own = &self.settings.own;
-        self.listed_address(self.id)
-            .unwrap_or_else(|| (own.host.clone(), own.port))
+        address.or_else(|| self.registered.get(&node_id(id)).cloned())
     }
 
     fn publish(&self, state: &State) {
         let (membership, settings) = (&state.membership, &self.settings);
-        let voters: Ids = membership.voter_ids().collect();
+        let sets = membership.get_joint_config().iter();
+        let voters = BTreeMap::from_iter(sets.flatten().map(|id| (node_id(*id), *id)));
         let is_dynamic = is_dynamic(membership);
         // As in Kafka, the voters of a list have no directories.
         let has_directories =
             is_dynamic || (settings.voters.is_empty() && !settings.bootstrap_servers.is_empty());
-        let directory_ids = membership
-            .nodes()
-            .filter(|(id, _)| has_directories || !voters.contains(id))
-            .filter_map(|(id, node)| match &node.0 {
-                Some(details) => Some((node_id(*id), Uuid::from_bytes(details.directory_id))),
-                None => (*id == self.id).then_some((settings.node_id, settings.directory_id)),
-            });
+        let directory_id = |id: u64| match &membership.get_node(&id)?.0 {
+            Some(details) => Some(Uuid::from_bytes(details.directory_id)),
+            None => (id == state.id).then_some(settings.directory_id),
+        };
+        let (doubles, learners): (Vec<_>, Vec<_>) = (membership.nodes().map(|(id, _)| *id))
+            .filter(|id| voters.get(&node_id(*id)) != Some(id))
+            .partition(|id| voters.contains_key(&node_id(*id)));
+        let shown = voters.values().filter(|_| has_directories).chain(&learners);
+        let directory_ids = shown.filter_map(|id| Some((node_id(*id), directory_id(*id)?)));
         let voter = |id: &u64| {
             let (host, port) = self.address_in(state, *id).unwrap_or_default();
             let id = node_id(*id);
             QuorumVoter { id, host, port }
         };
+        let double = |id: u64| (id, directory_id(id).unwrap_or_default());
+        self.view.set_doubles(doubles.into_iter().map(double));
         self.view.set_voters(VoterSet {
-            voters: voters.iter().map(voter).collect(),
+            voters: voters.values().map(voter).collect(),
             is_dynamic,
-            learners: membership.learner_ids().map(node_id).collect(),
+            learners: node_ids(&learners).into_iter().collect(),
             directory_ids: directory_ids.collect(),
         });
     }
+}
+
+fn listed_address(settings: &QuorumSettings, node: i32) -> Option<Address> {
+    let voter = settings.voters.iter().find(|voter| voter.id == node)?;
+    Some((voter.host.clone(), voter.port))
+}
+
+/// Where the others reach this controller.
+pub(super) fn own_address(settings: &QuorumSettings) -> Address {
+    let own = &settings.own;
+    listed_address(settings, settings.node_id).unwrap_or_else(|| (own.host.clone(), own.port))
 }

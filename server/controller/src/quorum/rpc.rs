@@ -11,7 +11,7 @@ use openraft::raft::{
 };
 use openraft::{EntryPayload, SnapshotSegmentId};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::disk_space::DiskSpace;
 use super::election::Electorate;
@@ -23,7 +23,7 @@ use super::message::{
     ResponderInfo, SenderInfo, take_optional,
 };
 use super::reconfigure::Request;
-use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, quorum_vote};
+use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, node_id, quorum_vote};
 use super::{Events, QuorumEvent};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
@@ -32,11 +32,11 @@ const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 
 /// Takes the messages of other controllers.
 pub struct QuorumServer {
-    raft: Raft,
+    /// The consensus, from when this node has a seat.
+    raft: watch::Receiver<Option<Raft>>,
     electorate: Electorate,
     initial_vote: QuorumVote,
     cluster_id: Arc<str>,
-    disk_space: Arc<DiskSpace>,
     log: Arc<MetadataLog>,
     events: Events,
     changes: mpsc::Sender<Request>,
@@ -47,17 +47,16 @@ pub struct QuorumServer {
 impl std::fmt::Debug for QuorumServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("QuorumServer")
-            .field("node", &self.electorate.node)
+            .field("node", &self.electorate.roster.settings.node_id)
             .finish_non_exhaustive()
     }
 }
 
 impl QuorumServer {
     pub(super) fn new(
-        raft: Raft,
+        raft: watch::Receiver<Option<Raft>>,
         electorate: Electorate,
         cluster_id: Arc<str>,
-        disk_space: Arc<DiskSpace>,
         log: Arc<MetadataLog>,
         events: Events,
         changes: mpsc::Sender<Request>,
@@ -67,12 +66,15 @@ impl QuorumServer {
             initial_vote: quorum_vote(electorate.store.vote().unwrap_or_default()),
             electorate,
             cluster_id,
-            disk_space,
             log,
             events,
             changes,
             receiving: Mutex::default(),
         }
+    }
+
+    pub(super) fn raft(&self) -> Option<Raft> {
+        self.raft.borrow().clone()
     }
 
     /// Adds or removes a voter, if this node is the active controller.
@@ -84,6 +86,7 @@ impl QuorumServer {
         change: VoterChange,
         timeout: Duration,
     ) -> Result<(), VoterChangeError> {
+        self.raft().ok_or(VoterChangeError::NotLeader)?;
         let (reply, outcome) = oneshot::channel();
         let request = Request {
             change,
@@ -104,7 +107,9 @@ impl QuorumServer {
 
     /// Waits until a vote other than `known` is saved; `None` once the consensus has ended.
     pub async fn next_vote(&self, known: QuorumVote) -> Option<QuorumVote> {
-        let mut metrics = self.raft.server_metrics();
+        let mut raft = self.raft.clone();
+        let raft = raft.wait_for(Option::is_some).await.ok()?.clone()?;
+        let mut metrics = raft.server_metrics();
         let changed = metrics.wait_for(|metrics| quorum_vote(metrics.vote) != known);
         Some(quorum_vote(changed.await.ok()?.vote))
     }
@@ -112,7 +117,7 @@ impl QuorumServer {
     /// How much of the quorum's log is on disk for sure.
     #[cfg(test)]
     pub(super) fn synced(&self) -> u64 {
-        self.disk_space.synced()
+        self.electorate.disk_space.synced()
     }
 
     /// Index of the first entry in the quorum's log.
@@ -124,23 +129,24 @@ impl QuorumServer {
     /// The disk as it is to seem to those who reserve space.
     #[cfg(test)]
     pub(super) fn full_disk(&self) -> &super::disk_space::full_disk::FullDisk {
-        self.disk_space.full_disk()
+        self.electorate.disk_space.full_disk()
     }
 
     /// Has every write to the quorum's log fail from now on.
     #[cfg(test)]
     pub(crate) fn fail_writes(&self) {
-        self.disk_space.fail_writes();
+        self.electorate.disk_space.fail_writes();
     }
 
     /// Does something without a lease, unnoticed by the consensus.
     #[cfg(test)]
     pub(super) async fn without_lease<T>(&self, act: impl Future<Output = T>) -> T {
         let Electorate { lease, roster, .. } = &self.electorate;
-        lease.set_voters(Vec::new());
+        lease.set_voters(roster.id(), Vec::new());
         let outcome = act.await;
-        lease.set_voters(roster.membership().get_joint_config().clone());
-        self.raft.trigger().heartbeat().await.expect("it runs");
+        lease.set_voters(roster.id(), roster.membership().get_joint_config().clone());
+        let raft = self.raft().expect("a seat");
+        raft.trigger().heartbeat().await.expect("it runs");
         outcome
     }
 
@@ -161,17 +167,19 @@ impl QuorumServer {
         if api_version != QUORUM_API_VERSION {
             return Err(format!("version {api_version} is of another release"));
         }
-        let (envelope, rest) =
+        let (envelope, rest): (Envelope, _) =
             postcard::take_from_bytes(body).map_err(|error| error.to_string())?;
         let (trailer, rest) = take_optional(rest).map_err(|error| error.to_string())?;
         let (sender, _) = take_optional(rest).map_err(|error| error.to_string())?;
+        let asker = envelope.sender;
         let answer = self.answer(envelope, trailer, sender).await;
-        let Electorate { roster, store, .. } = &self.electorate;
+        let roster = &self.electorate.roster;
         let responder = ResponderInfo {
-            profile: roster.profile(!store.may_lack_entries()),
+            profile: roster.profile(),
             leader: roster.leader(),
         };
-        postcard::to_stdvec(&(answer, responder)).map_err(|error| error.to_string())
+        let standing = self.electorate.standing(Some(asker));
+        postcard::to_stdvec(&(answer, responder, standing)).map_err(|error| error.to_string())
     }
 
     async fn answer(
@@ -186,9 +194,10 @@ impl QuorumServer {
                 self.cluster_id, envelope.cluster_id
             ));
         }
-        let node = self.electorate.node;
+        let roster = &self.electorate.roster;
+        let node = roster.settings.node_id;
         let is_for_any = envelope.target == ANY_NODE && matches!(envelope.message, Message::Ping);
-        if envelope.target != node && !is_for_any {
+        if node_id(envelope.target) != node && !is_for_any {
             return Answer::Refused(format!("this is node {node}"));
         }
         if let Some(trailer) = trailer {
@@ -201,23 +210,30 @@ impl QuorumServer {
                 }
             }
         }
-        let roster = &self.electorate.roster;
-        let mut has_same_voters = true;
         if let Some(sender) = sender {
-            has_same_voters = *roster.membership().get_joint_config() == sender.voters;
             envelope.message.restore(sender.details);
             roster.on_message(envelope.sender, sender.profile);
         }
-        match envelope.message {
-            Message::AppendEntries(request) => self.append_entries(request, has_same_voters).await,
-            Message::Vote(request) => self.vote(request).await,
-            Message::Ping => Answer::Ping,
-            Message::PreVote(last_log_id) => Answer::PreVote(self.electorate.would_vote(
-                &self.raft,
-                last_log_id,
-                has_same_voters,
-            )),
-            Message::InstallSnapshot(request) => self.install_snapshot(request).await,
+        // What is meant for another log of this node must not reach the consensus.
+        let raft = self.raft().filter(|_| envelope.target == roster.id());
+        match (envelope.message, raft) {
+            (Message::Ping, _) => Answer::Ping,
+            (Message::PreVote(last_log_id), raft) => Answer::PreVote(
+                raft.is_some_and(|raft| self.electorate.would_vote(&raft, last_log_id)),
+            ),
+            (Message::AppendEntries(request), Some(raft)) => {
+                self.append_entries(&raft, request).await
+            }
+            (Message::Vote(request), Some(raft)) => self.vote(&raft, request).await,
+            (Message::InstallSnapshot(request), Some(raft)) => {
+                self.install_snapshot(&raft, request).await
+            }
+            (message, None) => {
+                if let Message::AppendEntries(request) = message {
+                    roster.on_call(envelope.sender, request.leader_commit);
+                }
+                Answer::Refused(format!("node {node} runs on a new or copied directory"))
+            }
         }
     }
 
@@ -242,10 +258,9 @@ impl QuorumServer {
                 Ok(index.map(|index| self.refuse_history(envelope, &format!("entry {index}"))))
             }
             &Message::PreVote(last) => {
-                let vetoes = self.electorate.forbids_new_cluster(last)
-                    || self
-                        .on_disk(move |_, store| lacks_committed(store, &applied, last))
-                        .await?;
+                let vetoes = self
+                    .on_disk(move |_, store| lacks_committed(store, &applied, last))
+                    .await?;
                 Ok(vetoes.then_some(Answer::Veto))
             }
             Message::Vote(_) | Message::InstallSnapshot(_) | Message::Ping => Ok(None),
@@ -258,7 +273,8 @@ impl QuorumServer {
             "controller {} has another history than controller {} from {extent} on. If new nodes have started a cluster \
              of their own, empty them and start them while the old ones run. If controllers were emptied or restored \
              from a backup, {RECOVERY_HINT}",
-            envelope.sender, self.electorate.node
+            node_id(envelope.sender),
+            self.electorate.roster.settings.node_id
         );
         if matches!(
             envelope.message,
@@ -270,23 +286,13 @@ impl QuorumServer {
         Answer::Refused(reason)
     }
 
-    async fn vote(&self, request: VoteRequest<u64>) -> Answer {
+    async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Answer {
         let electorate = &self.electorate;
-        if !electorate.may_vote_for(request.last_log_id) {
-            tracing::warn!(
-                "no vote: the quorum's log of this node was begun anew, and no leader has brought it up to date yet"
-            );
+        if request.last_log_id < electorate.floor() {
             let vote = electorate.store.vote().unwrap_or_default();
-            let refusal = VoteResponse::new(vote, electorate.store.last_log_id(), false);
-            return Answer::Vote(refusal);
+            return Answer::Vote(VoteResponse::new(vote, electorate.floor(), false));
         }
-        if electorate.is_first_election(request.last_log_id)
-            && let Err(error) = self.on_disk(|_, store| store.set_up_to_date()).await
-        {
-            tracing::error!(%error, "no vote, the quorum's log cannot be written");
-            return Answer::Refused(error);
-        }
-        match self.raft.vote(request).await {
+        match raft.vote(request).await {
             Ok(response) => {
                 if response.vote_granted {
                     electorate.contact.touch();
@@ -303,7 +309,10 @@ impl QuorumServer {
         &self,
         work: impl FnOnce(&DiskSpace, &LogStore) -> Result<T, MetadataError> + Send + 'static,
     ) -> Result<T, String> {
-        let (disk_space, store) = (Arc::clone(&self.disk_space), self.electorate.store.clone());
+        let (disk_space, store) = (
+            Arc::clone(&self.electorate.disk_space),
+            self.electorate.store.clone(),
+        );
         let done = task::spawn_blocking(move || work(&disk_space, &store)).await;
         match done {
             Ok(result) => result.map_err(|error| error.to_string()),
@@ -311,25 +320,10 @@ impl QuorumServer {
         }
     }
 
-    /// Notes that a leader has brought this node up to date, once it has.
-    async fn note_up_to_date(&self, term: u64, last: Option<LogId>, committed: Option<LogId>) {
-        // What was agreed on before is known to be with the first entry of the leader's own term.
-        let is_up_to_date = committed
-            .is_some_and(|committed| committed.leader_id.term == term && Some(committed) <= last);
-        if !is_up_to_date || !self.electorate.store.may_lack_entries() {
-            return;
-        }
-        match self.on_disk(|_, store| store.set_up_to_date()).await {
-            Ok(()) => tracing::info!("the quorum's log of this node is up to date, it votes now"),
-            // The next message tries again.
-            Err(error) => tracing::error!(%error, "the quorum's log cannot be written"),
-        }
-    }
-
     async fn append_entries(
         &self,
+        raft: &Raft,
         request: AppendEntriesRequest<QuorumTypes>,
-        has_same_voters: bool,
     ) -> Answer {
         if !is_continuous(request.prev_log_id, &request.entries) {
             return Answer::Refused("the entries have a gap".to_owned());
@@ -345,18 +339,11 @@ impl QuorumServer {
                 return Answer::Refused(error);
             }
         }
-        let (term, committed) = (request.vote.leader_id().term, request.leader_commit);
-        let last = request.entries.last().map(|entry| entry.log_id);
-        let last = last.or(request.prev_log_id);
-        match self.raft.append_entries(request).await {
+        match raft.append_entries(request).await {
             Ok(response) => {
                 // Its sender leads, unless another does in a later term.
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                     self.electorate.contact.touch();
-                }
-                // Else this node may still go by the voters that it began its log with.
-                if response.is_success() && has_same_voters {
-                    self.note_up_to_date(term, last, committed).await;
                 }
                 Answer::AppendEntries(response)
             }
@@ -364,7 +351,11 @@ impl QuorumServer {
         }
     }
 
-    async fn install_snapshot(&self, request: InstallSnapshotRequest<QuorumTypes>) -> Answer {
+    async fn install_snapshot(
+        &self,
+        raft: &Raft,
+        request: InstallSnapshotRequest<QuorumTypes>,
+    ) -> Answer {
         let (id, offset) = (request.meta.snapshot_id.clone(), request.offset);
         let end = offset.saturating_add(request.data.len() as u64);
         if let Err(expected) = self.check_part(&id, offset, end) {
@@ -377,7 +368,7 @@ impl QuorumServer {
                 got: segment(offset),
             });
         }
-        match self.raft.install_snapshot(request).await {
+        match raft.install_snapshot(request).await {
             Ok(response) => {
                 self.electorate.contact.touch();
                 *self.receiving.lock() = Some((id, end));

@@ -14,11 +14,10 @@ use super::lease::Lease;
 use super::roster::Roster;
 use super::rpc::QuorumServer;
 use super::state_machine::StateMachine;
-use super::types::{self, MetadataEntry, Raft};
+use super::types::{self, MetadataEntry};
 
 /// The consensus as it runs on this node.
 pub(crate) struct Quorum {
-    pub(super) raft: Raft,
     pub(super) runtime: Handle,
     pub(super) events: Events,
     pub(super) disk_space: Arc<DiskSpace>,
@@ -35,7 +34,11 @@ pub(crate) struct Quorum {
 impl Quorum {
     /// Proposes an entry; the outcome comes as [`QuorumEvent::Proposed`] with this number.
     pub(crate) fn propose(&self, number: u64, entry: MetadataEntry) {
-        let (raft, events) = (self.raft.clone(), self.events.clone());
+        // Only a node that leads proposes, and that has a seat.
+        let Some(raft) = self.server.raft() else {
+            return;
+        };
+        let events = self.events.clone();
         self.runtime.spawn(async move {
             let result = match raft.client_write(entry).await {
                 Ok(written) => Ok(written.data),
@@ -56,7 +59,7 @@ impl Quorum {
 
     /// Host and port of a controller.
     pub(crate) fn address(&self, id: i32) -> Option<(String, u16)> {
-        self.roster.address(types::raft_id(id))
+        self.roster.address(self.roster.voter(id))
     }
 
     /// Reserves space for an entry of so many bytes.

@@ -8,24 +8,27 @@ use highwater_metadata::{MetadataError, MetadataReplica};
 use highwater_storage::StorageError;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
+use super::admission::until_seated;
 use super::announce::announce;
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
-use super::election::{Contact, ElectionTimer, Electorate, send_heartbeats};
+use super::election::{Contact, ElectionTimer, Electorate};
+use super::leading::lead;
 use super::lease::Lease;
 use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
 use super::network::QuorumNetwork;
 use super::origin;
+use super::place::Place;
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
-use super::roster::Roster;
+use super::roster::{Roster, own_address};
 use super::state_machine::{OnImage, StateMachine};
-use super::types::{Raft, raft_id};
+use super::types::Raft;
 use super::watch::Watcher;
 use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
 use crate::reserve::Reserve;
@@ -38,15 +41,15 @@ const MAX_ENTRIES: u64 = 1000;
 
 /// What the thread of the consensus is made of.
 struct Parts {
-    id: u64,
     config: Arc<Config>,
-    store: LogStore,
     state_machine: StateMachine,
     network: QuorumNetwork,
     electorate: Electorate,
-    disk_space: Arc<DiskSpace>,
-    changes: mpsc::Receiver<Request>,
-    started_alone: bool,
+    place: Place,
+    events: Events,
+    /// Gets the consensus once it runs.
+    raft: watch::Sender<Option<Raft>>,
+    is_declared_new: bool,
 }
 
 impl Quorum {
@@ -61,22 +64,21 @@ impl Quorum {
         events: Events,
     ) -> Result<Self, ControllerError> {
         let dir = replica.dir().to_owned();
-        let id = raft_id(settings.node_id);
         let reserve = Arc::new(Mutex::new(Reserve::new(&dir)));
         let store = reserve.lock().write_when_full(|| {
             let store = LogStore::open(&dir.join(LOG_FILE), Durability::WithRequests)?;
             store.reserve(0)?;
             Ok(store)
         })?;
-        let origin = origin::prepare(&store, &replica, settings)?;
-        store.resign(id);
+        let place = Place::new(&dir, own_address(settings));
+        let origin = origin::prepare(&store, &replica, settings, &place)?;
         let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
         let disk_space = Arc::new(disk_space);
         let config = Arc::new(raft_config(settings)?);
         let leader_lease = Duration::from_millis(config.election_timeout_max);
         let voters = origin.membership.get_joint_config().clone();
-        let lease = Arc::new(Lease::new(leader_lease, id, voters));
         let roster = Roster::new(
+            origin.seat,
             settings.clone(),
             leader_lease,
             replica.image(),
@@ -84,6 +86,7 @@ impl Quorum {
         );
         let roster = Arc::new(roster);
         roster.set_membership(origin.membership);
+        let lease = Arc::new(Lease::new(leader_lease, roster.id(), voters));
         let network = QuorumNetwork {
             cluster_id: Arc::clone(replica.image().cluster_id()),
             roster: Arc::clone(&roster),
@@ -96,8 +99,7 @@ impl Quorum {
         };
         let cluster_id = Arc::clone(replica.image().cluster_id());
         let log = Arc::clone(replica.metadata_log());
-        let has_older_data =
-            replica.was_lost() || (store.may_lack_entries() && replica.image().offset() >= 0);
+        let has_data = replica.was_lost() || replica.image().offset() >= 0;
         let on_image: OnImage = {
             let events = events.clone();
             Box::new(move |image, delta| {
@@ -108,58 +110,44 @@ impl Quorum {
         let state_machine = StateMachine::open(replica, store.clone(), reserve, on_image)?;
         let knows_a_leader = store.vote().is_some_and(|vote| vote.leader_id().term > 0);
         let electorate = Electorate {
-            node: id,
             contact: Arc::new(Contact::new(knows_a_leader)),
             store: store.clone(),
             leader_lease,
             roster: Arc::clone(&roster),
-            has_older_data,
-            is_declared_new: origin.is_declared_new,
+            disk_space: Arc::clone(&disk_space),
+            has_data,
             lease: Arc::clone(&lease),
         };
         let (change_voters, changes) = mpsc::channel(1);
+        let (raft, running_raft) = watch::channel(None);
+        let server = QuorumServer::new(
+            running_raft,
+            electorate.clone(),
+            cluster_id,
+            log,
+            events.clone(),
+            change_voters,
+        );
         let parts = Parts {
-            id,
             config,
             state_machine: state_machine.clone(),
-            store,
             network,
-            electorate: electorate.clone(),
-            disk_space: Arc::clone(&disk_space),
-            changes,
-            started_alone: origin.is_alone,
+            electorate,
+            place,
+            events: events.clone(),
+            raft,
+            is_declared_new: origin.is_declared_new,
         };
-        let watched = (
-            Arc::clone(&lease),
-            events.clone(),
-            settings.max_bytes_between_snapshots,
-        );
 
         let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
             .map_err(|error| StorageError::io("make a runtime for", &dir, error))?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
-        let (started, raft) = std::sync::mpsc::sync_channel(1);
         let thread = task::spawn_thread("quorum", move || {
-            runtime.block_on(run(parts, watched, started, stopped))
+            runtime.block_on(parts.run(changes, stopped))
         })
         .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
-        let ended = || ControllerError::Failed("the consensus did not start".into());
-        let raft = raft
-            .recv()
-            .map_err(|_| ended())?
-            .map_err(|error| ControllerError::Failed(error.into()))?;
-        let server = QuorumServer::new(
-            raft.clone(),
-            electorate,
-            cluster_id,
-            Arc::clone(&disk_space),
-            log,
-            events.clone(),
-            change_voters,
-        );
         Ok(Self {
-            raft,
             runtime: handle,
             events,
             disk_space,
@@ -174,81 +162,88 @@ impl Quorum {
     }
 }
 
-/// The life of the consensus on its thread.
-async fn run(
-    parts: Parts,
-    (lease, events, max_bytes_between_snapshots): (Arc<Lease>, Events, u64),
-    started: std::sync::mpsc::SyncSender<Result<Raft, String>>,
-    stopped: oneshot::Receiver<()>,
-) {
-    let Parts {
-        id,
-        config,
-        store,
-        state_machine,
-        network,
-        electorate,
-        disk_space,
-        changes,
-        started_alone,
-    } = parts;
-    network.prefetch_addresses();
-    let made = Raft::new(
-        id,
-        Arc::clone(&config),
-        network.clone(),
-        store.clone(),
-        state_machine.clone(),
-    )
-    .await;
-    let raft = match made {
-        Ok(raft) => raft,
-        Err(error) => {
-            // Whoever started this has the error, or is gone.
-            let _ = started.send(Err(error.to_string()));
-            return;
+impl Parts {
+    /// The life of the consensus on its thread. It ends also when the sender of `stopped` is gone.
+    async fn run(self, changes: mpsc::Receiver<Request>, mut stopped: oneshot::Receiver<()>) {
+        let Electorate { roster, store, .. } = &self.electorate;
+        self.network.prefetch_addresses();
+        let admitted = match roster.own() {
+            (_, true) => Ok(()),
+            _ => tokio::select! {
+                biased;
+                _ = &mut stopped => return,
+                admitted = until_seated(&self.electorate, &self.network, &self.place, self.is_declared_new) => admitted,
+            },
+        };
+        let started = match admitted {
+            Ok(()) => self.start_raft().await,
+            Err(error) => Err(error.to_string()),
+        };
+        let raft = match started {
+            Ok(raft) => raft,
+            // Nobody listens once the controller has stopped.
+            Err(reason) => return drop(self.events.send(QuorumEvent::Failed(reason))),
+        };
+        let watcher = Watcher {
+            raft: raft.clone(),
+            state_machine: self.state_machine.clone(),
+            lease: Arc::clone(&self.electorate.lease),
+            roster: Arc::clone(roster),
+            metadata_dir: self.network.view.metadata_log().dir().to_owned(),
+            events: self.events.clone(),
+            max_bytes_between_snapshots: roster.settings.max_bytes_between_snapshots,
+        };
+        let (electorate, network) = (&self.electorate, &self.network);
+        let disk_space = Arc::clone(&electorate.disk_space);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(watcher.run());
+        tasks.spawn(Reconfigurer::new(raft.clone(), network.clone(), disk_space).run(changes));
+        tasks.spawn(lead(raft.clone(), electorate.clone()));
+        tasks.spawn(find_leaders(
+            raft.clone(),
+            electorate.clone(),
+            network.clone(),
+        ));
+        let _ = stopped.await;
+        tasks.abort_all();
+        if let Err(error) = raft.shutdown().await {
+            tracing::error!(%error, "the consensus did not end in order");
         }
-    };
-    let watcher = Watcher {
-        raft: raft.clone(),
-        state_machine: state_machine.clone(),
-        lease,
-        roster: Arc::clone(&network.roster),
-        metadata_dir: network.view.metadata_log().dir().to_owned(),
-        events,
-        max_bytes_between_snapshots,
-    };
-    let mut tasks = JoinSet::new();
-    tasks.spawn(watcher.run());
-    let _ = started.send(Ok(raft.clone()));
-    tasks.spawn(Reconfigurer::new(raft.clone(), network.clone(), disk_space).run(changes));
-    tasks.spawn(send_heartbeats(raft.clone(), electorate.leader_lease));
-    tasks.spawn(find_leaders(
-        raft.clone(),
-        electorate,
-        network,
-        started_alone,
-    ));
-    // Also when the sender is gone.
-    let _ = stopped.await;
-    tasks.abort_all();
-    if let Err(error) = raft.shutdown().await {
-        tracing::error!(%error, "the consensus did not end in order");
+        let closed = self.state_machine.close().and_then(|()| store.sync());
+        if let Err(error) = closed {
+            tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
+        }
+        self.place.renew();
     }
-    let closed = state_machine.close().and_then(|()| store.sync());
-    if let Err(error) = closed {
-        tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
+
+    async fn start_raft(&self) -> Result<Raft, String> {
+        let Electorate {
+            roster,
+            store,
+            lease,
+            ..
+        } = &self.electorate;
+        let id = roster.id();
+        self.place.renew();
+        store.resign(id);
+        lease.set_voters(id, roster.membership().get_joint_config().clone());
+        let made = Raft::new(
+            id,
+            Arc::clone(&self.config),
+            self.network.clone(),
+            store.clone(),
+            self.state_machine.clone(),
+        );
+        let raft = made.await.map_err(|error| error.to_string())?;
+        self.raft.send_replace(Some(raft.clone()));
+        Ok(raft)
     }
 }
 
 /// Looks for a leader, or stands for election, whenever there is none.
-async fn find_leaders(
-    raft: Raft,
-    electorate: Electorate,
-    network: QuorumNetwork,
-    started_alone: bool,
-) {
-    if started_alone {
+async fn find_leaders(raft: Raft, electorate: Electorate, network: QuorumNetwork) {
+    let roster = &electorate.roster;
+    if is_alone(&roster.membership(), roster.id()) && roster.settings.voters.len() <= 1 {
         if let Err(error) = raft.trigger().elect().await {
             tracing::error!(%error, "the only controller cannot elect itself");
         }

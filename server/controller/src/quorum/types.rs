@@ -1,9 +1,11 @@
 //! What the consensus agrees on: one entry is the batches of a group of requests, and where they belong.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io::Cursor;
 
 use bytes::Bytes;
+use highwater_host::random;
 use serde::{Deserialize, Serialize};
 
 use super::member::{Member, is_leaving};
@@ -85,14 +87,23 @@ pub(super) fn quorum_vote(vote: Vote) -> QuorumVote {
     }
 }
 
-/// The id of a node as the consensus has it; those of Kafka are not negative.
+/// The id that a founder of a cluster has in the consensus; those of Kafka are not negative.
 pub(crate) fn raft_id(node_id: i32) -> u64 {
     u64::from(node_id.unsigned_abs())
 }
 
-/// The other way round.
+/// An id in the consensus that no log has had: the `node.id` in the lower half, and a random number above it.
+pub(super) fn new_raft_id(node_id: i32) -> u64 {
+    u64::from(random::u32().max(1)) << 32 | raft_id(node_id)
+}
+
+/// The `node.id` in an id of the consensus.
 pub(crate) fn node_id(raft_id: u64) -> i32 {
-    i32::try_from(raft_id).unwrap_or(i32::MAX)
+    i32::try_from(raft_id & u64::from(u32::MAX)).unwrap_or(i32::MAX)
+}
+
+pub(super) fn node_ids<'a>(raft_ids: impl IntoIterator<Item = &'a u64>) -> BTreeSet<i32> {
+    raft_ids.into_iter().map(|id| node_id(*id)).collect()
 }
 
 /// A term as an epoch of the metadata log. Terms begin at the epochs of the log and rise by one with each election.

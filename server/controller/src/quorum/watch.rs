@@ -11,7 +11,9 @@ use super::member::{Ids, StoredMembership};
 use super::origin::mark_joined;
 use super::roster::Roster;
 use super::state_machine::StateMachine;
-use super::types::{Metrics, Raft, epoch_of, is_handing_over, node_id};
+use super::types::{
+    Metrics, Raft, epoch_of, is_handing_over, is_membership_applied, node_id, node_ids,
+};
 use super::{Events, QuorumEvent, Role};
 
 /// Looks again after so long when nothing happens: the lease of a leader may have ended.
@@ -34,12 +36,16 @@ impl Watcher {
         let mut metrics = self.raft.metrics();
         let mut known = Role::default();
         let mut snapshot_asked_at = None;
-        let mut membership = Arc::default();
+        let (mut membership, mut committed) = (Arc::default(), Arc::default());
         loop {
             let now = metrics.borrow_and_update().clone();
             if now.membership_config != membership {
                 membership = Arc::clone(&now.membership_config);
                 self.on_membership(&membership);
+            }
+            if membership != committed && is_membership_applied(&now) {
+                committed = Arc::clone(&membership);
+                self.roster.set_committed(committed.membership());
             }
             self.lease.on_term(now.current_term);
             let (role, is_leader) = (self.role(&now), now.state == ServerState::Leader);
@@ -82,13 +88,15 @@ impl Watcher {
         let voters = membership.get_joint_config();
         let observers: Ids = membership.learner_ids().collect();
         if voters != before.get_joint_config() || observers != before.learner_ids().collect() {
+            let voters = Vec::from_iter(voters.iter().map(node_ids));
+            let observers = node_ids(&observers);
             tracing::info!(?voters, ?observers, "the controllers have changed");
         }
-        self.lease.set_voters(voters.clone());
+        self.lease.set_voters(self.roster.id(), voters.clone());
         self.roster.set_membership(membership.clone());
         if self.roster.settings.voters.is_empty()
             && stored.log_id().is_some_and(|log_id| log_id.index > 0)
-            && membership.voter_ids().any(|id| id != self.roster.id)
+            && membership.voter_ids().any(|id| id != self.roster.id())
             && let Err(error) = mark_joined(&self.metadata_dir)
         {
             tracing::warn!(%error, "cannot note that this node has joined a quorum");

@@ -11,7 +11,8 @@ fn create(cluster: &Cluster, name: &str) {
     });
 }
 
-/// All are stopped. Node 1 has topics a and b; the others are restored to before the epoch of b.
+/// All are stopped. Node 1 has topics a and b; the others are restored to before the epoch of b,
+/// in a way that they cannot see.
 fn restored() -> Cluster {
     // Short timeouts would cut the wait for a veto short on a busy machine.
     let mut cluster = Cluster::start_with(|settings| {
@@ -30,6 +31,7 @@ fn restored() -> Cluster {
     cluster.stop_all();
     for (node, backup) in backups {
         cluster.restore(node, backup);
+        cluster.vouch_for(node);
     }
     cluster
 }

@@ -28,8 +28,8 @@ use tokio::runtime::Runtime;
 use uuid::Uuid;
 pub(super) use voters::Trap;
 
-use super::super::QuorumSettings;
 use super::super::message::{Envelope, QUORUM_API_KEY};
+use super::super::{QuorumSettings, node_id};
 use crate::{
     Controller, ControllerError, ControllerHandle, ControllerSettings, Decision, QuorumServer,
 };
@@ -65,7 +65,7 @@ impl RequestHandler for Gate {
         let (gate, ctx) = (Arc::clone(self), ctx.clone());
         Dispatched::Running(Box::pin(async move {
             let envelope: Envelope = postcard::from_bytes(&body).expect("a message");
-            let sender = envelope.sender as i32;
+            let sender = node_id(envelope.sender);
             let is_cut = |from, to| gate.cuts.lock().contains(&(from, to));
             if is_cut(sender, gate.node)
                 || is_cut(requests_of(sender), gate.node)
@@ -87,6 +87,8 @@ impl RequestHandler for Gate {
 struct Node {
     dir: TempDir,
     port: u16,
+    /// Differs from its key for a second machine of another node.
+    node_id: i32,
     /// `controller.quorum.voters`.
     list: Vec<i32>,
     /// Bound without listening, so that no other test gets the port while the node is down.
@@ -208,6 +210,7 @@ impl Cluster {
                 Node {
                     dir,
                     port,
+                    node_id: node,
                     list: NODES.to_vec(),
                     _reserved_port: socket,
                     lost_from: None,
@@ -226,12 +229,16 @@ impl Cluster {
 
     fn settings_of(&self, node: i32) -> ControllerSettings {
         let voters = self.nodes[&node].list.iter().map(|id| self.voter(*id));
+        let id = self.nodes[&node].node_id;
         let mut settings = ControllerSettings {
             quorum: QuorumSettings {
-                node_id: node,
+                node_id: id,
                 voters: voters.collect(),
-                own: self.voter(node),
-                directory_id: voters::directory_id(node),
+                own: QuorumVoter {
+                    id,
+                    ..self.voter(node)
+                },
+                directory_id: voters::directory_id(id),
                 bootstrap_servers: vec![("127.0.0.1".to_owned(), self.port(1))],
                 election_timeout: Duration::from_millis(400),
                 fetch_timeout: Duration::from_millis(800),
@@ -329,7 +336,30 @@ impl Cluster {
             .expect("the quorum's log");
         let len = quorum_log.metadata().expect("its length").len();
         quorum_log.set_len(len.min(synced)).expect("cut");
+        self.vouch_for(id);
         self.cuts.lock().retain(|way| !cut.contains(way));
+    }
+
+    /// Makes the directory of a node that does not run count as the original, like a snapshot of its whole disk.
+    pub(super) fn vouch_for(&self, id: i32) {
+        // A node that never had a seat has no such file.
+        let _ = std::fs::remove_file(self.quorum_log(id).with_file_name("quorum-place"));
+    }
+
+    /// Starts a copy of the directory of `original` at the address of `machine`.
+    pub(super) fn start_copy(&mut self, machine: i32, original: i32) {
+        let (dir, list) = (self.backup(original), self.nodes[&original].list.clone());
+        let node = self.nodes.get_mut(&machine).expect("a node");
+        (node.dir, node.list, node.node_id) = (dir, list, original);
+        self.restart(machine);
+    }
+
+    /// Waits until all that run vote with the directories that they have.
+    pub(super) fn until_all_vote(&self) {
+        wait_until("all vote", || {
+            let mut running = self.running().into_iter();
+            running.all(|id| self.handle(id).quorum().is_seated_voter())
+        });
     }
 
     /// Empties the disk of a node that does not run.
@@ -366,7 +396,8 @@ impl Cluster {
     }
 
     pub(super) fn restore(&mut self, id: i32, backup: TempDir) {
-        self.nodes.get_mut(&id).expect("a node").dir = backup;
+        let node = self.nodes.get_mut(&id).expect("a node");
+        (node.dir, node.lost_from) = (backup, None);
     }
 
     /// Truncates the metadata log of a node before its next start.

@@ -45,16 +45,21 @@ fn two_empty_nodes_wait_for_the_one_with_data() {
     cluster.run_with(&[2, 3], THREE);
     // Time for several elections.
     std::thread::sleep(Duration::from_secs(2));
+    assert_eq!(cluster.handle(2).image().offset(), -1);
     cluster.run_with(&[1], THREE);
     assert_quorum(cluster, THREE);
 }
 
 #[test]
-fn a_new_cluster_starts_without_a_voter_that_stays_away() {
+fn an_initial_controller_that_comes_late_is_taken_in() {
     let mut cluster = Cluster::stopped(|_| {});
-    cluster.run_with(&[2, 3], THREE);
+    for id in [1, 2, 3] {
+        cluster.format(id, THREE);
+    }
+    cluster.run_with(&[2, 3], &[]);
     create(&cluster, "a");
-    cluster.run_with(&[1], THREE);
+    cluster.restart(1);
+    cluster.until_all_vote();
     assert_quorum(cluster, THREE);
 }
 
@@ -231,16 +236,6 @@ fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
         Err(VoterChangeError::NotFound(_))
     ));
     assert_quorum(cluster, &voters);
-}
-
-#[test]
-fn a_majority_of_initial_controllers_starts_a_cluster() {
-    let mut cluster = Cluster::stopped(|_| {});
-    for id in [2, 3] {
-        cluster.format(id, THREE);
-        cluster.restart(id);
-    }
-    create(&cluster, "a");
 }
 
 #[test]

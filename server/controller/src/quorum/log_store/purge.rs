@@ -88,7 +88,7 @@ impl Inner {
     }
 
     /// Repairs a log that was purged for a snapshot that never reached the disk, as earlier releases left it: it ends at
-    /// the snapshot that exists. The vote is kept. Acknowledged entries are gone, so the node must not vote for now.
+    /// the snapshot that exists. The vote is kept. Acknowledged entries are gone, so the log loses its seat.
     fn reset(&mut self, snapshot: Option<LogId>, first: Entry) -> Result<(), MetadataError> {
         let backup = self.file.back_up()?;
         tracing::warn!(
@@ -100,7 +100,7 @@ impl Inner {
         self.live_bytes = 0;
         self.purged = snapshot;
         self.applied = AppliedState::default();
-        self.may_lack_entries = true;
+        self.is_unseated = true;
         self.rewrite(snapshot.is_none().then_some(&first))?;
         self.update_summary();
         Ok(())

@@ -28,6 +28,7 @@ fn situation(voters: &str, lists: &[&str]) -> Situation {
         membership: Membership::new(voters.split(' ').map(ids).collect(), ()),
         caught_up: live.keys().copied().collect(),
         live,
+        silent: Ids::new(),
         expired: Ids::new(),
         is_first_entry: false,
         is_compacted: true,
@@ -187,4 +188,31 @@ fn requests_are_granted_or_get_kafkas_errors() {
     three.live.remove(&3);
     assert!(matches!(three.judge(&remove(2, 2)), Verdict::Wait(_)));
     assert_eq!(three.judge(&remove(3, 3)), Verdict::Grant(ids("12")));
+}
+
+#[test]
+fn a_learner_replaces_the_silent_voter_with_its_node_id() {
+    const NEW: u64 = 1 << 32 | 3;
+    // The list of all, whether directory and address are the voter's, and how silent that is.
+    let cases = [
+        ("123", false, true, "silent", true),
+        ("123", false, true, "running", false),
+        ("", false, true, "expired", false),
+        ("", true, true, "silent", true),
+        ("", true, false, "silent", false),
+        ("", true, false, "expired", true),
+    ];
+    for case @ (list, has_directory, has_address, voter, is_replaced) in cases {
+        let mut situation = situation("123", &[list; 3]);
+        let mut learner = situation.live[&3].clone().expect("a profile");
+        learner.directory_id[0] += u8::from(!has_directory);
+        learner.address.1 += u16::from(!has_address);
+        situation.live.insert(NEW, Some(learner));
+        situation.silent.extend((voter != "running").then_some(3));
+        situation.expired.extend((voter == "expired").then_some(3));
+        assert_eq!(settle(&mut situation, None), None, "it lags");
+        situation.caught_up.insert(NEW);
+        let step = is_replaced.then(|| Step::SetVoters([1, 2, NEW].into()));
+        assert_eq!(situation.next_step(None), step, "{case:?}");
+    }
 }

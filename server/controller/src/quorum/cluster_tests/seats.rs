@@ -1,0 +1,172 @@
+//! Controllers on emptied, copied and full disks.
+
+use std::time::Duration;
+
+use super::NODES;
+use super::support::{Cluster, wait_until};
+
+fn create(cluster: &Cluster, name: &str) {
+    wait_until("it is created", || {
+        cluster.create(cluster.leader(), name).is_ok()
+    });
+}
+
+/// The leader and the two others, all voters and with topic a.
+fn three_with_a(cluster: &Cluster) -> [i32; 3] {
+    create(cluster, "a");
+    cluster.until_alike(&["a"]);
+    cluster.until_all_vote();
+    let leader = cluster.leader();
+    [leader, leader % 3 + 1, (leader + 1) % 3 + 1]
+}
+
+/// Time for several elections passes without one.
+fn assert_nobody_leads(cluster: &Cluster) {
+    for _ in 0..100 {
+        std::thread::sleep(Duration::from_millis(20));
+        for node in cluster.running() {
+            assert!(!cluster.handle(node).is_active(), "node {node} leads");
+        }
+    }
+}
+
+#[test]
+fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
+    let run = |is_restored| {
+        let mut cluster = Cluster::start();
+        let [deposed, complete, lost] = three_with_a(&cluster);
+        let backup = cluster.backup(lost);
+        cluster.isolate(deposed);
+        wait_until("the others go on", || {
+            cluster.create(cluster.leader_but(deposed), "b").is_ok()
+        });
+        cluster.kill(complete);
+        cluster.kill(lost);
+        match is_restored {
+            true => cluster.restore(lost, backup),
+            false => cluster.wipe(lost),
+        }
+        cluster.restart(lost);
+        cluster.heal();
+        assert_nobody_leads(&cluster);
+        cluster.restart(complete);
+        cluster.until_alike(&["a", "b"]);
+        cluster.until_all_vote();
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| run(true));
+        run(false);
+    });
+}
+
+#[test]
+fn two_voters_heal_when_one_is_emptied() {
+    let mut cluster = Cluster::stopped(|_| {});
+    cluster.run_with(&[1, 2], &[1, 2]);
+    create(&cluster, "a");
+    for empties_leader in [true, false] {
+        let leader = cluster.leader();
+        let lost = if empties_leader { leader } else { 3 - leader };
+        cluster.kill(lost);
+        cluster.wipe(lost);
+        cluster.restart(lost);
+        cluster.until_alike(&["a"]);
+        cluster.until_all_vote();
+    }
+    create(&cluster, "b");
+}
+
+#[test]
+fn copies_of_all_directories_elect_the_most_complete_once_all_run() {
+    let mut cluster = Cluster::start();
+    let [leader, other, behind] = three_with_a(&cluster);
+    cluster.kill(behind);
+    let older = cluster.backup(other);
+    create(&cluster, "b");
+    cluster.stop_all();
+    cluster.restore(other, older);
+    for node in [leader, behind] {
+        let copy = cluster.backup(node);
+        cluster.restore(node, copy);
+    }
+    cluster.restart(other);
+    cluster.restart(behind);
+    assert_nobody_leads(&cluster);
+    cluster.restart(leader);
+    cluster.until_alike(&["a", "b"]);
+    cluster.until_all_vote();
+}
+
+#[test]
+fn a_copy_that_runs_beside_its_original_only_observes() {
+    let mut cluster = Cluster::stopped(|_| {});
+    for node in NODES {
+        cluster.format(node, &NODES);
+        cluster.restart(node);
+    }
+    let [leader, _, original] = three_with_a(&cluster);
+    cluster.start_copy(4, original);
+    create(&cluster, "b");
+    cluster.until_alike(&["a", "b"]);
+    let status = cluster.handle(cluster.leader()).quorum_status(0);
+    assert_eq!(
+        Vec::from_iter(status.observers.iter().map(|it| it.id)),
+        [original]
+    );
+    assert!(!cluster.handle(4).quorum().is_seated_voter());
+    let voters = cluster.handle(leader).quorum().voters();
+    let voter = voters.iter().find(|voter| voter.id == original);
+    assert_eq!(voter.expect("a voter").port, cluster.port(original));
+}
+
+#[test]
+fn a_leader_starts_a_new_epoch_for_a_follower_that_was_set_back_unnoticed() {
+    let mut cluster = Cluster::start();
+    let [_, _, restored] = three_with_a(&cluster);
+    let snapshot = cluster.backup(restored);
+    create(&cluster, "b");
+    cluster.until_alike(&["a", "b"]);
+    cluster.kill(restored);
+    cluster.restore(restored, snapshot);
+    cluster.vouch_for(restored);
+    cluster.restart(restored);
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn a_leader_whose_disk_is_full_hands_over_and_leads_again_with_space() {
+    let mut cluster = Cluster::start();
+    let [full, second, third] = three_with_a(&cluster);
+    let server = cluster.handle(full).quorum_server().cloned();
+    let server = server.expect("a controller");
+    server.full_disk().set(true);
+    cluster.create(full, "refused").expect_err("no space");
+    wait_until("another takes over", || {
+        cluster.create(cluster.leader_but(full), "b").is_ok()
+    });
+    server.full_disk().set(false);
+    cluster.until_alike(&["a", "b"]);
+    cluster.kill(second);
+    create(&cluster, "c");
+    cluster.kill(third);
+    cluster.restart(second);
+    create(&cluster, "d");
+    cluster.until_alike(&["a", "b", "c", "d"]);
+}
+
+#[test]
+fn a_leader_without_a_majority_steps_down() {
+    let cluster = Cluster::start();
+    let [leader, ..] = three_with_a(&cluster);
+    let epoch = cluster.handle(leader).image().epoch();
+    let server = cluster
+        .handle(leader)
+        .quorum_server()
+        .expect("a controller");
+    cluster.isolate(leader);
+    let raft = server.raft().expect("a seat");
+    wait_until("it leaves its epoch", || {
+        let now = raft.metrics().borrow().clone();
+        now.current_leader.is_none() && now.current_term > epoch as u64
+    });
+}

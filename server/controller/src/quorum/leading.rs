@@ -1,0 +1,77 @@
+//! What the leader does by itself: it sends signs of life, and steps down when it should not lead.
+
+use openraft::ServerState;
+use openraft::raft::VoteRequest;
+use tokio::time::sleep;
+
+use super::election::Electorate;
+use super::member::is_alone;
+use super::types::{Metrics, Raft, Vote, is_handing_over};
+
+/// Signs of life of a leader while one of them counts: some may be late or lost. A leader steps down when as many in a
+/// row have not brought its lease back.
+const HEARTBEATS_IN_LEASE: u32 = 4;
+
+/// Runs until the consensus ends on this node.
+pub(super) async fn lead(raft: Raft, electorate: Electorate) {
+    let mut metrics = raft.metrics();
+    let (mut term, mut unanswered) = (0, 0);
+    loop {
+        let leads = metrics.wait_for(|now| {
+            now.state == ServerState::Leader
+                && !is_alone(now.membership_config.membership(), now.id)
+        });
+        let has_ended = leads.await.is_err() || raft.trigger().heartbeat().await.is_err();
+        if has_ended {
+            return;
+        }
+        sleep(electorate.leader_lease / HEARTBEATS_IN_LEASE).await;
+        let now = metrics.borrow().clone();
+        let is_new_term = std::mem::replace(&mut term, now.current_term) != term;
+        unanswered = match is_new_term || electorate.lease.is_valid() {
+            true => 0,
+            false => unanswered + 1,
+        };
+        let reason = if now.state != ServerState::Leader {
+            continue;
+        } else if unanswered >= HEARTBEATS_IN_LEASE {
+            "no majority follows it"
+        } else if is_handing_over(&now) && has_successor(&now, |_| true) {
+            "it is being removed"
+        } else if !electorate.disk_space.has_room()
+            && has_successor(&now, |id| electorate.roster.has_room(id))
+        {
+            "it cannot write to its disk"
+        } else {
+            continue;
+        };
+        if step_down(&raft, &now).await {
+            tracing::warn!(epoch = term, reason, "the active controller steps down");
+            if unanswered == 0 {
+                // The others go first.
+                electorate.contact.touch();
+            }
+        }
+    }
+}
+
+/// Whether another voter that stays has every entry, so that it can be elected.
+fn has_successor(metrics: &Metrics, fits: impl Fn(u64) -> bool) -> bool {
+    let sets = metrics.membership_config.membership().get_joint_config();
+    metrics.replication.iter().flatten().any(|(id, matched)| {
+        *id != metrics.id
+            && sets.last().is_some_and(|goal| goal.contains(id))
+            && matched.map(|it| it.index) >= metrics.last_log_index
+            && fits(*id)
+    })
+}
+
+/// openraft has no call for this. A leader becomes a follower by granting a vote in the next term; one for nobody leaves
+/// it free to vote in that term. It is refused within a lease of the election.
+async fn step_down(raft: &Raft, metrics: &Metrics) -> bool {
+    let mut vote = Vote::default();
+    vote.leader_id.term = metrics.current_term + 1;
+    let longest = openraft::LogId::new(openraft::CommittedLeaderId::new(u64::MAX, 0), u64::MAX);
+    let answer = raft.vote(VoteRequest::new(vote, Some(longest))).await;
+    answer.is_ok_and(|answer| answer.vote_granted)
+}

@@ -1,0 +1,135 @@
+use openraft::CommittedLeaderId;
+
+use super::*;
+
+const NEW: u64 = 1 << 32;
+
+fn entry(index: u64) -> Option<LogId> {
+    Some(LogId::new(CommittedLeaderId::new(index.min(1), 0), index))
+}
+
+/// Controllers 1, 2 and so on, all of them voters. `-` is down; `s5` is seated with entries up to 5, and `s0/5` has 5 as
+/// its floor; `c5` is a copy; `e` is empty; `r` has records but no metadata.
+fn nodes(text: &str) -> Vec<Standing> {
+    let voters = vec![Ids::from_iter(1..=text.split(' ').count() as u64)];
+    let running = (1..).zip(text.split(' ')).filter(|(_, word)| *word != "-");
+    let standing = |(id, word): (u64, &str)| {
+        let (kind, numbers) = word.split_at(1);
+        let mut numbers = numbers.split('/').map(|number| number.parse().unwrap_or(0));
+        let last = numbers.next().unwrap_or(0);
+        Standing {
+            id: if kind == "s" { id } else { NEW | id },
+            is_seated: kind == "s",
+            last_log_id: entry(last),
+            floor: numbers.next().and_then(entry),
+            unused_term: last,
+            voters: voters.clone(),
+            has_data: kind == "r" || last > 0,
+            ..Standing::default()
+        }
+    };
+    running.map(standing).collect()
+}
+
+/// What controller 1 decides.
+fn decided(text: &str, change: impl FnOnce(&mut Round)) -> Admission {
+    let mut answers = nodes(text);
+    let own = answers.remove(0);
+    let mut round = Round {
+        answers,
+        is_copy: text.starts_with('c'),
+        ..Round::default()
+    };
+    change(&mut round);
+    decide(&own, &round)
+}
+
+fn votes(floor: u64) -> Admission {
+    Admission::Vote {
+        id: 1,
+        floor: entry(floor).filter(|_| floor > 0),
+        term: floor,
+    }
+}
+
+#[test]
+fn who_gets_a_seat() {
+    use Admission::Wait;
+    use Awaited::*;
+    let cases = [
+        ("e e e", votes(0)),
+        ("e s0 e", votes(0)),
+        ("e e -", Wait(Founders([3].into()))),
+        ("e e r", Wait(Recovery)),
+        ("r e -", Wait(Recovery)),
+        ("e s5 s4", Wait(Leader)),
+        ("c9 s5 s4", Wait(Leader)),
+        ("e s5 s4 s4 -", Wait(Leader)),
+        ("e s5 -", Wait(Voters([3].into()))),
+        ("c4 s4 -", Wait(Voters([3].into()))),
+        ("c4 c4 -", Wait(Voters([3].into()))),
+        ("e s5", votes(5)),
+        ("c4 -", Wait(Voters([2].into()))),
+        ("e e s5", Wait(Recovery)),
+        ("e e s5 s5", votes(5)),
+        ("c4 c6 c5", votes(6)),
+        ("e c6 s5", votes(6)),
+        ("c6 s4/6 s5/6", votes(6)),
+        ("c4 s6/6 s5/6", Wait(Leader)),
+        ("c4", votes(4)),
+    ];
+    for (text, admission) in cases {
+        assert_eq!(decided(text, |_| {}), admission, "{text}");
+    }
+}
+
+#[test]
+fn a_committed_membership_lets_a_learner_join_whoever_else_answers() {
+    let joined = decided("e s5 -", |round| round.answers[0].knows_asker = true);
+    assert_eq!(joined, Admission::Join);
+}
+
+#[test]
+fn a_majority_founds_only_what_was_formatted_as_new_and_has_no_history() {
+    let declared = |text| decided(text, |round| round.is_declared_new = true);
+    assert_eq!(declared("e e -"), votes(0));
+    assert!(matches!(declared("e - -"), Admission::Wait(_)));
+    assert!(matches!(declared("e s5 -"), Admission::Wait(_)));
+    let other_list = decided("e e e", |round| round.answers[1].voters[0].clear());
+    assert_eq!(other_list, Admission::Wait(Awaited::Founders([3].into())));
+}
+
+#[test]
+fn a_copy_of_the_only_voter_hears_all_that_its_settings_name() {
+    let listed = decided("c4", |round| round.listed = [1, 2].into());
+    assert_eq!(listed, Admission::Wait(Awaited::Voters([2].into())));
+    let silent = decided("c4", |round| round.has_silent_server = true);
+    assert_eq!(silent, Admission::Wait(Awaited::BootstrapServers));
+    let readdressed = |round: &mut Round| (round.listed, round.is_copy) = ([1, 2].into(), false);
+    assert_eq!(decided("c4", readdressed), votes(4));
+}
+
+#[test]
+fn a_seat_that_a_running_node_holds_is_not_taken() {
+    for (text, original) in [("c4", "s4"), ("e s4", "s4 -"), ("e e e", "s0 - -")] {
+        let beside = decided(text, |round| round.answers.extend(nodes(original)));
+        assert_eq!(beside, Admission::Wait(Awaited::Leader), "{text}");
+    }
+}
+
+#[test]
+fn an_observer_does_not_raise_the_floor() {
+    let mut observer = nodes("e s7").remove(1);
+    observer.id = 3;
+    let Admission::Vote { floor, .. } = decided("e s5", |round| round.answers.push(observer))
+    else {
+        panic!("no seat");
+    };
+    assert_eq!(floor, entry(5));
+}
+
+#[test]
+fn a_leader_of_an_earlier_release_gives_the_old_seat_back() {
+    let called = decided("e s5 -", |it| it.committed_by_earlier_release = entry(5));
+    assert_eq!(called, votes(5));
+}

@@ -24,13 +24,13 @@ pub(super) enum InternalTopic {
 }
 
 impl InternalTopic {
-    const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+    pub(super) const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
 
     pub(super) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|topic| topic.name() == name)
     }
 
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Offsets => GROUP_METADATA_TOPIC,
             Self::Transactions => TRANSACTION_STATE_TOPIC,
@@ -58,6 +58,17 @@ impl InternalTopic {
             ),
         };
         config.is_set_at_start(key).then_some(factor)
+    }
+
+    /// The keys of a broker that are copied into the topic's configuration when it is created, each with its name there.
+    pub(super) fn copied_keys(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            Self::Offsets => &[("offsets.topic.segment.bytes", "segment.bytes")],
+            Self::Transactions => &[
+                ("transaction.state.log.min.isr", "min.insync.replicas"),
+                ("transaction.state.log.segment.bytes", "segment.bytes"),
+            ],
+        }
     }
 
     /// The topic's configuration when it gets `factor` replicas.

@@ -12,6 +12,8 @@ pub mod internal_topics;
 pub mod leader_endpoint;
 pub mod lifecycle;
 pub mod observer;
+#[doc(hidden)]
+pub mod outranked_settings;
 pub mod producer_ids;
 pub mod transactions;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_authorizer::Authorizer;
-use highwater_config::{BrokerConfig, QuorumVoter};
+use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
     QuorumSettings, QuorumView,
@@ -13,6 +13,7 @@ use highwater_controller::{
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
 use highwater_peer::observer::MetadataObserver;
+use highwater_peer::outranked_settings::warn_of_outranked_settings;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -137,14 +138,12 @@ impl MetadataSource {
                 .controllers
                 .channel("registration", REGISTRATION_TIMEOUT);
             let handle = controller.handle().clone();
-            if broker.authorizer.is_enabled() {
-                let loading = load_acls(
-                    broker.authorizer.clone(),
-                    handle.clone(),
-                    registration.clone(),
-                );
-                self.registering.spawn(loading);
-            }
+            self.registering.spawn(on_caught_up(
+                broker.authorizer.clone(),
+                Arc::clone(&broker.config),
+                handle.clone(),
+                registration.clone(),
+            ));
             self.registering
                 .spawn(keep_registered(registration, channel, handle));
             self.background = Some(ControllerBackground::start(
@@ -183,10 +182,11 @@ impl MetadataSource {
     }
 }
 
-/// Lets the ACLs count once this controller is active, or has replayed the registration of this run. What it had stored
-/// may lack any of them.
-async fn load_acls(
+/// Lets the ACLs count and checks the settings once this controller is active, or has replayed the registration of this
+/// run. What it had stored may be out of date.
+async fn on_caught_up(
     authorizer: Authorizer,
+    config: Arc<DynamicConfig>,
     controller: ControllerHandle,
     registration: ControllerRegistrationRequest,
 ) {
@@ -203,4 +203,8 @@ async fn load_acls(
         true = async { active.wait_for(is_own).await.is_ok() } => {}
     }
     authorizer.on_metadata_loaded();
+    // A node with both roles does it as a broker.
+    if !config.current().quorum.roles.broker {
+        warn_of_outranked_settings(&config, &controller.image());
+    }
 }

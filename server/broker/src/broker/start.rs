@@ -17,6 +17,7 @@ use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
+use highwater_peer::outranked_settings::warn_of_outranked_settings;
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
 use highwater_quotas::ClientQuotas;
@@ -239,6 +240,7 @@ impl RunningBroker {
             .insert(Membership::enter(parts, self.metadata.controller()).await?);
         let image = membership.until_caught_up(broker).await?;
         broker.authorizer.on_metadata_loaded();
+        warn_of_outranked_settings(&broker.config, &image);
         broker.replicas.load_since(stored, &image, now_ms());
         self.is_catching_up = false;
         broker.groups.on_start(&image, id);

@@ -1,6 +1,8 @@
 //! Replicas that move, are lost, and serve readers: a disk that is new, reassignments that overlap, racks.
 
-use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
+use compat_tests::cluster::{
+    Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
+};
 use compat_tests::process::eventually;
 use compat_tests::raw::{
     Connection, batch_headers, code, fetch_partition, fetch_request, s, topic_name,
@@ -171,6 +173,37 @@ fn a_later_reassignment_takes_the_place_of_the_one_before_and_can_be_taken_back(
             let log = cluster.data(1).unwrap().join("moved-0");
             (!log.exists()).then_some(())
         });
+    });
+}
+
+#[test]
+fn a_cancelled_reassignment_keeps_the_added_replicas_until_the_original_ones_are_in_sync() {
+    let shape = Shape::Separate {
+        controllers: 1,
+        brokers: 4,
+    };
+    for_highwater_cluster(&ClusterOptions::new().shape(shape), |cluster| {
+        let topic = "cancelled";
+        cluster.create_topic(topic, &[&[1, 2]], &[]);
+        cluster.stop(4).unwrap();
+        assert_eq!(reassign(cluster, topic, Some(&[3, 4])), code::NONE);
+        cluster.wait_for_leader_and_isr(topic, 0, 1, &[1, 2, 3]);
+        cluster.stop(2).unwrap();
+        cluster.wait_for_leader_and_isr(topic, 0, 1, &[1, 3]);
+        produce_all(&mut cluster.connect(1).unwrap(), topic, "on 1 and 3");
+        assert_eq!(reassign(cluster, topic, None), code::NONE);
+        let waiting = [vec![1, 2, 3, 4], vec![3, 4], vec![3, 4]];
+        assert_eq!(under_way(cluster), Some(waiting));
+
+        cluster.kill(1).unwrap();
+        cluster.wipe(1).unwrap();
+        for id in [1, 2] {
+            cluster.start_again(id).unwrap();
+        }
+        cluster.wait_for_partition(topic, 0, "as before", |view| {
+            view.replicas == [1, 2] && view.isr == [1, 2]
+        });
+        assert_eq!(epochs_of_batches(cluster, 2, topic, 1).len(), 1);
     });
 }
 

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::directories::LOST_DIRECTORY;
 use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
 use super::placement::default_directory;
+use super::reassign::is_cancelled;
 use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};
 use super::topic_rules::TopicRules;
 
@@ -200,7 +201,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         (record != unchanged).then_some(record)
     }
 
-    /// Ends a reassignment once all replicas that stay are in sync. Observers are never in sync and not waited for.
+    /// Ends a reassignment once all replicas that stay are in sync, and a cancelled one once enough of them are. Nothing
+    /// else takes a replica out of the assignment. Observers are never in sync and not waited for.
     fn complete_reassignment(&mut self) {
         if self.target_removing.is_empty() && self.target_adding.is_empty() {
             return;
@@ -217,13 +219,38 @@ impl<'a> PartitionChangeBuilder<'a> {
         let isr: Vec<BrokerId> = self.target_isr.iter().filter(stays).copied().collect();
         let replicas: Vec<BrokerId> = self.target_replicas.iter().filter(stays).copied().collect();
         let in_sync = |id: &BrokerId| isr.contains(id) || self.rules.is_observer(*id);
-        if isr.is_empty() || replicas.is_empty() || !replicas.iter().all(in_sync) {
+        let is_complete = if is_cancelled(&self.target_adding, &self.target_removing) {
+            self.have_enough_copies(&replicas)
+        } else {
+            !isr.is_empty() && replicas.iter().all(in_sync)
+        };
+        if !is_complete {
             return;
         }
         self.target_isr = isr;
         self.target_replicas = replicas;
         self.target_removing.clear();
         self.target_adding.clear();
+    }
+
+    /// Whether `min.insync.replicas` of the replicas that stay have every committed record.
+    ///
+    /// An eligible leader replica has them too, but it is usually down, and its disk may be the reason. So it counts
+    /// only if no replica that goes is in sync or eligible.
+    fn have_enough_copies(&self, staying: &[BrokerId]) -> bool {
+        let is_in_sync = |id: &BrokerId| self.target_isr.contains(id);
+        let is_eligible = |id: &BrokerId| {
+            (self.target_elr.contains(id) || self.partition.isr.contains(id))
+                && self.unclean_shutdown != Some(*id)
+        };
+        let mut going = self.target_removing.iter();
+        let counts_eligible =
+            self.rules.is_elr_enabled && !going.any(|id| is_in_sync(id) || is_eligible(id));
+        let copies = staying.iter().filter(|id| {
+            is_in_sync(id)
+                || (counts_eligible && is_eligible(id) && self.has_online_directory(**id))
+        });
+        copies.count() >= self.rules.effective_min_isr(staying).max(1)
     }
 
     /// Who left the ISR while it was below min.insync.replicas has every committed record, unless it crashed.

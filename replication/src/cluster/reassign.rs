@@ -2,6 +2,7 @@
 //!
 //! The new replicas are added to the assignment; once all that stay are in sync, the others leave it. That last step is
 //! taken by whatever change of the ISR makes it possible, in the rules of partition changes (`super::partition_change`).
+//! A cancellation ends by the same step.
 
 use std::collections::BTreeSet;
 
@@ -77,7 +78,7 @@ fn reassign(
     let rules = TopicRules::of(image, topic, defaults);
     let builder = PartitionChangeBuilder::new(image, &rules, id, partition);
     let builder = match &reassignment.replicas {
-        None => cancel(builder, &rules, name, id, partition)?,
+        None => cancel(builder, &rules, partition)?,
         Some(target) => {
             validate_manual_assignment(image, target, None)?;
             if !allow_replication_factor_change {
@@ -101,66 +102,48 @@ fn change<'a>(
         ids.into_iter().filter(|id| !without.contains(id)).collect()
     };
     let removing = difference(&partition.replicas, &target);
-    let adding = difference(&target, &partition.replicas);
+    let mut adding = difference(&target, &partition.replicas);
+    // What an earlier reassignment added stays noted, unless this one adds others or takes exactly those away again.
+    if adding.is_empty() && !is_cancelled(&partition.adding_replicas, &removing) {
+        adding.clone_from(&partition.adding_replicas);
+    }
     let mut replicas = target;
     replicas.extend(&removing);
-    let mut builder = builder.target_replicas(replicas);
-    // What an earlier reassignment added or removes stays noted unless this one says otherwise.
-    if !removing.is_empty() {
-        builder = builder.target_removing(removing);
-    }
-    if !adding.is_empty() {
-        builder = builder.target_adding(adding);
-    }
     builder
+        .target_replicas(replicas)
+        .target_removing(removing)
+        .target_adding(adding)
 }
 
-/// Takes the replicas out again that were being added.
+/// Whether a reassignment was cancelled and waits for its original replicas: it removes exactly what it had added.
+pub(super) fn is_cancelled(adding: &[BrokerId], removing: &[BrokerId]) -> bool {
+    !adding.is_empty()
+        && adding.len() == removing.len()
+        && adding.iter().all(|id| removing.contains(id))
+}
+
+/// Marks the replicas that were being added for removal. They may have records that too few of the original ones have,
+/// so they go only when enough of those are in sync, which is usually with this very change.
 fn cancel<'a>(
     builder: PartitionChangeBuilder<'a>,
     rules: &TopicRules,
-    name: &str,
-    id: i32,
     partition: &PartitionImage,
 ) -> Result<PartitionChangeBuilder<'a>, ClusterError> {
     if !partition.is_reassigning() {
         return Err(ClusterError::NoReassignmentInProgress);
     }
-    let was_there = |id: &&BrokerId| !partition.adding_replicas.contains(id);
-    let without_added =
-        |ids: &[BrokerId]| -> Vec<BrokerId> { ids.iter().filter(was_there).copied().collect() };
-    let replicas = without_added(&partition.replicas);
-    let isr = without_added(&partition.isr);
-    let builder = builder
-        .election_of_topic()
-        .target_replicas(replicas.clone())
-        .target_removing(Vec::new())
-        .target_adding(Vec::new());
-    // Somebody who may be elected has to stay, if there is anybody: it is as if those that were being added had left.
-    let (elr, last_known) = (
-        &partition.eligible_leader_replicas,
-        &partition.last_known_elr,
-    );
-    let is_clean = match (partition.isr.is_empty(), elr.is_empty()) {
-        (true, true) => last_known.is_empty() || !without_added(last_known).is_empty(),
-        _ => !isr.is_empty() || !without_added(elr).is_empty(),
-    };
-    if is_clean {
-        return Ok(builder.target_isr(isr));
-    }
-    // Nobody who stays has all records: that is an unclean election.
-    let Some(first) = rules.preferred_leader(&replicas) else {
+    let added = &partition.adding_replicas;
+    let mut replicas = partition.replicas.clone();
+    replicas.retain(|id| !added.contains(id));
+    if rules.preferred_leader(&replicas).is_none() {
         return Err(ClusterError::InvalidReplicaAssignment(
             "Invalid replica assignment: addingReplicas contains all replicas.".to_owned(),
         ));
-    };
-    match rules.unclean_leader_election {
-        true => Ok(builder.target_isr(vec![first]).target_recovering(true)),
-        false => Err(ClusterError::InvalidReplicaAssignment(format!(
-            "Unable to revert partition assignment for {name}:{id} because it would require an unclean leader \
-             election."
-        ))),
     }
+    replicas.extend(added);
+    Ok(builder
+        .target_replicas(replicas)
+        .target_removing(added.clone()))
 }
 
 fn check_replication_factor(

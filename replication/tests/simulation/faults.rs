@@ -109,7 +109,7 @@ impl Simulation {
                 self.rng.shuffle(&mut ids);
                 ids.truncate(self.plan.setup.replicas.len().min(3));
                 match self.rng.u32(0..4) {
-                    0 if !self.is_cancelling_unclean() => self.ask(Wish::Reassign(None))?,
+                    0 => self.ask(Wish::Reassign(None))?,
                     _ => self.ask(Wish::Reassign(Some(ids)))?,
                 }
             }
@@ -125,14 +125,6 @@ impl Simulation {
             }
         }
         Ok(())
-    }
-
-    /// Whether to cancel the reassignment would, as in Apache Kafka, make the first of the old replicas the ISR, whatever
-    /// it has and even if it is fenced.
-    fn is_cancelling_unclean(&self) -> bool {
-        let partition = partition(self.world.metadata.latest());
-        let is_added = |id: &BrokerId| partition.adding_replicas.contains(id);
-        self.world.allows_unclean() && partition.isr.iter().all(is_added)
     }
 
     fn nodes(&self) -> Vec<Node> {

@@ -109,38 +109,111 @@ fn cancelling_restores_what_was() {
     );
 }
 
-#[test]
-fn cancelling_that_would_lose_records_needs_the_topics_consent() {
-    // 79: only a replica that is being added is in sync.
-    let only_added = |configs: &[(&str, &str)]| {
-        let image = with_replicas(&cluster_of(&[1, 4]), "t", &[&[1]], configs);
-        let (image, _) = reassign(&image, Some(&[1, 4]));
-        assert!(partition(&image).is_reassigning());
-        let topic_id = image.topic("t").expect("the topic").id.0;
-        let change = super::super::records::PartitionChangeRecord {
-            partition_id: 0,
-            topic_id,
-            isr: Some(vec![4]),
-            leader: 4,
-            ..Default::default()
-        };
-        apply(&image, &[change.into()])
-    };
-    let image = only_added(&[]);
-    let (same, result) = reassign(&image, None);
-    assert!(
-        matches!(result, Err(ClusterError::InvalidReplicaAssignment(_))),
-        "{result:?}"
-    );
-    assert_eq!(same, image);
-    let (image, result) = reassign(
-        &only_added(&[("unclean.leader.election.enable", "true")]),
-        None,
-    );
+/// Replicas, those that are being added, and those that are being removed.
+fn assignment(image: &ClusterImage) -> [Vec<i32>; 3] {
+    let partition = partition(image);
+    let lists = [
+        &partition.replicas,
+        &partition.adding_replicas,
+        &partition.removing_replicas,
+    ];
+    lists.map(|ids| ids.iter().map(|id| id.0).collect())
+}
+
+fn cancel(image: &ClusterImage) -> ClusterImage {
+    let (image, result) = reassign(image, None);
     assert_eq!(result, Ok(()));
-    assert_eq!(partition(&image).replicas, broker_ids(&[1]));
-    assert_eq!((state(&image).0, state(&image).3), (vec![1], 1));
-    assert!(partition(&image).recovering);
+    image
+}
+
+/// On its way from 1, 2, 3 to 4, 5, 6, with `min.insync.replicas=2` and this ISR.
+fn moving(isr: &[i32], unclean: &str) -> ClusterImage {
+    let configs = [
+        ("min.insync.replicas", "2"),
+        ("unclean.leader.election.enable", unclean),
+    ];
+    let image = with_replicas(
+        &cluster_of(&[1, 2, 3, 4, 5, 6]),
+        "t",
+        &[&[1, 2, 3]],
+        &configs,
+    );
+    set_isr(&reassign(&image, Some(&[4, 5, 6])).0, isr)
+}
+
+fn cancelled() -> [Vec<i32>; 3] {
+    [vec![1, 2, 3, 4, 5, 6], vec![4, 5, 6], vec![4, 5, 6]]
+}
+
+fn restored() -> [Vec<i32>; 3] {
+    [vec![1, 2, 3], vec![], vec![]]
+}
+
+#[test]
+fn added_replicas_stay_after_a_cancellation_until_enough_original_ones_are_in_sync() {
+    assert_eq!(
+        assignment(&cancel(&moving(&[1, 2, 4], "false"))),
+        restored()
+    );
+    let image = cancel(&moving(&[1, 4, 5], "false"));
+    assert_eq!(assignment(&image), cancelled());
+    assert_eq!(state(&image).0, [1, 4, 5]);
+    assert_eq!(list_partition_reassignments(&image, None).len(), 1);
+    assert_eq!(cancel(&image), image, "a second cancellation");
+    let image = set_isr(&image, &[1, 4, 5, 6]);
+    assert_eq!(assignment(&image), cancelled());
+    // 3 may be gone for good.
+    let image = set_isr(&image, &[1, 2, 4, 5, 6]);
+    assert_eq!(
+        (assignment(&image), state(&image).0),
+        (restored(), vec![1, 2])
+    );
+}
+
+#[test]
+fn a_cancellation_is_never_an_unclean_election() {
+    // 79: only replicas that are being added are in sync.
+    for unclean in ["false", "true"] {
+        let image = cancel(&fence(&moving(&[1, 4, 5], unclean), 1));
+        assert_eq!(assignment(&image), cancelled());
+        assert_eq!((state(&image).0, state(&image).3), (vec![4, 5], 4));
+        assert!(!partition(&image).recovering);
+    }
+}
+
+#[test]
+fn eligible_original_replicas_are_enough_only_if_no_added_one_has_all_records() {
+    let image = moving(&[1], "false");
+    assert_eq!(state(&image).1, [2, 3]);
+    assert_eq!(assignment(&cancel(&image)), restored());
+    let crashed = [2, 3].iter().fold(image, |image, id| {
+        super::registration::restart(&image, *id, None)
+    });
+    assert_eq!(assignment(&cancel(&crashed)), cancelled());
+    let image = set_isr(&moving(&[1, 2, 4], "false"), &[1]);
+    assert_eq!(state(&image).1, [2, 4]);
+    assert_eq!(assignment(&cancel(&image)), cancelled());
+}
+
+#[test]
+fn a_new_target_replaces_a_cancellation_that_waits() {
+    let waiting = cancel(&moving(&[1, 4, 5], "false"));
+    let (again, _) = reassign(&waiting, Some(&[4, 5, 6]));
+    assert_eq!(assignment(&again), assignment(&moving(&[1, 4, 5], "false")));
+    let all = [1, 2, 3, 4, 5, 6];
+    let (wider, _) = reassign(&waiting, Some(&all));
+    let done = set_isr(&wider, &all);
+    assert_eq!(assignment(&done), [all.to_vec(), vec![], vec![]]);
+}
+
+#[test]
+fn going_back_by_hand_or_to_fewer_replicas_waits_for_all_that_stay() {
+    let image = moving(&[1, 2, 4], "false");
+    for target in [&[1, 2, 3][..], &[1, 3]] {
+        let (image, _) = reassign(&image, Some(target));
+        assert_eq!(partition(&image).replicas.len(), 6);
+        assert_eq!(assignment(&set_isr(&image, &[1, 2, 3, 4]))[0], target);
+    }
 }
 
 #[test]
@@ -164,7 +237,7 @@ fn cancelling_while_nobody_leads_leaves_who_is_eligible() {
 }
 
 #[test]
-fn cancelling_while_only_an_added_replica_is_eligible_is_refused() {
+fn cancelling_keeps_an_added_replica_that_alone_may_be_elected() {
     let image = with_replicas(&cluster_of(&[1, 2, 4, 5]), "t", &[&[1, 2]], &[]);
     let (image, _) = reassign(&image, Some(&[4, 5]));
     let image = set_isr(&image, &[1, 2, 4]);
@@ -181,12 +254,9 @@ fn cancelling_while_only_an_added_replica_is_eligible_is_refused() {
     let last_known = apply(&eligible, &[change.into()]);
     assert_eq!(state(&last_known).2, [4]);
     for image in [eligible, last_known] {
-        let (same, result) = reassign(&image, None);
-        assert!(
-            matches!(result, Err(ClusterError::InvalidReplicaAssignment(_))),
-            "{result:?}"
-        );
-        assert_eq!(same, image);
+        let image = unfence(&cancel(&image), 4);
+        assert_eq!(assignment(&image)[2], [4, 5]);
+        assert_eq!(state(&image).3, 4);
     }
 }
 

@@ -19,6 +19,7 @@ mod i13_one_fetcher;
 mod i14_parked_produces;
 mod i15_broker_epochs;
 mod i20_follower_reads;
+mod i21_copies_stay;
 
 use highwater_replication::cluster::PartitionImage;
 use highwater_storage::BrokerId;
@@ -65,6 +66,7 @@ impl Invariants {
             Box::new(i14_parked_produces::ParkedProduces),
             Box::new(i15_broker_epochs::BrokerEpochs::default()),
             Box::new(i20_follower_reads::FollowerReads::default()),
+            Box::new(i21_copies_stay::CopiesStay),
         ];
         Self { all }
     }

@@ -215,15 +215,15 @@ fn keep_last_leaders(image: &ClusterImage, topic_name: &str) -> Vec<MetadataReco
         .filter(|topic| topic_name.is_empty() || *topic.name == *topic_name)
     {
         for (partition_id, partition) in (0..).zip(&topic.partitions) {
-            let eligible = partition.eligible_leader_replicas.first();
-            if let (None, Some(last)) = (
-                partition.leader,
-                partition.last_known_elr.first().or(eligible),
-            ) {
+            let mut last_known: Vec<i32> = partition.last_known_elr.iter().map(|id| id.0).collect();
+            if last_known.is_empty() {
+                last_known.extend(partition.eligible_leader_replicas.first().map(|id| id.0));
+            }
+            if partition.leader.is_none() && !last_known.is_empty() {
                 let record = PartitionChangeRecord {
                     topic_id: topic.id.0,
                     partition_id,
-                    last_known_elr: Some(vec![last.0]),
+                    last_known_elr: Some(last_known),
                     ..PartitionChangeRecord::default()
                 };
                 records.push(record.into());

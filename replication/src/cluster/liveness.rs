@@ -61,16 +61,23 @@ pub struct BrokerLiveness {
     sessions: BTreeMap<BrokerId, Session>,
     /// The nodes that the quorum last reported as gone.
     gone_controllers: BTreeSet<i32>,
+    /// Brokers that were fenced when this controller became active, and have not spoken to it since. One that is still
+    /// opening its logs looks like a dead one until its next heartbeat.
+    unheard: BTreeSet<BrokerId>,
+    active_since_ms: i64,
 }
 
 impl BrokerLiveness {
     /// What a controller knows when it becomes the active one: nothing, so every broker in service gets a whole session
     /// to be heard of.
     pub fn new(config: LivenessConfig, image: &ClusterImage, now_ms: i64) -> Self {
+        let fenced = image.brokers().values().filter(|broker| broker.fenced);
         let mut liveness = Self {
             config,
             sessions: BTreeMap::new(),
             gone_controllers: BTreeSet::new(),
+            unheard: fenced.map(|broker| broker.id).collect(),
+            active_since_ms: now_ms,
         };
         for broker in image.brokers().values().filter(|broker| !broker.fenced) {
             liveness.begin_session(broker.id, broker.epoch, now_ms);
@@ -171,8 +178,8 @@ impl BrokerLiveness {
         }
     }
 
-    /// Another process holds the log directories or the addresses of this run. That is a restart, and the session is
-    /// over, unless the run is still connected: then the other process is a copy.
+    /// Another process has shown that it comes after this run. That is a restart, and the session is over, unless the
+    /// run is still connected: then the other process is a copy.
     pub fn on_successor(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         if let Some(session) = self.session_mut(id, epoch)
             && (session.is_inherited || session.disconnected_at_ms.is_some())
@@ -200,6 +207,14 @@ impl BrokerLiveness {
     pub fn has_live_session(&self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) -> bool {
         let session = self.sessions.get(&id);
         session.is_some_and(|session| session.epoch == epoch && !self.is_over(session, now_ms))
+    }
+
+    /// When the session ends that a fenced broker may have had with an earlier controller. `None` once that time has
+    /// come, or the broker has spoken to this controller.
+    pub(super) fn unheard_until_ms(&self, id: BrokerId, now_ms: i64) -> Option<i64> {
+        let timeout_ms = self.config.session_timeout_ms;
+        let until_ms = self.active_since_ms.saturating_add(timeout_ms);
+        (self.unheard.contains(&id) && now_ms < until_ms).then_some(until_ms)
     }
 
     /// The broker in service that has been silent for too long; of several the one that was silent longest. Fence one,
@@ -260,6 +275,7 @@ impl BrokerLiveness {
             controlled_shutdown_offset: None,
         };
         self.sessions.insert(id, session);
+        self.unheard.remove(&id);
     }
 
     fn session_mut(&mut self, id: BrokerId, epoch: BrokerEpoch) -> Option<&mut Session> {

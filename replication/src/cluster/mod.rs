@@ -39,8 +39,11 @@ mod racks;
 pub mod reassign;
 mod record_struct;
 pub mod records;
+mod recovery_wait;
 pub mod registration;
 pub mod replay;
+#[doc(hidden)]
+pub mod risky_elections;
 pub mod scram;
 mod to_records;
 pub mod topic_name;

@@ -13,7 +13,9 @@ pub(super) fn most_complete(
     mut logs: Vec<(BrokerId, &LogEnd)>,
 ) -> Vec<BrokerId> {
     let is_last_leader = |id: &BrokerId| partition.last_known_elr.contains(id);
-    if let Some(&(_, of_leader)) = logs.iter().find(|(id, _)| is_last_leader(id))
+    // Where rebuilt metadata names several, nobody knows which of them led last.
+    if partition.last_known_elr.len() == 1
+        && let Some(&(_, of_leader)) = logs.iter().find(|(id, _)| is_last_leader(id))
         && may_be_committed(rules, partition, of_leader, &logs)
     {
         logs.retain(|(_, log)| !log.overwrites(of_leader));

@@ -5,6 +5,7 @@
 //! KIP-966 (eligible leader replicas) are part of them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use highwater_storage::types::BrokerId;
 use uuid::Uuid;
@@ -342,15 +343,19 @@ impl<'a> PartitionChangeBuilder<'a> {
         })
     }
 
-    /// The replicas whose logs are compared before one leads at the risk of a loss. Empty when there is no choice, or
-    /// when one of the brokers does not report its logs.
+    /// The replicas whose logs may have to be compared before one leads at the risk of a loss. Empty when there is no
+    /// choice, or when one of the brokers does not report its logs. Fenced brokers are among them: the image cannot tell
+    /// a dead one from one that is opening its logs.
     pub(super) fn contenders(&self) -> Vec<BrokerId> {
-        let contends = |id: &&BrokerId| match self.election {
-            Election::Unclean => self.is_acceptable(**id),
-            Election::Preferred | Election::Online => !self.rules.is_observer(**id),
+        let contends = |broker: &&Arc<BrokerRegistration>| {
+            let is_never_awaited = self.election == Election::Unclean
+                && !broker.reports_log_ends()
+                && !self.is_acceptable(broker.id);
+            !self.rules.is_observer(broker.id) && !is_never_awaited
         };
-        let ids = self.target_replicas.iter().filter(contends);
-        let brokers: Vec<_> = ids.filter_map(|id| self.image.broker(*id)).collect();
+        let replicas = self.target_replicas.iter();
+        let registered = replicas.filter_map(|id| self.image.broker(*id));
+        let brokers: Vec<_> = registered.filter(contends).collect();
         match brokers.len() > 1 && brokers.iter().all(|broker| broker.reports_log_ends()) {
             true => brokers.iter().map(|broker| broker.id).collect(),
             false => Vec::new(),
@@ -363,18 +368,14 @@ impl<'a> PartitionChangeBuilder<'a> {
             || (self.target_isr.is_empty() && self.target_elr.contains(&broker))
     }
 
-    /// The last leader, when nobody else has all records and it is back (KIP-966; only if active, KAFKA-19522).
+    /// The last leader, when nobody else has all records and it is back (KIP-966; only if active, KAFKA-19522). Rebuilt
+    /// metadata names every replica that may have led last.
     fn last_known_leader(&self) -> Option<BrokerId> {
-        if !self.rules.is_elr_enabled || !self.target_isr.is_empty() || !self.target_elr.is_empty()
-        {
+        if !self.target_isr.is_empty() || !self.target_elr.is_empty() {
             return None;
         }
-        match self.partition.last_known_elr.as_slice() {
-            [leader] if self.target_replicas.contains(leader) && self.is_acceptable(*leader) => {
-                Some(*leader)
-            }
-            _ => None,
-        }
+        let mut last_known = self.partition.last_known_elr.iter().copied();
+        last_known.find(|id| self.target_replicas.contains(id) && self.is_acceptable(*id))
     }
 
     /// Whether a broker may lead: active, its log directory online, and no observer.
@@ -442,10 +443,10 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     fn set_last_known_leader(&self, record: &mut PartitionChangeRecord) {
-        if !self.rules.is_elr_enabled {
+        let current = &self.partition.last_known_elr;
+        if !self.rules.is_elr_enabled && current.is_empty() {
             return;
         }
-        let current = &self.partition.last_known_elr;
         let isr_becomes_empty = record.isr.as_ref().is_some_and(Vec::is_empty);
         // An ISR can outlast its leader. Without a name here, nobody would ever be elected again.
         let last_complete = self

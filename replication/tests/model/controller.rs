@@ -18,6 +18,7 @@ use highwater_replication::cluster::liveness::{BrokerLiveness, LivenessConfig};
 use highwater_replication::cluster::reassign::{Reassignment, alter_partition_reassignments};
 use highwater_replication::cluster::records::NoOpRecord;
 use highwater_replication::cluster::registration::{BrokerRegistrationRequest, register_broker};
+use highwater_replication::cluster::unclean_recovery::UncleanRecovery;
 use highwater_replication::cluster::{
     ClusterError, ClusterImage, ConfigMap, ConfigResource, MetadataRecord, ReplicationDefaults,
     ResourceType,
@@ -34,6 +35,9 @@ use super::metadata::{
 use super::notes::Notes;
 use super::rules::Rule;
 use super::setup::join;
+
+/// The default of `unclean.recovery.timeout.ms`.
+const RECOVERY_TIMEOUT_MS: i64 = 20_000;
 
 /// What is to be told or done once an entry is committed.
 #[derive(Debug, Clone)]
@@ -55,6 +59,7 @@ pub(crate) struct Uncommitted {
 pub(crate) struct Active {
     pub(crate) term: i32,
     pub(crate) liveness: BrokerLiveness,
+    recovery: UncleanRecovery,
     pub(crate) uncommitted: Option<Uncommitted>,
     /// Requests that wait until that is committed.
     waiting: VecDeque<(Channel, Body)>,
@@ -80,6 +85,8 @@ pub(crate) enum Wish {
     Balance,
     /// Elects where nobody leads and the topic allows an unclean election.
     UncleanCheck,
+    /// Elects by the reported log ends, if the wait for replicas is over.
+    Recover,
     /// kafka-leader-election.
     Elect(ElectionKind),
     /// kafka-reassign-partitions; `None` cancels.
@@ -95,6 +102,7 @@ impl fmt::Display for Wish {
             Self::Fence(broker) => write!(f, "fence {broker}"),
             Self::Balance => f.write_str("balance"),
             Self::UncleanCheck => f.write_str("unclean-check"),
+            Self::Recover => f.write_str("recover"),
             Self::Elect(ElectionKind::Preferred) => f.write_str("elect-preferred"),
             Self::Elect(ElectionKind::Unclean) => f.write_str("elect-unclean"),
             Self::Reassign(Some(replicas)) => write!(f, "reassign {}", join(replicas)),
@@ -138,6 +146,7 @@ pub(crate) struct Desk<'a> {
     pub(crate) notes: &'a mut Notes,
     pub(crate) now_ms: i64,
     pub(crate) session_timeout_ms: i64,
+    pub(crate) reports: bool,
     pub(crate) off: Option<Rule>,
     /// Answers that need no commit.
     pub(crate) replies: Vec<(Channel, Body)>,
@@ -150,6 +159,7 @@ impl Controller {
         self.active = Some(Active {
             term,
             liveness: BrokerLiveness::new(config, &image, desk.now_ms),
+            recovery: UncleanRecovery::default(),
             uncommitted: Some(Uncommitted {
                 entry: Entry {
                     records: vec![NoOpRecord {}.into()],
@@ -241,6 +251,18 @@ impl Controller {
             }
             Wish::Balance => balance_leaders(&image, &defaults, 10).0,
             Wish::UncleanCheck => elect_unclean_leaders(&image, &defaults, 10).0,
+            Wish::Recover => {
+                let (recovery, liveness) = (&mut active.recovery, Some(&active.liveness));
+                let (pass, _) = recovery.elect_by_sessions(
+                    &image,
+                    &defaults,
+                    liveness,
+                    RECOVERY_TIMEOUT_MS,
+                    10,
+                    desk.now_ms,
+                );
+                pass.records
+            }
             Wish::Elect(kind) => {
                 let kind = match kind {
                     ElectionKind::Preferred => ElectionType::Preferred,
@@ -304,14 +326,22 @@ impl Controller {
                     cluster_id: CLUSTER_ID.to_owned(),
                     incarnation_id: incarnation,
                     end_points: Vec::new(),
-                    features: features(),
+                    features: features(desk.reports),
                     rack: None,
                     log_dirs: vec![log_dir(sender)],
                     previous_broker_epoch,
                 };
                 self.register(channel.back(), request, desk);
             }
-            Body::Heartbeat(heartbeat) => self.heartbeat(channel.back(), &heartbeat, desk),
+            Body::Heartbeat(heartbeat, report) => {
+                if let Some(active) = &mut self.active {
+                    let reports = Vec::from_iter(report);
+                    active
+                        .recovery
+                        .on_reports(&self.image, sender, heartbeat.epoch, reports);
+                }
+                self.heartbeat(channel.back(), &heartbeat, desk);
+            }
             Body::Alter {
                 broker_epoch,
                 proposal,

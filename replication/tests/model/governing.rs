@@ -22,6 +22,7 @@ impl World {
             notes: &mut self.notes,
             now_ms: self.now_ms,
             session_timeout_ms: self.setup.session_timeout_ms,
+            reports: self.setup.reports,
             off: self.off,
             replies: Vec::new(),
         };

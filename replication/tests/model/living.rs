@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, HeartbeatReply};
+use highwater_replication::cluster::log_ends::{LogEnd, LogEndReport};
 use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
 use highwater_replication::state::leader::LeaderConfig;
 use highwater_replication::state::leadership::{Leadership, Moment};
@@ -16,7 +17,7 @@ use super::broker::{Broker, Run};
 use super::history::Answer;
 use super::leading::ask_leader;
 use super::message::{Body, Channel, Node, Purpose};
-use super::metadata::{TOPIC, partition};
+use super::metadata::{TOPIC, TOPIC_ID, partition};
 use super::rules::Rule;
 use super::setup::join;
 
@@ -66,7 +67,7 @@ impl Broker {
         metadata_offset: i64,
         around: &mut Around<'_>,
     ) -> bool {
-        let id = self.id;
+        let (id, report) = (self.id, self.log_end_report());
         let Some(run) = &mut self.run else {
             return false;
         };
@@ -78,14 +79,17 @@ impl Broker {
                 incarnation: run.incarnation,
                 previous_broker_epoch: run.previous_epoch,
             },
-            Some(epoch) => Body::Heartbeat(BrokerHeartbeat {
-                id,
-                epoch,
-                current_metadata_offset: metadata_offset,
-                want_fence: run.image.is_none(),
-                want_shut_down: run.wants_shutdown,
-                offline_log_dirs: Vec::new(),
-            }),
+            Some(epoch) => Body::Heartbeat(
+                BrokerHeartbeat {
+                    id,
+                    epoch,
+                    current_metadata_offset: metadata_offset,
+                    want_fence: run.image.is_none(),
+                    want_shut_down: run.wants_shutdown,
+                    offline_log_dirs: Vec::new(),
+                },
+                report,
+            ),
         };
         let channel = around
             .network
@@ -93,6 +97,28 @@ impl Broker {
         run.heartbeat = Some(channel);
         around.network.send(channel, body);
         true
+    }
+
+    /// How the log ends, once this run has opened it and if the partition has no leader.
+    fn log_end_report(&self) -> Option<LogEndReport> {
+        let known = partition(self.run.as_ref()?.image.as_ref()?);
+        if known.leader.is_some() {
+            return None;
+        }
+        let mut epochs: Vec<_> = self
+            .log
+            .records()
+            .map(|(at, record)| (record.epoch, at))
+            .collect();
+        epochs.dedup_by_key(|(epoch, _)| *epoch);
+        epochs.reverse();
+        let offset = self.log.end_offset();
+        Some(LogEndReport {
+            topic_id: TOPIC_ID,
+            partition: 0,
+            partition_epoch: known.partition_epoch,
+            end: Some(LogEnd { offset, epochs }),
+        })
     }
 
     /// A controller answered a registration.

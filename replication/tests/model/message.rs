@@ -4,6 +4,7 @@
 use std::fmt;
 
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, HeartbeatReply};
+use highwater_replication::cluster::log_ends::LogEndReport;
 use highwater_replication::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
 use highwater_replication::state::isr::IsrProposal;
@@ -145,8 +146,8 @@ pub(crate) enum Body {
     },
     /// The answer to it.
     Registered(Result<BrokerEpoch, String>),
-    /// BrokerHeartbeat.
-    Heartbeat(BrokerHeartbeat),
+    /// BrokerHeartbeat, with the end of the log if the partition has no leader.
+    Heartbeat(BrokerHeartbeat, Option<LogEndReport>),
     /// The answer to it.
     Heartbeated(Result<HeartbeatReply, String>),
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
+use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::{
     BrokerRegistrationChangeRecord, ConfigRecord, FeatureLevelRecord, FeatureRange,
     PartitionRecord, RESOURCE_TYPE_TOPIC, RegisterBrokerRecord, TopicRecord,
@@ -89,13 +90,15 @@ pub(crate) fn partition(image: &ClusterImage) -> &PartitionImage {
 }
 
 /// What each broker says it supports.
-pub(crate) fn features() -> Vec<FeatureRange> {
+pub(crate) fn features(reports: bool) -> Vec<FeatureRange> {
     let range = |name: &str, max_supported_version| FeatureRange {
         name: name.to_owned(),
         min_supported_version: 0,
         max_supported_version,
     };
-    vec![range(METADATA_VERSION_FEATURE, 33), range(ELR_FEATURE, 1)]
+    let mut features = vec![range(METADATA_VERSION_FEATURE, 33), range(ELR_FEATURE, 1)];
+    features.extend(reports.then(log_ends_feature));
+    features
 }
 
 /// The log directory of a broker.
@@ -122,7 +125,7 @@ fn bootstrap(setup: &Setup) -> Vec<MetadataRecord> {
             broker_id: id.0,
             incarnation_id: incarnation(*id, 0),
             broker_epoch: records.len() as i64,
-            features: features(),
+            features: features(setup.reports),
             fenced: false,
             log_dirs: vec![log_dir(*id)],
             ..RegisterBrokerRecord::default()

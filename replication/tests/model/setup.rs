@@ -27,6 +27,8 @@ pub(crate) struct Setup {
     pub(crate) elr: bool,
     /// `unclean.leader.election.enable`.
     pub(crate) unclean: bool,
+    /// Whether brokers report their log ends, so that `recover` elects where nobody has all records for certain.
+    pub(crate) reports: bool,
     pub(crate) replica_lag_time_max_ms: i64,
     pub(crate) session_timeout_ms: i64,
     /// How many records a fetch brings at most.
@@ -66,6 +68,7 @@ impl Default for Setup {
             min_isr: 2,
             elr: true,
             unclean: false,
+            reports: false,
             replica_lag_time_max_ms: 10_000,
             session_timeout_ms: 9_000,
             fetch_records: 100,
@@ -115,6 +118,7 @@ impl Setup {
             "leader-epoch" => self.leader_epoch = LeaderEpoch(number(value)?),
             "min-isr" => self.min_isr = number(value)?,
             "unclean" => self.unclean = switch(value)?,
+            "reports" => self.reports = switch(value)?,
             "lag-max" => self.replica_lag_time_max_ms = number(value)?,
             "session" => self.session_timeout_ms = number(value)?,
             "fetch-records" => self.fetch_records = number(value)?,

@@ -122,6 +122,7 @@ impl Step {
             ["fence", broker] => Wish::Fence(id(broker)?),
             ["balance"] => Wish::Balance,
             ["unclean-check"] => Wish::UncleanCheck,
+            ["recover"] => Wish::Recover,
             ["elect-preferred"] => Wish::Elect(ElectionKind::Preferred),
             ["elect-unclean"] => Wish::Elect(ElectionKind::Unclean),
             ["reassign", replicas] => {

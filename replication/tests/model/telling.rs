@@ -52,7 +52,7 @@ pub(crate) fn told(channel: Channel, body: &Body) -> String {
         Body::Registered(Err(error)) | Body::Heartbeated(Err(error)) => error.clone(),
         Body::Registered(Ok(epoch)) => format!("registered with broker epoch {epoch}"),
         Body::Heartbeated(Ok(reply)) => format!("{:?}", reply.state),
-        Body::Alter { .. } | Body::Register { .. } | Body::Heartbeat(_) => String::new(),
+        Body::Alter { .. } | Body::Register { .. } | Body::Heartbeat(..) => String::new(),
     };
     format!("{from}->{to}: {what}")
 }

@@ -430,7 +430,7 @@ impl World {
                     broker.stop(around);
                 }
             }
-            Body::Alter { .. } | Body::Register { .. } | Body::Heartbeat(_) => {}
+            Body::Alter { .. } | Body::Register { .. } | Body::Heartbeat(..) => {}
         }
     }
 

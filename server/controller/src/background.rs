@@ -18,6 +18,7 @@ use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, sleep_until};
 
+use super::election_log;
 use super::features::supported_features;
 use super::process_probe::processes_gone;
 use super::{BrokerSessions, ControllerError, ControllerHandle, Decision, replication_defaults};
@@ -54,6 +55,7 @@ impl ControllerBackground {
             sessions: Arc::clone(sessions),
             config: Arc::clone(config),
         };
+        election_log::follow(controller, sessions);
         let current = config.current();
         let mut tasks = JoinSet::new();
         tasks.spawn(work.clone().check_sessions());
@@ -219,19 +221,30 @@ impl Work {
     async fn elect_most_complete(&self) -> Option<i64> {
         let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
         let timeout_ms = self.config.current().unclean_recovery_timeout_ms;
+        let epoch = self.active_epoch()?;
         let submitted = self.controller.submit(move |image, _| {
-            let now_ms = sessions.now_ms();
-            let mut pass = sessions.log_ends().with(image, |recovery| {
-                recovery.elect(image, &defaults, timeout_ms, MAX_ELECTIONS, now_ms)
+            // A copy, so that heartbeats need not wait for the pass.
+            let (liveness, now_ms) =
+                sessions.with(epoch, image, |liveness, now_ms| (liveness.clone(), now_ms));
+            let (mut pass, overdue) = sessions.log_ends().with(image, |recovery| {
+                let liveness = Some(&liveness);
+                recovery.elect_by_sessions(
+                    image,
+                    &defaults,
+                    liveness,
+                    timeout_ms,
+                    MAX_ELECTIONS,
+                    now_ms,
+                )
             });
             let records = std::mem::take(&mut pass.records);
             Decision {
-                response: (records.len(), pass),
+                response: (records.len(), pass, overdue),
                 records,
             }
         });
         let failed = |error| log_failure("unclean recovery", &error);
-        let (elected, pass) = submitted.await.map_err(failed).ok()?;
+        let (elected, pass, overdue) = submitted.await.map_err(failed).ok()?;
         if let partitions @ 1.. = pass.began_waiting {
             tracing::info!(
                 partitions,
@@ -239,6 +252,7 @@ impl Work {
                 "elections wait for replicas that may have more records"
             );
         }
+        election_log::warn_of_overdue(&overdue);
         if elected > 0 {
             tracing::info!(elected, "elected the most complete replicas");
         }

@@ -14,6 +14,7 @@ mod background;
 mod bootstrap;
 mod broker_sessions;
 mod config_rules;
+mod election_log;
 mod error;
 mod features;
 mod handle;

@@ -248,6 +248,29 @@ fn a_restored_controller_is_refused_and_rebuilt_from_a_broker() {
 }
 
 #[test]
+fn the_most_complete_replica_leads_whatever_the_copy_says_of_the_isr() {
+    let mut cluster = Cluster::new(&[1, 2], &[3]);
+    cluster.start(&[3, 1, 2]);
+    cluster.create(2, "orders", "2:1");
+    cluster.produce("orders", "a\n");
+    // In the copy of broker 2, it leads for ever.
+    cluster.kill(&[2]);
+    until("Leader: 1", || {
+        cluster.run(&cluster.tool(1, "topics --describe --topic orders"))
+    });
+    cluster.produce("orders", "b\n");
+    cluster.kill(&[1, 3]);
+    for dir in ["1/__cluster_metadata-0", "3"] {
+        fs::remove_dir_all(cluster.path(dir)).expect("removed");
+    }
+    cluster.run("recover-metadata 1 2 3=3");
+    cluster.start(&[3, 2]);
+    cluster.start(&[1]);
+    cluster.produce("orders", "c\n");
+    cluster.assert_records("orders", "a\nb\nc\n");
+}
+
+#[test]
 fn nodes_with_records_but_no_metadata_start_no_new_cluster() {
     let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2, 3]);
     cluster.start(&[1, 2, 3]);

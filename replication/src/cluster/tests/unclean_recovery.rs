@@ -1,16 +1,26 @@
 //! Elections by the ends of the logs.
 
+mod logged;
+mod rebuilt;
+mod sessions;
+
 use highwater_storage::types::LeaderEpoch;
 
-use super::super::elect_leaders::{ElectionType, balance_leaders, elect_leaders_by_log_ends};
+use super::super::ClusterDelta;
+use super::super::elect_leaders::{
+    ElectionType, balance_leaders, elect_leaders_by_log_ends, elect_unclean_leaders,
+};
+use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::super::log_ends::{
     LogEnd, LogEndReport, decode_reports, encode_reports, log_ends_feature,
 };
 use super::super::registration::register_broker;
-use super::super::unclean_recovery::{RecoveryPass, UncleanRecovery};
+use super::super::risky_elections::{Risk, risky_elections};
+use super::super::unclean_recovery::{Overdue, RecoveryPass, UncleanRecovery};
 use super::*;
 
 const TIMEOUT_MS: i64 = 1000;
+const SESSION_MS: i64 = 9000;
 
 fn log(offset: i64, epochs: &[(i32, i64)]) -> Option<LogEnd> {
     let epochs = epochs.iter().map(|&(epoch, at)| (LeaderEpoch(epoch), at));
@@ -25,6 +35,7 @@ fn up_to(offset: i64) -> Option<LogEnd> {
 struct Scene {
     image: ClusterImage,
     recovery: UncleanRecovery,
+    liveness: BrokerLiveness,
 }
 
 impl Scene {
@@ -32,6 +43,7 @@ impl Scene {
         let mut scene = Self {
             image: cluster_of(&[]),
             recovery: UncleanRecovery::default(),
+            liveness: liveness::idle(&cluster_of(&[])),
         };
         scene.restart(replicas);
         scene.image = with_replicas(&scene.image, "t", &[replicas], configs);
@@ -55,13 +67,30 @@ impl Scene {
 
     fn restart(&mut self, ids: &[i32]) {
         for id in ids {
-            let image = &self.image;
-            let mut request = registration::request(*id);
-            request.incarnation_id = Uuid::from_u128(image.offset() as u128);
-            request.features.push(log_ends_feature());
-            let registered = register_broker(image, &RULES, &liveness::idle(image), request, 0);
-            self.image = unfence(&apply(image, &registered.unwrap().0), *id);
+            self.register(*id);
+            self.image = unfence(&self.image, *id);
         }
+    }
+
+    /// A new run of the broker registers after a crash, and begins to open its logs.
+    fn register(&mut self, id: i32) {
+        let image = &self.image;
+        let mut request = registration::request(id);
+        request.incarnation_id = Uuid::from_u128(image.offset() as u128);
+        request.features.push(log_ends_feature());
+        let registered = register_broker(image, &RULES, &liveness::idle(image), request, 0);
+        self.image = apply(image, &registered.unwrap().0);
+    }
+
+    fn heartbeat(&mut self, id: i32, now_ms: i64) {
+        let (image, id) = (&self.image, BrokerId(id));
+        let epoch = image.broker(id).unwrap().epoch;
+        self.liveness.on_heartbeat(image, id, epoch, 0, now_ms);
+    }
+
+    fn fail_over(&mut self, now_ms: i64) {
+        self.recovery = UncleanRecovery::default();
+        self.liveness = BrokerLiveness::new(LivenessConfig::new(SESSION_MS), &self.image, now_ms);
     }
 
     fn report_of(&self, end: Option<LogEnd>) -> LogEndReport {
@@ -80,11 +109,26 @@ impl Scene {
     }
 
     fn pass(&mut self, now_ms: i64) -> RecoveryPass {
-        let Self { image, recovery } = self;
-        let pass = recovery.elect(image, &RULES, TIMEOUT_MS, 10, now_ms);
-        *image = apply(image, &pass.records);
+        self.pass_with_overdue(now_ms).0
+    }
+
+    fn pass_with_overdue(&mut self, now_ms: i64) -> (RecoveryPass, Overdue) {
+        let (image, recovery) = (&mut self.image, &mut self.recovery);
+        recovery.forget_led(image);
+        let liveness = Some(&self.liveness);
+        let outcome = recovery.elect_by_sessions(image, &RULES, liveness, TIMEOUT_MS, 10, now_ms);
+        *image = apply(image, &outcome.0.records);
         assert_invariants(image);
-        pass
+        outcome
+    }
+
+    /// The winner, the risk and the log ends of each election since `before` that may have lost records.
+    fn risks_since(&self, before: &ClusterImage) -> Vec<(i32, Risk, Option<String>)> {
+        let delta = ClusterDelta::between(before, &self.image);
+        let elections = risky_elections(before, &self.image, &delta, &self.recovery).into_iter();
+        elections
+            .map(|it| (it.winner.0, it.risk, it.log_ends))
+            .collect()
     }
 
     fn leader(&self) -> i32 {
@@ -139,6 +183,19 @@ fn an_absent_replica_is_waited_for_until_the_timeout() {
     assert_eq!(scene.pass(50 + TIMEOUT_MS).timed_out, 1);
     assert_eq!(scene.leader_at(50 + TIMEOUT_MS), 2);
     assert!(scene.recovery.is_empty());
+}
+
+#[test]
+fn without_sessions_the_timeout_runs_for_every_replica() {
+    let mut scene = Scene::crashed("1", &[1, 2, 3]);
+    scene.report(3, up_to(5));
+    let mut pass = |now_ms| {
+        scene
+            .recovery
+            .elect(&scene.image, &RULES, TIMEOUT_MS, 10, now_ms)
+    };
+    assert_eq!(pass(0).due_ms, Some(TIMEOUT_MS));
+    assert_eq!(pass(TIMEOUT_MS).timed_out, 1);
 }
 
 #[test]
@@ -206,12 +263,15 @@ fn a_topic_that_allows_unclean_elections_waits_for_live_replicas_only() {
     scene.report(2, up_to(9));
     assert_eq!(scene.leader_at(0), 2);
     scene.fence(&[2]);
-    assert_eq!(scene.leader(), 1);
+    scene.report(1, up_to(5));
+    assert_eq!(scene.leader_at(0), 1);
 }
 
 #[test]
 fn an_unclean_election_that_is_asked_for_takes_the_best_replica_that_is_known() {
-    let ask = |Scene { image, recovery }: &Scene| {
+    let ask = |Scene {
+                   image, recovery, ..
+               }: &Scene| {
         let elected =
             elect_leaders_by_log_ends(image, &RULES, recovery, ElectionType::Unclean, None);
         let leader = state(&apply(image, &elected.unwrap().0)).3;

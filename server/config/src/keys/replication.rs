@@ -20,8 +20,8 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new("unclean.recovery.timeout.ms", Long, Some("20000"))
         .at_least(0)
         .doc(
-            "How long an election waits for replicas that may have more records, when none is \
-             known to have all.",
+            "How long an election waits for an absent broker that may have more records, when no replica is \
+             known to have all. A broker that sends heartbeats is waited for without a limit.",
         ),
     ConfigKey::new("auto.leader.rebalance.enable", Boolean, Some("true"))
         .doc("Whether leadership goes back to the preferred replicas by itself."),

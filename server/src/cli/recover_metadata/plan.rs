@@ -4,8 +4,12 @@ use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use highwater_metadata::History;
+use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};
-use highwater_replication::cluster::{ClusterImage, MetadataRecord};
+use highwater_replication::cluster::{
+    ClusterImage, MetadataRecord, ReplicationDefaults, TopicRules,
+};
+use highwater_storage::{BrokerId, TopicId};
 
 /// Epochs that are skipped: metadata that no copy has may have used them, and partitions may hold records of them.
 const EPOCH_GAP: i32 = 1000;
@@ -40,7 +44,10 @@ pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::R
     records.retain_mut(|record| {
         match record {
             MetadataRecord::Partition(partition) => {
-                is_changed |= demote(partition, lost_data);
+                is_changed |= match contenders(&source.image, partition) {
+                    Some(contenders) => leave_to_election(partition, &contenders, lost_data),
+                    None => demote(partition, lost_data),
+                };
                 partition.leader_epoch = partition.leader_epoch.saturating_add(EPOCH_GAP);
                 partition.partition_epoch = partition.partition_epoch.saturating_add(EPOCH_GAP);
             }
@@ -85,6 +92,49 @@ pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::R
     })
 }
 
+/// The replicas that can lead, if there are several and the controller will be able to compare their logs.
+fn contenders(image: &ClusterImage, partition: &PartitionRecord) -> Option<Vec<i32>> {
+    let topic = image.topic_by_id(TopicId(partition.topic_id))?;
+    let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+    let mut replicas = partition.replicas.clone();
+    replicas.retain(|id| !rules.is_observer(BrokerId(*id)));
+    let feature = log_ends_feature();
+    let mut brokers = replicas.iter().filter_map(|id| image.broker(BrokerId(*id)));
+    let all_report = brokers.all(|broker| broker.features.contains(&feature));
+    (replicas.len() > 1 && all_report).then_some(replicas)
+}
+
+/// Takes leader, ISR and eligible replicas from a partition: all may have changed after the copy was made. Each
+/// contender that kept its data is named as a last known leader, so that unclean recovery compares their logs. Returns
+/// whether the partition changed.
+fn leave_to_election(
+    partition: &mut PartitionRecord,
+    contenders: &[i32],
+    lost_data: &BTreeSet<i32>,
+) -> bool {
+    let is_intact = |id: &i32| !lost_data.contains(id);
+    let mut intact: Vec<i32> = contenders.iter().copied().filter(is_intact).collect();
+    if intact.is_empty() {
+        return demote(partition, lost_data);
+    }
+    let before = partition.clone();
+    let mut complete = std::mem::take(&mut partition.isr);
+    complete.extend(
+        partition
+            .eligible_leader_replicas
+            .take()
+            .unwrap_or_default(),
+    );
+    complete.extend(partition.last_known_elr.take().unwrap_or_default());
+    // Even the copy says that records are gone: the operator decides.
+    if !complete.iter().any(is_intact) {
+        intact.clear();
+    }
+    partition.leader = -1;
+    partition.last_known_elr = (!intact.is_empty()).then_some(intact);
+    *partition != before
+}
+
 /// Keeps brokers that lost their data from leading a partition that has another replica. Returns whether it changed.
 fn demote(partition: &mut PartitionRecord, lost_data: &BTreeSet<i32>) -> bool {
     let is_intact = |id: &i32| !lost_data.contains(id);
@@ -109,6 +159,26 @@ fn demote(partition: &mut PartitionRecord, lost_data: &BTreeSet<i32>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_isr_of_the_copy_decides_only_whether_the_operator_has_to_elect() {
+        let last_known = |isr: &[i32], lost_data: &[i32]| {
+            let mut partition = PartitionRecord {
+                replicas: vec![1, 2, 3],
+                isr: isr.to_vec(),
+                leader: isr[0],
+                ..PartitionRecord::default()
+            };
+            let lost_data = lost_data.iter().copied().collect();
+            assert!(leave_to_election(&mut partition, &[1, 2, 3], &lost_data));
+            assert!(!leave_to_election(&mut partition, &[1, 2, 3], &lost_data));
+            assert_eq!((partition.leader, partition.isr), (-1, vec![]));
+            partition.last_known_elr.unwrap_or_default()
+        };
+        assert_eq!(last_known(&[2], &[]), [1, 2, 3]);
+        assert_eq!(last_known(&[2, 3], &[2]), [1, 3]);
+        assert_eq!(last_known(&[2], &[2]), [0; 0]);
+    }
 
     #[test]
     fn a_broker_that_lost_its_data_leads_only_what_nobody_else_has() {

@@ -1,0 +1,92 @@
+//! What the controller logs about elections that may lose records.
+//!
+//! It follows the committed metadata, so it sees every such election whichever request or timer made it, and none that
+//! was decided but not written.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use highwater_metadata::MetadataSubscriber;
+use highwater_replication::cluster::risky_elections::{RiskyElection, risky_elections};
+use highwater_replication::cluster::unclean_recovery::Overdue;
+use highwater_replication::log_at;
+use highwater_storage::TopicPartition;
+use parking_lot::Mutex;
+use tracing::Level;
+
+use super::{BrokerSessions, ControllerHandle};
+
+/// Partitions that one line names.
+const PARTITIONS_PER_LINE: usize = 100;
+
+/// Logs the risky elections from now on, and then forgets the log ends that they were decided by.
+pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSessions>) {
+    let first = controller.image();
+    let previous = Mutex::new(Arc::clone(&first));
+    let (quorum, sessions) = (Arc::clone(controller.quorum()), Arc::clone(sessions));
+    let subscriber: MetadataSubscriber = Box::new(move |image, delta| {
+        let before = std::mem::replace(&mut *previous.lock(), Arc::clone(image));
+        let elections = sessions.log_ends().with(image, |recovery| {
+            let elections = risky_elections(&before, image, delta, recovery);
+            recovery.forget_led(image);
+            elections
+        });
+        // The other controllers note it too: the leader may die between the commit and its line.
+        let follows = quorum.leader_id().is_some_and(|id| id != quorum.node_id());
+        log(if follows { Level::INFO } else { Level::WARN }, elections);
+    });
+    controller.publisher().join(&first, vec![subscriber]);
+}
+
+/// One line for each election with known log ends. The others share lines: a lone broker's crash has one in every partition.
+fn log(level: Level, elections: Vec<RiskyElection>) {
+    let mut without_log_ends: BTreeMap<_, Vec<TopicPartition>> = BTreeMap::new();
+    for election in elections {
+        let Some(log_ends) = election.log_ends else {
+            let alike = without_log_ends.entry((election.winner, election.risk));
+            alike.or_default().push(election.partition);
+            continue;
+        };
+        log_at!(
+            level,
+            partition = %election.partition,
+            winner = election.winner.0,
+            leader_epoch = election.leader_epoch.0,
+            log_ends,
+            "an election may have lost records: {}",
+            election.risk.text()
+        );
+    }
+    for ((winner, risk), partitions) in without_log_ends {
+        for partitions in partitions.chunks(PARTITIONS_PER_LINE) {
+            log_at!(
+                level,
+                partitions = %names(partitions),
+                winner = winner.0,
+                log_ends = "not reported",
+                "an election may have lost records: {}",
+                risk.text()
+            );
+        }
+    }
+}
+
+/// Says which running brokers hold up elections beyond the time-out, and how to go on without them.
+pub(super) fn warn_of_overdue(overdue: &Overdue) {
+    for (broker, partitions) in overdue {
+        for partitions in partitions.chunks(PARTITIONS_PER_LINE) {
+            tracing::warn!(
+                broker_id = broker.0,
+                partitions = %names(partitions),
+                "elections wait without a limit for a running broker whose logs may have more records and are not \
+                 usable yet. To give those records up: highwater leader-election --bootstrap-server HOST:PORT \
+                 --election-type unclean --topic TOPIC --partition PARTITION"
+            );
+        }
+    }
+}
+
+fn names(partitions: &[TopicPartition]) -> String {
+    let names: Vec<_> = partitions.iter().map(ToString::to_string).collect();
+    names.join(",")
+}

@@ -1,12 +1,15 @@
 //! Brokers that come back with less than they had: older metadata, a removed log, a new disk.
 
 use std::fs;
+use std::io::Write as _;
 use std::path::PathBuf;
+use std::process::Command;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
 use compat_tests::raw::{code, s};
 use kafka_protocol::messages::FindCoordinatorRequest;
+use rustix::fs::{Mode, OFlags, open};
 
 use crate::support::{elect, epochs_of_batches, produce_all, set_topic_config};
 
@@ -171,6 +174,117 @@ fn the_last_leader_leads_alone_when_the_others_stay_away() {
 }
 
 #[test]
+fn a_broker_that_is_opening_its_logs_is_waited_for_beyond_the_timeout() {
+    let options = options().set("unclean.recovery.timeout.ms", 500);
+    for_highwater_cluster(&options, |cluster| {
+        let controller = cluster.shape().controllers()[0];
+        create_with_records(cluster, "slow", &[2]);
+        cluster.stop(2).unwrap();
+        cluster.start_again(2).unwrap();
+        crash_all(cluster, 1);
+        // Broker 2 hangs in the opening of another log until the pipe is written to.
+        let checkpoint = path(cluster, 2, "slow-0/leader-epoch-checkpoint");
+        let (pipe, kept) = (
+            checkpoint.with_extension("pipe"),
+            checkpoint.with_extension("kept"),
+        );
+        fs::rename(&checkpoint, &kept).unwrap();
+        assert!(
+            Command::new("mkfifo")
+                .arg(&pipe)
+                .status()
+                .unwrap()
+                .success()
+        );
+        fs::hard_link(&pipe, &checkpoint).unwrap();
+        cluster.spawn(2).unwrap();
+        let mut writer = eventually(Cluster::PATIENCE, "2 opens its logs", || {
+            open(
+                &pipe,
+                OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC,
+                Mode::empty(),
+            )
+            .ok()
+            .map(fs::File::from)
+        });
+        cluster.start_again(1).unwrap();
+        let waits = "elections wait without a limit";
+        wait_for_log_line(cluster, controller, waits);
+        cluster.kill(controller).unwrap();
+        cluster.start_again(controller).unwrap();
+        eventually(Cluster::PATIENCE, "the new controller waits too", || {
+            let log = cluster.node(controller).unwrap().log();
+            (log.matches(waits).count() >= 2).then_some(())
+        });
+
+        let content = fs::read(&kept).unwrap();
+        fs::rename(&kept, &checkpoint).unwrap();
+        fs::remove_file(&pipe).unwrap();
+        writer.write_all(&content).unwrap();
+        drop(writer);
+        cluster.wait_for_partition_via(&[1], "t", 0, "2 leads", |view| view.leader == 2);
+        let log = cluster.node(controller).unwrap().log();
+        let wanted = [
+            "WARN",
+            "partition=t-0",
+            "winner=2",
+            "broker 2: offset 10 in epoch 0",
+        ];
+        let is_wanted = |line: &str| wanted.iter().all(|part| line.contains(part));
+        assert!(log.lines().any(is_wanted), "{log}");
+        cluster.start_again(3).unwrap();
+        assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn after_a_kill_of_all_no_broker_waits_for_its_old_session_but_a_copy_of_its_volume_does() {
+    let options = options().set("broker.session.timeout.ms", 3_600_000);
+    for_highwater_cluster(&options, |cluster| {
+        let controller = cluster.shape().controllers()[0];
+        for id in [controller, 1, 2] {
+            cluster.kill(id).unwrap();
+        }
+        let copy = tempfile::tempdir().unwrap();
+        let mut cp = Command::new("cp");
+        let copied = cp.arg("-a").arg(path(cluster, 2, ".")).arg(copy.path());
+        assert!(copied.status().unwrap().success());
+        cluster
+            .set_property(2, "log.dirs", copy.path().display())
+            .unwrap();
+        for id in [controller, 1] {
+            cluster.start_again(id).unwrap();
+        }
+        cluster.spawn(2).unwrap();
+        wait_for_log_line(cluster, controller, "DuplicateBrokerRegistration");
+        cluster.kill(2).unwrap();
+    });
+}
+
+#[test]
+fn every_node_warns_at_its_start_of_a_min_insync_replicas_that_has_no_effect() {
+    for_highwater_cluster(&options(), |cluster| {
+        for id in [1, cluster.shape().controllers()[0]] {
+            assert!(
+                !cluster
+                    .node(id)
+                    .unwrap()
+                    .log()
+                    .contains("has no effect: the cluster")
+            );
+            cluster.stop(id).unwrap();
+            cluster.set_property(id, "min.insync.replicas", 3).unwrap();
+            cluster.start_again(id).unwrap();
+            wait_for_log_line(
+                cluster,
+                id,
+                "--entity-default --add-config min.insync.replicas=3",
+            );
+        }
+    });
+}
+
+#[test]
 fn an_unclean_election_takes_the_most_complete_live_replica() {
     for_highwater_cluster(&options(), |cluster| {
         crash_all(cluster, 2);
@@ -179,6 +293,8 @@ fn an_unclean_election_takes_the_most_complete_live_replica() {
         }
         cluster.wait_for_partition("t", 0, "nobody leads", |view| view.leader == -1);
         assert_eq!(elect(cluster, "t", UNCLEAN), code::NONE);
+        let controller = cluster.shape().controllers()[0];
+        wait_for_log_line(cluster, controller, "partition=t-0 winner=3");
         cluster.start_again(1).unwrap();
         assert_all_have_the_records(cluster, "t");
     });

@@ -39,16 +39,25 @@ pub struct BrokerRegistrationRequest {
 }
 
 impl BrokerRegistrationRequest {
-    /// The epoch of the registered run whose place this one takes: it has locked one of the same log directories, or
-    /// listens on the same addresses.
+    /// The epoch of the registered run, if this request proves that it has ended: that run closed the log directories
+    /// cleanly, or this one has locked the very directory that it had. Equal directory ids or addresses prove nothing: a
+    /// copy of the volume has them too.
     pub fn predecessor(&self, image: &ClusterImage) -> Option<BrokerEpoch> {
         check_cluster(image, self).ok()?;
         let known = image.broker(self.id)?;
-        let has_directory = self.log_dirs.iter().any(|id| known.log_dirs.contains(id));
-        let has_addresses = !self.end_points.is_empty() && self.end_points == known.end_points;
+        let place = |incarnation_id: Uuid| incarnation_id.as_u64_pair().1;
+        let has_ended = self.previous_broker_epoch == Some(known.epoch)
+            || place(self.incarnation_id) == place(known.incarnation_id);
         let is_new_run = self.incarnation_id != known.incarnation_id;
-        (is_new_run && (has_directory || has_addresses)).then_some(known.epoch)
+        (is_new_run && has_ended).then_some(known.epoch)
     }
+}
+
+/// The id of a broker's run: a random half, and a half that is the same for all runs in one `place`. A place is a log
+/// directory as the running kernel knows it, so that only one process at a time can hold its lock.
+#[doc(hidden)]
+pub fn incarnation_id(random: Uuid, place: u64) -> Uuid {
+    Uuid::from_u64_pair(random.as_u64_pair().0, place)
 }
 
 /// The records that register a broker run, and its epoch: the offset of its registration.
@@ -69,7 +78,7 @@ pub fn register_broker(
     let same_run = existing.filter(|broker| broker.incarnation_id == request.incarnation_id);
     if let Some(existing) = existing
         && same_run.is_none()
-        && liveness.has_live_session(id, existing.epoch, now_ms)
+        && may_be_running(image, liveness, existing, &request, now_ms)
     {
         return Err(ClusterError::DuplicateBrokerRegistration(
             "Another broker is registered with that broker id. If the broker was recently restarted this should \
@@ -93,6 +102,21 @@ pub fn register_broker(
     let same_run = same_run.map(|broker| &**broker);
     records.push(registration_record(request, epoch, same_run).into());
     Ok((records, epoch))
+}
+
+/// Whether the registered run keeps out the one that `request` is of.
+fn may_be_running(
+    image: &ClusterImage,
+    liveness: &BrokerLiveness,
+    registered: &BrokerRegistration,
+    request: &BrokerRegistrationRequest,
+    now_ms: i64,
+) -> bool {
+    let mut directories = request.log_dirs.iter();
+    let may_be_copy = directories.any(|id| registered.log_dirs.contains(id))
+        && request.predecessor(image).is_none();
+    liveness.has_live_session(registered.id, registered.epoch, now_ms)
+        || (may_be_copy && liveness.unheard_until_ms(registered.id, now_ms).is_some())
 }
 
 /// Refuses a broker of another cluster, of another release, or with directories that are not its own.

@@ -4,7 +4,7 @@ use highwater_storage::types::BrokerEpoch;
 
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::super::records::{FeatureRange, RegisterBrokerRecord};
-use super::super::registration::{BrokerRegistrationRequest, register_broker};
+use super::super::registration::{BrokerRegistrationRequest, incarnation_id, register_broker};
 use super::*;
 
 fn features(ranges: &[(&str, i16, i16)]) -> Vec<FeatureRange> {
@@ -260,11 +260,12 @@ fn a_registration_record_is_whole() {
 fn a_restarted_broker_waits_for_no_session_unless_the_run_before_is_connected() {
     let image = cluster_of(&[1]);
     let id = BrokerId(1);
-    let epoch = request(1).predecessor(&image).expect("the same directory");
+    let restarted = in_same_place(&image);
+    let epoch = restarted.predecessor(&image).expect("the same place");
     let is_registered = |liveness: &BrokerLiveness| {
         let mut liveness = liveness.clone();
         liveness.on_successor(id, epoch);
-        register_broker(&image, &RULES, &liveness, request(1), 1).is_ok()
+        register_broker(&image, &RULES, &liveness, restarted.clone(), 1).is_ok()
     };
     let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), &image, 0);
     assert!(is_registered(&liveness), "under a new controller");
@@ -272,9 +273,47 @@ fn a_restarted_broker_waits_for_no_session_unless_the_run_before_is_connected() 
     assert!(!is_registered(&liveness), "a copy of a live broker");
     liveness.on_disconnected(id, epoch, 1);
     assert!(is_registered(&liveness), "after its connection ended");
-    let elsewhere = BrokerRegistrationRequest {
-        log_dirs: vec![directory(9)],
+}
+
+/// Another run of broker 1 in the very directory of the registered one.
+fn in_same_place(image: &ClusterImage) -> BrokerRegistrationRequest {
+    let registered = image.broker(BrokerId(1)).expect("registered");
+    let (_, place) = registered.incarnation_id.as_u64_pair();
+    BrokerRegistrationRequest {
+        incarnation_id: incarnation_id(Uuid::max(), place),
+        ..request(1)
+    }
+}
+
+#[test]
+fn a_copy_of_a_volume_waits_for_the_session_that_the_original_may_have() {
+    let serving = cluster_of(&[1]);
+    let starting = restart(&serving, 1, None);
+    let copy = request(1);
+    for image in [&serving, &starting] {
+        assert_eq!(copy.predecessor(image), None);
+        let new_controller = BrokerLiveness::new(LivenessConfig::new(9000), image, 0);
+        let register =
+            |now_ms| register_broker(image, &RULES, &new_controller, copy.clone(), now_ms);
+        assert!(matches!(
+            register(8999),
+            Err(ClusterError::DuplicateBrokerRegistration(_))
+        ));
+        assert!(register(9001).is_ok());
+    }
+    let new_controller = BrokerLiveness::new(LivenessConfig::new(9000), &starting, 0);
+    let restarted = in_same_place(&starting);
+    assert!(register_broker(&starting, &RULES, &new_controller, restarted, 1).is_ok());
+}
+
+#[test]
+fn the_mark_of_a_clean_stop_proves_the_end_of_that_run_only() {
+    let image = cluster_of(&[1]);
+    let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
+    let moved = BrokerRegistrationRequest {
+        previous_broker_epoch: Some(epoch),
         ..request(1)
     };
-    assert_eq!(elsewhere.predecessor(&image), None);
+    assert_eq!(moved.predecessor(&image), Some(epoch));
+    assert_eq!(moved.predecessor(&restart(&image, 1, Some(epoch))), None);
 }

@@ -1,5 +1,7 @@
 //! What the parts of a node are made from, and who acts on changes of the metadata.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::Path;
 use std::sync::Arc;
 
 use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, SecurityProtocol};
@@ -7,7 +9,7 @@ use highwater_controller::supported_features;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
-use highwater_host::random;
+use highwater_host::{fs, random};
 use highwater_metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition,
@@ -16,7 +18,7 @@ use highwater_network::{Listener, ListenerKind, NetworkSettings};
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::Endpoint;
 use highwater_replication::cluster::registration::{
-    BrokerRegistrationRequest, ControllerRegistrationRequest,
+    BrokerRegistrationRequest, ControllerRegistrationRequest, incarnation_id,
 };
 use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -108,12 +110,14 @@ pub(super) fn registration(
     // Of a run that closed some directories and not others, records may be missing.
     let previous = dirs.iter().map(|dir| dir.previous_broker_epoch).min();
     let previous = previous.filter(|epoch| last_stop_was_clean && *epoch >= 0);
+    let end_points = end_points(listeners, ListenerKind::Broker, config);
+    let place = place(dirs.first().map(|dir| &*dir.path), &end_points);
     BrokerRegistration {
         request: BrokerRegistrationRequest {
             id: BrokerId(config.node_id),
             cluster_id: cluster_id.to_owned(),
-            incarnation_id: random::uuid(),
-            end_points: end_points(listeners, ListenerKind::Broker, config),
+            incarnation_id: incarnation_id(random::uuid(), place),
+            end_points,
             features: [supported_features(), vec![log_ends_feature()]].concat(),
             rack: config.broker_rack.clone(),
             log_dirs: directory_ids.iter().map(|id| id.0).collect(),
@@ -121,6 +125,20 @@ pub(super) fn registration(
         },
         last_stop_was_clean,
     }
+}
+
+/// A number that a restart keeps and a copy of `log_dir` does not. It changes at a reboot too, which only makes the next
+/// registration wait for the old session. Where the system cannot identify a file, the path and the addresses stand in.
+fn place(log_dir: Option<&Path>, end_points: &[Endpoint]) -> u64 {
+    let file = log_dir.and_then(|dir| fs::open(dir.join("meta.properties")).ok());
+    let mut hasher = DefaultHasher::new();
+    if let Some(id) = file.as_ref().and_then(fs::cache_id) {
+        id.hash(&mut hasher);
+    } else {
+        let addresses: Vec<_> = end_points.iter().map(|at| (&at.host, at.port)).collect();
+        (log_dir, addresses).hash(&mut hasher);
+    }
+    hasher.finish()
 }
 
 /// What this run of the controller registers with.

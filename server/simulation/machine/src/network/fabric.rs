@@ -7,12 +7,17 @@ use std::task::{Poll, Waker};
 
 use fastrand::Rng;
 
+use super::hold::{Frames, Held, Trap};
+
 /// A write blocks when so much is in flight or unread.
 const WINDOW_BYTES: usize = 64 * 1024;
 /// One of so many writes takes only a part of its bytes.
 const WRITES_PER_SHORT_WRITE: u32 = 50;
 
-/// One end of a connection. The other end is `id ^ 1`.
+/// The close of a connection follows a message that was held by less than this.
+const LATE_CLOSE_MS: u64 = 600;
+
+/// One end of a connection; the even one has connected. The other end is `id ^ 1`.
 pub(super) type EndId = u64;
 
 /// What can be wrong with the way from one machine to another.
@@ -47,6 +52,8 @@ enum Segment {
 struct End {
     local: IpAddr,
     remote: IpAddr,
+    /// Of the listener.
+    port: u16,
     /// Towards this end, in order, with the times of arrival.
     in_flight: VecDeque<(u64, Segment)>,
     received: VecDeque<u8>,
@@ -54,6 +61,10 @@ struct End {
     unread_bytes: usize,
     /// Strikes when so many more bytes were written at this end.
     fault: Option<(ConnectionFault, usize)>,
+    /// Of the end that connected: the requests that it writes.
+    requests: Frames,
+    /// So many segments of `in_flight` may still arrive. The others wait for a release.
+    held_after: Option<usize>,
     has_fin: bool,
     is_reset: bool,
     is_hung: bool,
@@ -64,14 +75,17 @@ struct End {
 }
 
 impl End {
-    fn new(local: IpAddr, remote: IpAddr) -> Self {
+    fn new(local: IpAddr, remote: IpAddr, port: u16) -> Self {
         Self {
             local,
             remote,
+            port,
             in_flight: VecDeque::new(),
             received: VecDeque::new(),
             unread_bytes: 0,
             fault: None,
+            requests: Frames::default(),
+            held_after: None,
             has_fin: false,
             is_reset: false,
             is_hung: false,
@@ -79,6 +93,15 @@ impl End {
             reader: None,
             writer: None,
         }
+    }
+
+    fn take_arrived(&mut self, now_ms: u64) -> Option<Segment> {
+        if self.held_after == Some(0) {
+            return None;
+        }
+        let (_, segment) = self.in_flight.pop_front_if(|(at, _)| *at <= now_ms)?;
+        self.held_after = self.held_after.map(|left| left - 1);
+        Some(segment)
     }
 }
 
@@ -101,6 +124,9 @@ pub(super) struct Fabric {
     listeners: BTreeMap<SocketAddr, Listener>,
     /// By source and destination. Faults may overlap.
     link_faults: Vec<((IpAddr, IpAddr), LinkFault)>,
+    /// Each with the message that it has caught.
+    traps: BTreeMap<u64, (Trap, Option<Held>)>,
+    next_trap: u64,
 }
 
 impl Fabric {
@@ -115,6 +141,8 @@ impl Fabric {
             arrivals: BTreeSet::new(),
             listeners: BTreeMap::new(),
             link_faults: Vec::new(),
+            traps: BTreeMap::new(),
+            next_trap: 0,
         }
     }
 
@@ -174,6 +202,59 @@ impl Fabric {
         self.ends.values_mut().for_each(|end| end.fault = None);
     }
 
+    pub(super) fn set_trap(&mut self, trap: Trap) -> u64 {
+        self.next_trap += 1;
+        self.traps.insert(self.next_trap, (trap, None));
+        self.next_trap
+    }
+
+    pub(super) fn caught_by(&self, trap: u64) -> Option<Held> {
+        self.traps.get(&trap)?.1
+    }
+
+    /// Removes a trap, and lets what it holds go on.
+    pub(super) fn release(&mut self, trap: u64) {
+        let Some((_, Some(held))) = self.traps.remove(&trap) else {
+            return;
+        };
+        // A server may drop a request if it finds the connection closed behind it.
+        let (now_ms, close_ms) = (self.now_ms, self.now_ms + self.rng.u64(..LATE_CLOSE_MS));
+        if let Some(end) = self.ends.get_mut(&held.end) {
+            end.held_after = None;
+            for (at, segment) in &mut end.in_flight {
+                let is_data = matches!(segment, Segment::Data(_));
+                *at = (*at).max(if is_data { now_ms } else { close_ms });
+                self.arrivals.insert((*at, held.end));
+            }
+        }
+    }
+
+    /// Holds back `bytes` and all after them, if a trap waits for the message that they belong to.
+    fn spring_trap(&mut self, id: EndId, bytes: &[u8]) {
+        let is_answer = id & 1 == 1;
+        let requests = &mut self.end(id & !1).requests;
+        let api_key = match is_answer {
+            true => requests.last_api_key(),
+            false => requests.on_written(bytes),
+        };
+        let to = self.ends.get_mut(&(id ^ 1)).expect("one end is open");
+        let Some(api_key) = api_key.filter(|_| to.held_after.is_none()) else {
+            return;
+        };
+        let message = Held {
+            from: to.remote,
+            to: to.local,
+            end: id ^ 1,
+        };
+        let mut open = self.traps.values_mut().filter(|(_, held)| held.is_none());
+        if let Some((_, held)) =
+            open.find(|(trap, _)| trap.fits(api_key, to.port, is_answer, message))
+        {
+            *held = Some(message);
+            to.held_after = Some(to.in_flight.len());
+        }
+    }
+
     pub(super) fn listen(&mut self, address: SocketAddr) -> io::Result<()> {
         if self.listeners.contains_key(&address) {
             return Err(ErrorKind::AddrInUse.into());
@@ -208,8 +289,8 @@ impl Fabric {
             .ok_or(ErrorKind::ConnectionRefused)?;
         let id = self.next_end;
         self.next_end += 2;
-        self.ends.insert(id, End::new(from, to.ip()));
-        self.ends.insert(id ^ 1, End::new(to.ip(), from));
+        self.ends.insert(id, End::new(from, to.ip(), to.port()));
+        self.ends.insert(id ^ 1, End::new(to.ip(), from, to.port()));
         let source = SocketAddr::new(from, 0x8000 | (id / 2) as u16);
         listener.backlog.push_back((id ^ 1, source));
         self.woken.extend(listener.acceptor.take());
@@ -265,6 +346,7 @@ impl Fabric {
             *left -= written;
         }
         bytes.truncate(striking.map_or(written, |(_, left)| left));
+        self.spring_trap(id, &bytes);
         self.send(id ^ 1, Segment::Data(bytes));
         if let Some((fault, _)) = striking {
             for id in [id, id ^ 1] {
@@ -298,7 +380,11 @@ impl Fabric {
             .filter(|(_, end)| end.local == machine && !end.is_closed);
         for id in open.map(|(&id, _)| id).collect::<Vec<_>>() {
             if is_silent {
-                self.end(id ^ 1).in_flight.clear();
+                // What is held has left the machine.
+                let peer = self.end(id ^ 1);
+                if peer.held_after.is_none() {
+                    peer.in_flight.clear();
+                }
                 self.close_with(id, None);
             } else {
                 self.close(id);
@@ -350,7 +436,7 @@ impl Fabric {
             self.arrivals.pop_first();
             let end = self.ends.get(&id);
             if end.is_some_and(|end| !self.is_cut(end.remote, end.local)) {
-                while let Some((_, segment)) = self.end(id).in_flight.pop_front_if(|s| s.0 <= at) {
+                while let Some(segment) = self.end(id).take_arrived(at) {
                     self.receive(id, segment);
                 }
             }

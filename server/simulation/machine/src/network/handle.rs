@@ -7,6 +7,7 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use super::fabric::{ConnectionFault, Fabric, LinkFault};
+use super::hold::{Held, Trap};
 use crate::scheduler::{now_ms, rng};
 
 struct Shared {
@@ -77,6 +78,19 @@ impl Network {
         for &link in links {
             self.with(|fabric| fabric.remove_link_fault(link, fault));
         }
+    }
+
+    /// While `during` runs, the first message that fits `trap` is held back, and with it the rest of its direction of
+    /// the connection. The argument of `during` tells what has been caught.
+    pub fn with_trap<T>(
+        &self,
+        trap: Trap,
+        during: impl FnOnce(&dyn Fn() -> Option<Held>) -> T,
+    ) -> T {
+        let id = self.with(|fabric| fabric.set_trap(trap));
+        let result = during(&|| self.with(|fabric| fabric.caught_by(id)));
+        self.with(|fabric| fabric.release(id));
+        result
     }
 
     /// Has `fault` strike about half of the connections of `machine`, each at some byte to come. Returns how many.

@@ -2,8 +2,10 @@
 
 mod fabric;
 mod handle;
+mod hold;
 mod socket;
 
 pub use fabric::{ConnectionFault, LinkFault};
 pub use handle::Network;
+pub use hold::{Held, Trap};
 pub use socket::Interface;

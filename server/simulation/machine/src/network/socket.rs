@@ -164,6 +164,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::super::fabric::{ConnectionFault, LinkFault};
+    use super::super::hold::Trap;
     use super::*;
     use crate::scheduler::run;
 
@@ -208,6 +209,35 @@ mod tests {
             assert!(timeout(MINUTE, server.read_u8()).await.is_err());
             network.with(|fabric| fabric.remove_link_fault((CLIENT, SERVER), LinkFault::Cut));
             assert_eq!(server.read_u8().await.unwrap(), 1);
+        });
+    }
+
+    #[test]
+    fn a_held_request_arrives_at_its_release_even_if_its_sender_is_gone() {
+        connected(0, async |network, mut client, mut server| {
+            let trap = network.with(|fabric| {
+                fabric.set_trap(Trap {
+                    api_key: 56,
+                    port: None,
+                    is_answer: false,
+                    senders: vec![CLIENT],
+                    receivers: vec![SERVER],
+                })
+            });
+            let [other, wanted] = [1, 56].map(|key| [0, 0, 0, 3, 0, key, 9]);
+            client.write_all(&other).await.unwrap();
+            client.write_all(&wanted).await.unwrap();
+            drop(client);
+            let mut received = Vec::new();
+            assert!(
+                timeout(MINUTE, server.read_to_end(&mut received))
+                    .await
+                    .is_err()
+            );
+            assert!(received.starts_with(&other) && received.len() < 14);
+            network.with(|fabric| fabric.release(trap));
+            server.read_to_end(&mut received).await.unwrap();
+            assert_eq!(received, [other, wanted].concat());
         });
     }
 

@@ -16,6 +16,16 @@ use crate::plan::{CLIENTS, CONTROLLER_PORT, ip};
 
 const BROKER_RESOURCE: i8 = 4;
 
+/// Runs a client on a machine that no fault reaches.
+pub(crate) fn on_own_machine<T>(network: &Network, client: impl Future<Output = T>) -> T {
+    let _entered = highwater_host::enter(Arc::new(Machine {
+        disk: Disk::new("admin".into(), rng()),
+        network: Interface::new(network, ip(CLIENTS + 1)),
+    }));
+    let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
+    runtime.block_on(client)
+}
+
 /// Lets `requests` talk to a controller from a machine of their own, for at most `timeout_ms`.
 pub(crate) fn with_controller<T>(
     network: &Network,
@@ -23,12 +33,7 @@ pub(crate) fn with_controller<T>(
     timeout_ms: u64,
     requests: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
 ) -> Option<T> {
-    let _entered = highwater_host::enter(Arc::new(Machine {
-        disk: Disk::new("admin".into(), rng()),
-        network: Interface::new(network, ip(CLIENTS + 1)),
-    }));
-    let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
-    let result: anyhow::Result<T> = runtime.block_on(async {
+    let result: anyhow::Result<T> = on_own_machine(network, async {
         let client = Client::new(
             ip(id).to_string(),
             CONTROLLER_PORT,
@@ -61,7 +66,7 @@ pub(crate) fn change_metadata(network: &Network, id: i32, changes: i32) -> i32 {
     made
 }
 
-fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {
+pub(crate) fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {
     let config = AlterableConfig::default()
         .with_name("max.connections".into())
         .with_value(Some(value.to_string().into()));

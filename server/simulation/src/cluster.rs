@@ -8,7 +8,7 @@ use fastrand::Rng;
 use simulation_machine::network::Network;
 use simulation_machine::now_ms;
 
-use crate::exposure::{Exposure, Guarantee};
+use crate::exposure::Exposure;
 use crate::invariants::Observer;
 use crate::node::Node;
 use crate::plan::{Plan, one_of};
@@ -29,13 +29,6 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn start(plan: Plan, rng: &mut Rng) -> Self {
         let exposure = Exposure::default();
-        let internal = Guarantee {
-            min_insync_replicas: settings::DEFAULT_MIN_INSYNC_REPLICAS,
-            is_flushed: false,
-            allows_unclean_election: false,
-        };
-        exposure.declare_topic("__consumer_offsets", internal);
-        exposure.declare_topic("__transaction_state", internal);
         let observer = Observer::new(&plan, exposure.clone());
         let network = Network::start(one_of(rng, &[1, 4, 25]));
         let common = settings::draw_common(&plan, rng);

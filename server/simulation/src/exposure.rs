@@ -1,22 +1,17 @@
-//! Where the faults have gone beyond what replication can cover.
+//! What the faults have done to each node, and which elections have given up records with an excuse.
 //!
-//! A committed record is on at least `min.insync.replicas` nodes. So it may be gone only if that many nodes lost data
-//! before the cluster had become whole again, or if an unclean election was allowed.
+//! The faults write the first. From that and from the nodes' files, the observer decides at each election whether a
+//! loss is excused (`invariants/judges/excuses.rs`) and writes the second, which is all that the clients go by.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_storage::{BrokerEpoch, TopicId, TopicPartition};
 use parking_lot::Mutex;
+use simulation_machine::now_ms;
 
-/// What a topic's settings promise.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Guarantee {
-    /// At most the number of replicas.
-    pub(crate) min_insync_replicas: usize,
-    /// `flush.messages=1`.
-    pub(crate) is_flushed: bool,
-    pub(crate) allows_unclean_election: bool,
-}
+/// A request for an unclean election can be held up in the network for so long.
+const REQUEST_LIFETIME_MS: u64 = 30_000;
 
 /// What a node lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,140 +20,194 @@ pub(crate) enum Loss {
     Synced,
 }
 
-/// Losses between which the cluster was never whole.
 #[derive(Debug, Default)]
-struct Episode(BTreeMap<i32, Loss>);
+struct Node {
+    started_ms: u64,
+    /// The worst since the cluster was last whole.
+    loss: Option<Loss>,
+    /// When the cluster was whole again after its last loss.
+    healed_ms: Option<u64>,
+    /// The registration that it had when its last run ended.
+    ended_epoch: Option<BrokerEpoch>,
+    /// How many faults keep it from reporting its logs now, and when one last did.
+    hindrances: usize,
+    hindered_ms: Option<u64>,
+}
 
-impl Episode {
-    fn exceeds(&self, guarantee: Guarantee) -> bool {
-        let harms = |loss: &&Loss| **loss == Loss::Synced || !guarantee.is_flushed;
-        self.0.values().filter(harms).count() >= guarantee.min_insync_replicas
-    }
+/// The excused losses of one partition.
+#[derive(Debug)]
+struct GivenUp {
+    name: TopicPartition,
+    /// What is committed later is safe again. `u64::MAX` while a replica may still be on the abandoned branch.
+    until_ms: u64,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    topics: BTreeMap<String, Guarantee>,
-    /// When each node last started.
-    starts: BTreeMap<i32, u64>,
-    open: Episode,
-    /// With the times at which they ended.
-    healed: Vec<(u64, Episode)>,
+    nodes: BTreeMap<i32, Node>,
+    /// When an operator last asked for an unclean election.
+    requests: BTreeMap<(String, i32), u64>,
+    given_up: BTreeMap<(TopicId, i32), GivenUp>,
 }
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Exposure(Arc<Mutex<State>>);
 
+/// The nodes.
 impl Exposure {
-    /// To be called before the settings can take effect. The weakest that were ever declared count.
-    pub(crate) fn declare_topic(&self, name: &str, new: Guarantee) {
-        let mut state = self.0.lock();
-        let known = state.topics.entry(name.to_owned()).or_insert(new);
-        known.min_insync_replicas = known.min_insync_replicas.min(new.min_insync_replicas);
-        known.is_flushed &= new.is_flushed;
-        known.allows_unclean_election |= new.allows_unclean_election;
+    fn node<T>(&self, id: i32, access: impl FnOnce(&mut Node) -> T) -> T {
+        access(self.0.lock().nodes.entry(id).or_default())
     }
 
-    /// Some committed records of the topic are left on so few nodes; with 0 they are given up.
-    pub(crate) fn limit_copies(&self, name: &str, copies: usize) {
-        let guarantee = Guarantee {
-            min_insync_replicas: copies.max(1),
-            is_flushed: true,
-            allows_unclean_election: copies == 0,
-        };
-        self.declare_topic(name, guarantee);
+    fn nodes_where(&self, fits: impl Fn(&Node) -> bool) -> Vec<i32> {
+        let state = self.0.lock();
+        let nodes = state.nodes.iter().filter(|(_, node)| fits(node));
+        nodes.map(|(id, _)| *id).collect()
     }
 
     pub(crate) fn on_start(&self, node: i32, now_ms: u64) {
-        self.0.lock().starts.insert(node, now_ms);
+        self.node(node, |node| node.started_ms = now_ms);
     }
 
     /// What the node held only in memory before this time is gone.
     pub(crate) fn started_ms(&self, node: i32) -> u64 {
-        self.0.lock().starts.get(&node).copied().unwrap_or(0)
+        self.node(node, |node| node.started_ms)
     }
 
+    /// `epoch` is that of the node's newest registration.
+    pub(crate) fn on_down(&self, node: i32, epoch: Option<BrokerEpoch>) {
+        self.node(node, |node| node.ended_epoch = epoch);
+    }
+
+    /// Whether the run that registered with `epoch` is over.
+    pub(crate) fn has_ended(&self, node: i32, epoch: BrokerEpoch) -> bool {
+        self.node(node, |node| node.ended_epoch == Some(epoch))
+    }
+
+    /// A fault may destroy records of the node from now on. Which it does destroy is read from the files.
     pub(crate) fn on_loss(&self, node: i32, loss: Loss) {
-        let mut state = self.0.lock();
-        let known = state.open.0.entry(node).or_insert(loss);
-        *known = loss.max(*known);
+        self.node(node, |node| node.loss = node.loss.max(Some(loss)));
     }
 
-    /// The nodes that have lost data since the cluster was last whole.
+    /// The worst that has happened to the node's data since the cluster was last whole.
+    pub(crate) fn loss_of(&self, node: i32) -> Option<Loss> {
+        self.node(node, |node| node.loss)
+    }
+
+    /// The nodes that may have lost data since the cluster was last whole.
     pub(crate) fn damaged_nodes(&self) -> Vec<i32> {
-        self.0.lock().open.0.keys().copied().collect()
+        self.nodes_where(|node| node.loss.is_some())
     }
 
     /// The nodes that were damaged at some time from `since_ms` on.
     pub(crate) fn damaged_since(&self, since_ms: u64) -> Vec<i32> {
-        let state = self.0.lock();
-        let later = state.healed.iter().filter(|(at, _)| *at >= since_ms);
-        let episodes = later.map(|(_, episode)| episode).chain([&state.open]);
-        episodes
-            .flat_map(|episode| episode.0.keys().copied())
-            .collect()
+        self.nodes_where(|node| node.loss.is_some() || node.healed_ms >= Some(since_ms))
     }
 
     pub(crate) fn on_healed(&self, now_ms: u64) {
-        let mut state = self.0.lock();
-        let episode = std::mem::take(&mut state.open);
-        state.healed.push((now_ms, episode));
+        for node in self.0.lock().nodes.values_mut() {
+            if node.loss.take().is_some() {
+                node.healed_ms = Some(now_ms);
+            }
+        }
     }
 
-    /// Whether what was committed at `since_ms` may be gone by now without a fault of the product.
-    pub(crate) fn may_have_lost(&self, topic: &str, since_ms: u64) -> bool {
+    /// The node cannot tell the controller at present how its logs end.
+    pub(crate) fn on_hindered(&self, node: i32) {
+        self.node(node, |node| node.hindered_ms = Some(now_ms()));
+    }
+
+    /// As [`Self::on_hindered`], for as long as `during` runs.
+    pub(crate) fn while_hindered(&self, nodes: &[i32], during: impl FnOnce()) {
+        for &node in nodes {
+            self.node(node, |node| node.hindrances += 1);
+        }
+        during();
+        for &node in nodes {
+            self.node(node, |node| node.hindrances -= 1);
+            self.on_hindered(node);
+        }
+    }
+
+    pub(crate) fn was_hindered_since(&self, node: i32, since_ms: u64) -> bool {
+        self.node(node, |node| {
+            node.hindrances > 0 || node.hindered_ms >= Some(since_ms)
+        })
+    }
+}
+
+/// The partitions.
+impl Exposure {
+    pub(crate) fn on_unclean_request(&self, topic: &str, index: i32) {
+        let key = (topic.to_owned(), index);
+        self.0.lock().requests.insert(key, now_ms());
+    }
+
+    pub(crate) fn is_unclean_requested(&self, name: &TopicPartition) -> bool {
+        let key = (name.topic.to_string(), name.partition);
+        let asked_ms = self.0.lock().requests.get(&key).copied();
+        asked_ms.is_some_and(|ms| now_ms() - ms <= REQUEST_LIFETIME_MS)
+    }
+
+    /// An election has given up records of the partition, with an excuse.
+    pub(crate) fn on_given_up(&self, topic: TopicId, name: &TopicPartition) {
+        let given_up = GivenUp {
+            name: name.clone(),
+            until_ms: u64::MAX,
+        };
+        let key = (topic, name.partition);
+        self.0.lock().given_up.insert(key, given_up);
+    }
+
+    /// All replicas of the partition follow its present leader.
+    pub(crate) fn on_one_branch(&self, topic: TopicId, index: i32, now_ms: u64) {
+        if let Some(given_up) = self.0.lock().given_up.get_mut(&(topic, index)) {
+            given_up.until_ms = given_up.until_ms.min(now_ms);
+        }
+    }
+
+    /// Whether what the partition committed at `since_ms` may be gone by now without a fault of the product.
+    pub(crate) fn may_have_lost(&self, topic: TopicId, index: i32, since_ms: u64) -> bool {
         let state = self.0.lock();
-        let mut later = state.healed.iter().filter(|(at, _)| *at >= since_ms);
-        state.topics.get(topic).is_some_and(|&guarantee| {
-            guarantee.allows_unclean_election
-                || state.open.exceeds(guarantee)
-                || later.any(|(_, episode)| episode.exceeds(guarantee))
+        let given_up = state.given_up.get(&(topic, index));
+        given_up.is_some_and(|given_up| given_up.until_ms >= since_ms)
+    }
+
+    /// As [`Self::may_have_lost`], for those partitions of a topic that `fit`. For topics that are never deleted.
+    pub(crate) fn may_have_lost_in(
+        &self,
+        topic: &str,
+        fits: impl Fn(i32) -> bool,
+        since_ms: u64,
+    ) -> bool {
+        let state = self.0.lock();
+        state.given_up.values().any(|GivenUp { name, until_ms }| {
+            *name.topic == *topic && fits(name.partition) && *until_ms >= since_ms
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use uuid::Uuid;
+
     use super::*;
 
-    fn exposure(is_flushed: bool) -> Exposure {
-        let exposure = Exposure::default();
-        let guarantee = Guarantee {
-            min_insync_replicas: 2,
-            is_flushed,
-            allows_unclean_election: false,
-        };
-        exposure.declare_topic("t", guarantee);
-        exposure
-    }
-
     #[test]
-    fn only_losses_of_different_nodes_without_healing_between_add_up() {
-        let exposure = exposure(false);
-        exposure.on_loss(1, Loss::Synced);
-        exposure.on_healed(10);
-        exposure.on_loss(2, Loss::Unsynced);
-        exposure.on_loss(2, Loss::Synced);
-        assert!(!exposure.may_have_lost("t", 0));
-        exposure.on_loss(3, Loss::Unsynced);
-        exposure.on_healed(20);
-        assert!(exposure.may_have_lost("t", 20));
-        assert!(!exposure.may_have_lost("t", 21));
-    }
-
-    #[test]
-    fn a_flushed_topic_survives_a_power_cut_of_all() {
-        let exposure = exposure(true);
-        (1..=3).for_each(|node| exposure.on_loss(node, Loss::Unsynced));
-        exposure.on_loss(1, Loss::Synced);
-        assert!(!exposure.may_have_lost("t", 0));
-        exposure.on_loss(2, Loss::Synced);
-        assert!(exposure.may_have_lost("t", 0));
+    fn a_loss_covers_its_partition_until_the_replicas_agree_again() {
+        let (exposure, topic) = (Exposure::default(), TopicId(Uuid::from_u128(1)));
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        assert!(exposure.may_have_lost(topic, 0, 100));
+        assert!(!exposure.may_have_lost(topic, 1, 0));
+        exposure.on_one_branch(topic, 0, 20);
+        exposure.on_one_branch(topic, 0, 30);
+        assert!(exposure.may_have_lost_in("t", |index| index == 0, 20));
+        assert!(!exposure.may_have_lost(topic, 0, 21));
     }
 
     #[test]
     fn a_loss_is_known_after_it_has_healed() {
-        let exposure = exposure(false);
+        let exposure = Exposure::default();
         exposure.on_loss(1, Loss::Unsynced);
         exposure.on_healed(10);
         exposure.on_loss(2, Loss::Unsynced);

@@ -1,4 +1,7 @@
-//! The `server.properties` of the nodes. Times are short, so that much happens within a seed.
+//! The `server.properties` of the nodes. Most seeds leave all settings at their shipped defaults, except those of
+//! [`ALWAYS_SET`]. The others have short times and small limits, so that much happens within a seed.
+
+use std::sync::OnceLock;
 
 use fastrand::Rng;
 
@@ -9,17 +12,39 @@ pub(crate) type Settings = Vec<(&'static str, String)>;
 /// Of the internal topics.
 pub(crate) const DEFAULT_MIN_INSYNC_REPLICAS: usize = 2;
 
-/// Each key with the values that a seed chooses from.
-const CHOICES: &[(&str, &[i64])] = &[
+/// Of `__consumer_offsets`.
+pub(crate) const OFFSETS_PARTITIONS: i32 = 2;
+
+/// The settings that never have their default, each with the values that a seed chooses from. `docs/testing.md` gives
+/// the reasons.
+const ALWAYS_SET: &[(&str, &[i64])] = &[
+    ("min.insync.replicas", &[DEFAULT_MIN_INSYNC_REPLICAS as i64]),
+    ("offsets.topic.num.partitions", &[OFFSETS_PARTITIONS as i64]),
+    ("transaction.state.log.num.partitions", &[1, 2]),
+    ("group.min.session.timeout.ms", &[1000]),
+    ("group.consumer.min.session.timeout.ms", &[1000]),
+    ("group.consumer.session.timeout.ms", &[4000]),
+    ("group.consumer.min.heartbeat.interval.ms", &[500]),
+    ("group.consumer.heartbeat.interval.ms", &[500]),
+];
+
+/// In place of a value: the key is left out.
+const UNSET: i64 = i64::MIN;
+const SESSION_TIMEOUT: &str = "broker.session.timeout.ms";
+const REPLICA_LAG: &str = "replica.lag.time.max.ms";
+const UNCLEAN_RECOVERY_TIMEOUT: &str = "unclean.recovery.timeout.ms";
+
+/// What the seeds with short times choose from.
+const HURRIED: &[(&str, &[i64])] = &[
     ("broker.heartbeat.interval.ms", &[700, 1000]),
-    ("broker.session.timeout.ms", &[3000]),
+    (SESSION_TIMEOUT, &[3000]),
     ("controller.socket.timeout.ms", &[5000]),
     (
         "metadata.log.max.record.bytes.between.snapshots",
         &[1500, 6000, 20 << 20],
     ),
     ("metadata.log.segment.ms", &[3000, 600_000]),
-    ("replica.lag.time.max.ms", &[2000, 3000, 6000]),
+    (REPLICA_LAG, &[2000, 3000, 6000]),
     ("replica.fetch.wait.max.ms", &[500, 1000]),
     ("replica.fetch.backoff.ms", &[300, 1000]),
     ("replica.fetch.max.bytes", &[300, 1 << 20]),
@@ -30,12 +55,11 @@ const CHOICES: &[(&str, &[i64])] = &[
     ),
     ("num.replica.fetchers", &[1, 1, 1, 2]),
     ("leader.imbalance.check.interval.seconds", &[4, 300]),
-    ("unclean.recovery.timeout.ms", &[300_000]),
+    (UNCLEAN_RECOVERY_TIMEOUT, &[UNSET, UNSET, 3000]),
     (
         "max.incremental.fetch.session.cache.slots",
         &[1, 1000, 1000],
     ),
-    ("min.insync.replicas", &[DEFAULT_MIN_INSYNC_REPLICAS as i64]),
     ("log.initial.task.delay.ms", &[0, 1000]),
     ("log.retention.check.interval.ms", &[1000, 3000]),
     ("log.segment.delete.delay.ms", &[0, 2000]),
@@ -54,21 +78,8 @@ const CHOICES: &[(&str, &[i64])] = &[
         "replica.alter.log.dirs.io.max.bytes.per.second",
         &[3000, 1 << 30],
     ),
-    ("group.min.session.timeout.ms", &[1000]),
-    ("group.consumer.min.session.timeout.ms", &[1000]),
-    ("group.consumer.session.timeout.ms", &[4000]),
-    ("group.consumer.min.heartbeat.interval.ms", &[500]),
-    ("group.consumer.heartbeat.interval.ms", &[500]),
     ("group.consumer.assignment.interval.ms", &[0, 1000]),
-    ("offsets.topic.num.partitions", &[2]),
-    ("offsets.topic.replication.factor", &[3]),
     ("offsets.commit.timeout.ms", &[2000]),
-    ("transaction.state.log.num.partitions", &[1, 2]),
-    ("transaction.state.log.replication.factor", &[3]),
-    (
-        "transaction.state.log.min.isr",
-        &[DEFAULT_MIN_INSYNC_REPLICAS as i64],
-    ),
     (
         "transaction.abort.timed.out.transaction.cleanup.interval.ms",
         &[1000],
@@ -85,6 +96,57 @@ const CHOICES: &[(&str, &[i64])] = &[
     ("log.roll.ms", &[4000, 600_000]),
 ];
 
+/// The times of the seed's nodes that faults and judges go by.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Timing {
+    pub(crate) session_ms: u64,
+    pub(crate) replica_lag_ms: u64,
+    pub(crate) unclean_recovery_ms: u64,
+}
+
+/// A process runs one seed.
+static TIMING: OnceLock<Timing> = OnceLock::new();
+
+impl Timing {
+    /// The defaults, as the manual states them.
+    const SHIPPED: Self = Self {
+        session_ms: 9000,
+        replica_lag_ms: 30_000,
+        unclean_recovery_ms: 20_000,
+    };
+
+    pub(crate) fn of_seed() -> Self {
+        TIMING.get().copied().unwrap_or(Self::SHIPPED)
+    }
+
+    fn of(settings: &Settings) -> Self {
+        let find = |name, shipped| {
+            let setting = settings.iter().find(|(key, _)| *key == name);
+            setting.map_or(shipped, |(_, value)| value.parse().expect("a number"))
+        };
+        Self {
+            session_ms: find(SESSION_TIMEOUT, Self::SHIPPED.session_ms),
+            replica_lag_ms: find(REPLICA_LAG, Self::SHIPPED.replica_lag_ms),
+            unclean_recovery_ms: find(UNCLEAN_RECOVERY_TIMEOUT, Self::SHIPPED.unclean_recovery_ms),
+        }
+    }
+}
+
+/// Four of seven seeds do, whatever their clients.
+pub(crate) fn runs_defaults(seed: u64) -> bool {
+    seed % 7 >= 3
+}
+
+fn draw(seed: u64, rng: &mut Rng) -> Settings {
+    let hurried = if runs_defaults(seed) { &[] } else { HURRIED };
+    let choices = ALWAYS_SET.iter().chain(hurried);
+    choices
+        .map(|(key, values)| (*key, one_of(rng, values)))
+        .filter(|(_, value)| *value != UNSET)
+        .map(|(key, value)| (key, value.to_string()))
+        .collect()
+}
+
 /// What all nodes of a seed have in common.
 pub(crate) fn draw_common(plan: &Plan, rng: &mut Rng) -> Settings {
     let voter = |id| format!("{id}@{}:{CONTROLLER_PORT}", ip(id));
@@ -92,11 +154,9 @@ pub(crate) fn draw_common(plan: &Plan, rng: &mut Rng) -> Settings {
     let mut settings = vec![
         ("controller.quorum.voters", voters.join(",")),
         ("controller.listener.names", "CONTROLLER".to_owned()),
-        ("auto.create.topics.enable", "false".to_owned()),
     ];
-    for (key, values) in CHOICES {
-        settings.push((key, one_of(rng, values).to_string()));
-    }
+    settings.extend(draw(plan.seed, rng));
+    TIMING.get_or_init(|| Timing::of(&settings));
     settings
 }
 
@@ -117,4 +177,35 @@ pub(crate) fn of_node(node: NodePlan, log_dirs: &[String]) -> Settings {
         ("listeners", listeners.join(",")),
         ("log.dirs", log_dirs.join(",")),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use super::*;
+
+    #[test]
+    fn each_setting_has_its_default_in_most_seeds_or_is_listed_in_the_manual() {
+        const SEEDS: u64 = 70;
+        let mut counts = BTreeMap::<_, u64>::new();
+        for seed in 0..SEEDS {
+            let rng = &mut Rng::with_seed(seed);
+            for (key, _) in draw_common(&Plan::draw(seed, rng, None), rng) {
+                *counts.entry(key).or_default() += 1;
+            }
+        }
+        // These say where the nodes are, and have no default.
+        counts.retain(|key, _| {
+            !["controller.listener.names", "controller.quorum.voters"].contains(key)
+        });
+        counts.retain(|_, count| *count * 2 >= SEEDS);
+        let manual = include_str!("../../../docs/testing.md");
+        let (_, table) = manual.split_once("| never at its default |").unwrap();
+        let rows = table.lines().skip(2).take_while(|row| row.starts_with('|'));
+        let listed: BTreeSet<_> = rows
+            .flat_map(|row| row.split('|').nth(1).unwrap().split('`').skip(1).step_by(2))
+            .collect();
+        assert_eq!(listed, counts.into_keys().collect());
+    }
 }

@@ -17,6 +17,8 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 pub(crate) enum Kind {
     Operation,
     Fault,
+    /// An election that may give up records.
+    Excuse,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

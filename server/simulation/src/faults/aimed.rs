@@ -15,7 +15,7 @@ use simulation_machine::network::LinkFault;
 use simulation_machine::now_ms;
 
 use super::disk::{METADATA_LOG, remove_files};
-use super::network::{both_ways, others};
+use super::network::{both_ways, others, with_link_fault};
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::admin::{change_metadata, with_controller};
@@ -77,16 +77,13 @@ pub(super) fn crash_in_election(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> 
         format_args!("node {}, while node {active} is cut off", node.plan.id),
     );
     let links = both_ways(active, &others(stage, active));
-    stage
-        .cluster
-        .network
-        .with_link_fault(&links, LinkFault::Cut, || {
-            thread::scope(|scope| {
-                // An entry that it cannot commit, and has to drop later.
-                scope.spawn(|| change_metadata(&stage.cluster.network, active, 1));
-                ambush(stage, &node, rng, QUORUM_LOG);
-            });
+    with_link_fault(stage, &links, LinkFault::Cut, || {
+        thread::scope(|scope| {
+            // An entry that it cannot commit, and has to drop later.
+            scope.spawn(|| change_metadata(&stage.cluster.network, active, 1));
+            ambush(stage, &node, rng, QUORUM_LOG);
         });
+    });
     Some(())
 }
 
@@ -158,7 +155,7 @@ pub(super) fn leader_flaps(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         .filter(|&id| id == active || rng.bool())
         .map(|id| (ip(id), ip(leader)))
         .collect();
-    cluster.network.with_link_fault(&links, LinkFault::Cut, || {
+    with_link_fault(stage, &links, LinkFault::Cut, || {
         with_controller(&cluster.network, active, 3000, async |controller| {
             for left in (0..rng.u8(2..5)).rev() {
                 rng.shuffle(&mut replicas);

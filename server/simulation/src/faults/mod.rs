@@ -3,6 +3,8 @@
 
 mod aimed;
 mod disk;
+mod late;
+mod minority;
 mod network;
 mod process;
 mod stage;
@@ -46,6 +48,10 @@ const FAULTS: &[(Fault, u32)] = &[
     (aimed::long_absence, 3),
     (aimed::leader_flaps, 4),
     (aimed::rolling_outage, 6),
+    (late::any_message, 16),
+    (late::isr_expansion, 4),
+    (late::fetch_of_earlier_run, 3),
+    (late::overtaken_proposal, 3),
 ];
 
 /// One round of faults.
@@ -70,6 +76,9 @@ impl<'a> Faults<'a> {
             aimed::new_controller(&self.stage, rng);
         }
         let (stage, end_ms) = (&self.stage, now_ms() + duration_ms);
+        if rng.u8(..8) == 0 {
+            minority::stays_broken(stage, rng);
+        }
         thread::scope(|scope| {
             while now_ms() < end_ms {
                 wait(rng.u64(..self.max_interval_ms));

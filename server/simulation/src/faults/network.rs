@@ -22,6 +22,29 @@ pub(super) fn both_ways(id: i32, others: &[i32]) -> Vec<(IpAddr, IpAddr)> {
     others.iter().flat_map(links).collect()
 }
 
+/// Has `fault` on `links` while `during` runs, and notes whose way to the active controller that hinders.
+pub(super) fn with_link_fault(
+    stage: &Stage<'_>,
+    links: &[(IpAddr, IpAddr)],
+    fault: LinkFault,
+    during: impl FnOnce(),
+) {
+    let cluster = stage.cluster;
+    let active = cluster.observer.active_controller().map(ip);
+    let is_hindered = |node: IpAddr| {
+        links.iter().any(|&link| {
+            let ends = <[IpAddr; 2]>::from(link);
+            ends.contains(&node)
+                && !ends.contains(&ip(CLIENTS))
+                && active.is_none_or(|active| ends.contains(&active))
+        })
+    };
+    let hindered = Vec::from_iter(cluster.plan.brokers().filter(|id| is_hindered(ip(*id))));
+    cluster.exposure.while_hindered(&hindered, || {
+        cluster.network.with_link_fault(links, fault, during);
+    });
+}
+
 /// Cuts a node off from all others. Mostly the clients still reach it, so that a deposed leader gets writes.
 pub(super) fn isolate(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let id = stage.any_node(rng).plan.id;
@@ -70,10 +93,7 @@ fn disturb(
     let others = Vec::from_iter(others.iter().map(name_of)).join(", ");
     let details = format!("node {id} {direction} {others}");
     announce(name, format_args!("{details} ({fault:?})"));
-    stage
-        .cluster
-        .network
-        .with_link_fault(&links, fault, || wait(duration_ms(rng)));
+    with_link_fault(stage, &links, fault, || wait(duration_ms(rng)));
     tracing::info!("{name} ends: {details}");
     Some(())
 }
@@ -90,6 +110,7 @@ fn doom(stage: &Stage<'_>, rng: &mut Rng, name: &str, fault: ConnectionFault) ->
     let id = stage.any_node(rng).plan.id;
     let count = stage.cluster.network.doom_connections(ip(id), fault);
     (count > 0).then(|| {
+        stage.cluster.exposure.on_hindered(id);
         announce(
             name,
             format_args!("{count} connections of node {id}, within their next 300 bytes"),

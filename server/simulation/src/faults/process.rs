@@ -123,7 +123,8 @@ pub(super) fn pause(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let process = node.process()?;
     announce("pause", format_args!("node {}", node.plan.id));
     process.pause();
-    wait(duration_ms(rng));
+    let exposure = &stage.cluster.exposure;
+    exposure.while_hindered(&[node.plan.id], || wait(duration_ms(rng)));
     tracing::info!("node {} resumes", node.plan.id);
     process.resume();
     Some(())

@@ -15,6 +15,7 @@ use crate::cluster::Cluster;
 use crate::exposure::Loss;
 use crate::node::Node;
 use crate::plan::{NodePlan, one_of};
+use crate::settings::Timing;
 use crate::story::{self, Kind};
 
 pub(super) fn wait(ms: u64) {
@@ -23,7 +24,16 @@ pub(super) fn wait(ms: u64) {
 
 /// How long a fault lasts: a moment, less than a broker's session, or more.
 pub(super) fn duration_ms(rng: &mut Rng) -> u64 {
-    let (least, most) = one_of(rng, &[(1, 200), (200, 3000), (3000, 5000), (3000, 9000)]);
+    let session = Timing::of_seed().session_ms;
+    let (least, most) = one_of(
+        rng,
+        &[
+            (1, 200),
+            (200, 3000),
+            (session, session + 2000),
+            (3000, session + 6000),
+        ],
+    );
     rng.u64(least..most)
 }
 

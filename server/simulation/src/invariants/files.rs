@@ -55,6 +55,26 @@ pub(super) fn read_tail(dir: &Path) -> Option<Contents> {
     Some(read_segment(dir, base_offsets(dir).pop()?)?.0)
 }
 
+/// The valid batches of a log in any state.
+pub(super) fn read_all(dir: &Path) -> Contents {
+    let base_offsets = base_offsets(dir);
+    let start_offset = base_offsets.first().copied().unwrap_or(0);
+    let (mut batches, mut end_offset) = (Vec::new(), start_offset);
+    let segments = base_offsets
+        .into_iter()
+        .filter_map(|base| read_segment(dir, base));
+    for (segment, _) in segments {
+        // In the middle of a compaction, segments may overlap.
+        batches.extend_from_slice(segment.reaching(end_offset));
+        end_offset = end_offset.max(segment.end_offset);
+    }
+    Contents {
+        start_offset,
+        end_offset,
+        batches: Arc::new(batches),
+    }
+}
+
 /// A log that was closed cleanly.
 pub(super) fn read_closed(dir: &Path, checkpoints: Checkpoints) -> Verdict<Contents> {
     let base_offsets = base_offsets(dir);

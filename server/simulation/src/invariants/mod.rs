@@ -7,6 +7,7 @@
 //! time) or `judges/derived.rs` (indexes and checkpoints). One that compares nodes is called from `cluster.rs`.
 
 mod cluster;
+mod copies;
 mod files;
 mod judges;
 mod observer;

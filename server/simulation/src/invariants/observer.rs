@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use highwater_broker::broker::Broker;
 use highwater_replication::cluster::ClusterImage;
+use highwater_storage::BrokerId;
 use parking_lot::Mutex;
 
 use super::cluster::Cluster;
@@ -17,23 +18,34 @@ use crate::plan::Plan;
 #[derive(Clone)]
 pub(crate) struct Observer {
     cluster: Arc<Mutex<Cluster>>,
+    exposure: Exposure,
 }
 
 impl Observer {
     /// An observer of the nodes of `plan`, none of which is up yet.
     pub(crate) fn new(plan: &Plan, exposure: Exposure) -> Self {
         Self {
-            cluster: Arc::new(Mutex::new(Cluster::new(plan, exposure))),
+            cluster: Arc::new(Mutex::new(Cluster::new(plan, exposure.clone()))),
+            exposure,
         }
     }
 
     /// Begins to watch a node that has started. To be called inside its process and runtime.
     pub(crate) fn watch(&self, id: i32, broker: Arc<Broker>) {
-        probe::start(id, &broker, Arc::clone(&self.cluster));
+        probe::start(
+            id,
+            &broker,
+            Arc::clone(&self.cluster),
+            self.exposure.clone(),
+        );
     }
 
     /// The node's process has ended or was killed.
     pub(crate) fn on_down(&self, id: i32) {
+        let epoch = self
+            .image()
+            .and_then(|image| Some(image.broker(BrokerId(id))?.epoch));
+        self.exposure.on_down(id, epoch);
         self.cluster.lock().on_down(id);
     }
 

@@ -11,6 +11,7 @@ use highwater_replication::runtime::partition::{Leadership, RoleView};
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use simulation_machine::now_ms;
 
+use super::copies::Copies;
 use super::files;
 use super::judges::committed::Committed;
 use super::judges::leadership::LeadershipHistory;
@@ -44,14 +45,13 @@ struct Replica {
 struct Lack {
     node: i32,
     leader_epoch: LeaderEpoch,
-    committed_since_ms: u64,
     message: String,
 }
 
 pub(super) struct PartitionHistory {
     pub(super) name: TopicPartition,
     topic_id: TopicId,
-    exposure: Exposure,
+    copies: Copies,
     /// In the newest image.
     state: Arc<PartitionImage>,
     leaderships: LeadershipHistory,
@@ -69,10 +69,11 @@ impl PartitionHistory {
         state: &Arc<PartitionImage>,
         exposure: Exposure,
     ) -> Self {
+        let name = TopicPartition::new(Arc::clone(&topic.name), index);
         Self {
-            name: TopicPartition::new(Arc::clone(&topic.name), index),
+            copies: Copies::new(name.clone(), topic.id, exposure),
+            name,
             topic_id: topic.id,
-            exposure,
             state: Arc::clone(state),
             leaderships: LeadershipHistory::default(),
             committed: Committed::new(now_ms()),
@@ -112,6 +113,9 @@ impl PartitionHistory {
         self.leaderships
             .on_leadership(&Leadership::from(&**state))?;
         let before = std::mem::replace(&mut self.state, Arc::clone(state));
+        self.copies
+            .on_image(image, &before, state, self.committed.offsets());
+        self.committed.has_branches = self.copies.has_given_up_after(LeaderEpoch(-1));
         if before == *state {
             return Ok(());
         }
@@ -124,22 +128,8 @@ impl PartitionHistory {
             self.replicas.remove(node);
             self.lack.take_if(|lack| lack.node == *node);
         }
-        self.note_cancelled_reassignment(&before);
         self.look_for_lack(disks);
         Ok(())
-    }
-
-    /// After one, the manual promises less than `min.insync.replicas` says.
-    fn note_cancelled_reassignment(&self, before: &PartitionImage) {
-        let complete =
-            |state: &PartitionImage| [&state.isr[..], &state.eligible_leader_replicas].concat();
-        let (had, have) = (complete(before), complete(&self.state));
-        let is_cancelled =
-            |id| before.adding_replicas.contains(id) && !self.state.replicas.contains(id);
-        if had.iter().any(is_cancelled) {
-            let copies = have.len().max(1);
-            self.exposure.limit_copies(&self.name.topic, copies);
-        }
     }
 
     /// `image` is the node's own metadata.
@@ -150,7 +140,8 @@ impl PartitionHistory {
         image: Option<&ClusterImage>,
         disks: &BTreeMap<i32, Disk>,
     ) -> Verdict {
-        let may_have_lost = |since_ms| self.exposure.may_have_lost(&self.name.topic, since_ms);
+        let log_dirs = disks.get(&node).map_or(&[][..], |disk| &disk.log_dirs);
+        self.copies.on_sample(node, &sample, log_dirs);
         let replica = self.replicas.entry(node).or_default();
         let before = replica.sample.take().filter(|_| !sample.is_first);
         if sample.view.role != RoleView::None
@@ -166,24 +157,40 @@ impl PartitionHistory {
             Some(rules.effective_min_isr(&sample.view.replicas))
         });
         // An unclean election may give up a log whose disk is away.
-        let has_begun_anew = sample.status.recovered_end_offset == 0 && may_have_lost(now_ms());
+        let has_begun_anew = sample.status.recovered_end_offset == 0 && self.committed.has_branches;
+        // Where no replica had a segment, the leader goes on with a gap, and its followers copy that.
+        let has_gap = self.committed.has_branches && sample.contents.has_gap();
         replica::check(&Step {
             before: before.as_ref(),
             now: &sample,
             kept: replica.kept.take().filter(|_| !has_begun_anew),
             min_isr,
-            is_compacted: self.committed.is_compacted,
+            is_compacted: self.committed.is_compacted || has_gap,
         })?;
+        let (copies, epoch) = (&self.copies, self.committed.leader_epoch);
         let was_cut = sample.view.is_leader()
             && self
                 .committed
-                .on_leader(&sample, now_ms(), &may_have_lost)?;
+                .on_leader(&sample, now_ms(), &|missing| copies.excuses(epoch, missing))?;
+        self.committed.is_compacted |= has_gap && sample.view.is_leader();
         let from = if sample.is_rewritten {
             0
         } else {
             replica.compared_below
         };
-        replica.compared_below = self.committed.compare(&sample, from, &may_have_lost)?;
+        replica.compared_below = self.committed.compare(&sample, from)?;
+        let (state, is_led) = (
+            &self.state,
+            self.committed.leader_epoch == self.state.leader_epoch,
+        );
+        if is_led && sample.view.leader_epoch == state.leader_epoch {
+            if state.isr.contains(&BrokerId(node)) && self.committed.ends_in(&sample.contents) {
+                self.copies.on_in_sync(node);
+            }
+            if let Some(min_isr) = min_isr.filter(|_| state.isr.len() == state.replicas.len()) {
+                self.copies.on_all_in_sync(state, min_isr);
+            }
+        }
         (replica.sample, replica.tail) = (Some(sample), None);
         if was_cut {
             self.replicas
@@ -192,12 +199,6 @@ impl PartitionHistory {
         }
         self.look_for_lack(disks);
         Ok(())
-    }
-
-    /// Whether an election after `leader_epoch` may have given up what was committed at `since_ms`.
-    fn may_be_given_up(&self, leader_epoch: LeaderEpoch, since_ms: u64) -> bool {
-        self.state.leader_epoch > leader_epoch
-            && self.exposure.may_have_lost(&self.name.topic, since_ms)
     }
 
     /// Whoever the controller may elect cleanly must have all that is committed.
@@ -229,7 +230,7 @@ impl PartitionHistory {
             let tail = replica.tail.clone().unwrap_or_default();
             if committed.ends_in(&tail)
                 || !files::are_present(&disk.log_dirs)
-                || self.may_be_given_up(committed.leader_epoch, committed.oldest_since_ms())
+                || self.copies.has_given_up_after(committed.leader_epoch)
             {
                 continue;
             }
@@ -247,7 +248,6 @@ impl PartitionHistory {
             self.lack = Some(Lack {
                 node,
                 leader_epoch: committed.leader_epoch,
-                committed_since_ms: committed.oldest_since_ms(),
                 message,
             });
             return;
@@ -258,7 +258,7 @@ impl PartitionHistory {
     pub(super) fn confirm_lack(&mut self, node: i32) -> Verdict {
         if let Some(lack) = self.lack.take_if(|lack| lack.node == node) {
             ensure!(
-                self.may_be_given_up(lack.leader_epoch, lack.committed_since_ms),
+                self.copies.has_given_up_after(lack.leader_epoch),
                 "isr-has-committed",
                 "{}",
                 lack.message
@@ -268,6 +268,7 @@ impl PartitionHistory {
     }
 
     pub(super) fn on_down(&mut self, node: i32, disk: &Disk) {
+        self.copies.on_down(node, &disk.log_dirs);
         self.replicas.remove(&node);
         if self.has_stayed_on(node)
             && let [dir] = &files::find(&disk.log_dirs, &self.name, self.topic_id)[..]
@@ -295,6 +296,7 @@ impl PartitionHistory {
     }
 
     pub(super) fn on_data_loss(&mut self, node: i32) {
+        self.copies.on_data_loss(node);
         if let Some(replica) = self.replicas.get_mut(&node) {
             replica.tail = None;
             replica.kept = replica.kept.map(Kept::after_power_cut);

@@ -16,6 +16,7 @@ use super::cluster::Cluster;
 use super::judges::derived;
 use super::sample::{NodeSample, PartitionId};
 use super::sampler::Sampler;
+use crate::exposure::Exposure;
 use crate::story;
 use crate::verdict::Verdict;
 
@@ -46,7 +47,12 @@ impl Reporter {
     }
 }
 
-pub(super) fn start(id: i32, broker: &Arc<Broker>, cluster: Arc<Mutex<Cluster>>) {
+pub(super) fn start(
+    id: i32,
+    broker: &Arc<Broker>,
+    cluster: Arc<Mutex<Cluster>>,
+    exposure: Exposure,
+) {
     let reporter = Reporter { id, cluster };
     let wake = Arc::new(Notify::new());
     let (image, log_dirs) = (broker.image(), broker.config.current().log_dirs.clone());
@@ -71,6 +77,7 @@ pub(super) fn start(id: i32, broker: &Arc<Broker>, cluster: Arc<Mutex<Cluster>>)
     };
     let probe = Probe {
         reporter,
+        exposure,
         wake,
         replicas: BTreeMap::new(),
         is_stopping: false,
@@ -89,6 +96,7 @@ async fn watch_votes(server: Arc<QuorumServer>, reporter: Reporter) {
 
 struct Probe {
     reporter: Reporter,
+    exposure: Exposure,
     wake: Arc<Notify>,
     replicas: BTreeMap<PartitionId, (Sampler, Option<Registration>)>,
     is_stopping: bool,
@@ -118,6 +126,9 @@ impl Probe {
             offline_replicas: broker.replicas.offline_count(),
             is_stopping: broker.is_stopping(),
         };
+        if node.offline_replicas > 0 {
+            self.exposure.on_hindered(self.reporter.id);
+        }
         // The metadata first: replicas are judged by metadata that is no older than what they have acted on.
         self.reporter.report(|cluster, id| {
             cluster.on_image(id, if is_settled { &published } else { &applying })?;

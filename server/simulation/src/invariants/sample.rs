@@ -125,6 +125,14 @@ impl Contents {
         self.reaching(self.start_offset)
     }
 
+    /// Whether offsets between the start and the end have no batch.
+    pub(super) fn has_gap(&self) -> bool {
+        let mut next = self.start_offset;
+        self.visible()
+            .iter()
+            .any(|batch| batch.base_offset > std::mem::replace(&mut next, batch.next_offset()))
+    }
+
     /// The visible batches other than markers, the newest first.
     pub(super) fn decisions(&self) -> impl Iterator<Item = (&Batch, Decision)> {
         let mut markers = BTreeMap::new();

@@ -23,7 +23,6 @@ use super::client::{Client, Failure, Outcome, RETRY_BACKOFF, TIMEOUT_MS, check};
 use super::context::Context;
 use super::operator::{Election, elect};
 use super::topics::{Partition, TUNABLE_SETTINGS, Topic};
-use crate::exposure::Guarantee;
 use crate::plan::{Weights, one_of};
 use crate::story;
 
@@ -170,9 +169,6 @@ impl Admin {
     }
 
     async fn create(&mut self, topic: &Topic) -> Outcome<()> {
-        self.context
-            .exposure
-            .declare_topic(topic.name, topic.guarantee());
         let settings = topic.settings();
         let text: Vec<_> = settings
             .iter()
@@ -302,11 +298,6 @@ impl Admin {
             topic.min_insync_replicas
         };
         let value = one_of(&mut self.client.rng, &[lowest, 2, 3]);
-        let guarantee = Guarantee {
-            min_insync_replicas: value.min(topic.replicas),
-            ..topic.guarantee()
-        };
-        self.context.exposure.declare_topic(topic.name, guarantee);
         self.set(partition, "min.insync.replicas", value.to_string())
             .await
     }

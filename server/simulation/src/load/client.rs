@@ -142,6 +142,7 @@ impl Client {
 
     /// Waits for a random time of at most `max_ms`.
     pub(super) async fn idle(&mut self, max_ms: u64) {
+        let max_ms = max_ms * self.context.slowness;
         self.context.idle(self.rng.u64(1..=max_ms)).await;
     }
 

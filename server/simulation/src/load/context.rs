@@ -6,16 +6,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use highwater_storage::TopicId;
 use parking_lot::Mutex;
 use simulation_machine::now_ms;
 use tokio::sync::watch;
 
+use super::member::GROUP;
 use super::topics::{OFFSETS_TOPIC, Partition, PartitionId, TRANSACTIONS_TOPIC, Topic};
 use crate::exposure::Exposure;
 use crate::history::{
     ClusterHistory, GroupHistory, MayHaveLost, PartitionHistory, TransactionHistory,
 };
 use crate::plan::Plan;
+use crate::settings::{OFFSETS_PARTITIONS, runs_defaults};
 use crate::story;
 use crate::verdict::Verdict;
 
@@ -24,6 +27,8 @@ pub(super) struct Context {
     pub(super) topics: Vec<Arc<Topic>>,
     /// Whether the members of the group speak the consumer protocol, beside the classic one.
     pub(super) has_consumer_protocol: bool,
+    /// Faults last longer with the shipped time-outs, so the clients are slower by this factor.
+    pub(super) slowness: u64,
     pub(super) exposure: Exposure,
     pub(super) cluster: Mutex<ClusterHistory>,
     pub(super) group: Mutex<GroupHistory>,
@@ -41,6 +46,7 @@ impl Context {
             brokers: plan.brokers().collect(),
             topics,
             has_consumer_protocol: plan.has_consumer_protocol(),
+            slowness: if runs_defaults(plan.seed) { 2 } else { 1 },
             exposure,
             cluster: Mutex::default(),
             group: Mutex::default(),
@@ -97,7 +103,7 @@ impl Context {
         check: impl FnOnce(&mut PartitionHistory, MayHaveLost<'_>) -> Verdict,
     ) {
         self.note_data_loss();
-        let lost = |since_ms| self.exposure.may_have_lost(partition.topic.name, since_ms);
+        let lost = |since_ms| self.may_have_lost(partition, since_ms);
         enforce(
             partition,
             self.history(partition, |history| check(history, &lost)),
@@ -119,20 +125,33 @@ impl Context {
         &self,
         check: impl FnOnce(&mut GroupHistory, MayHaveLost<'_>) -> Verdict,
     ) {
-        let lost = |since_ms| self.exposure.may_have_lost(OFFSETS_TOPIC, since_ms);
+        let lost = |since_ms| self.may_have_lost_group(GROUP, since_ms);
         let verdict = check(&mut self.group.lock(), &lost);
         enforce("group", verdict);
     }
 
-    /// A lost marker or epoch also harms later transactions, so this excuse does not end.
-    pub(super) fn may_have_lost_transactions(&self) -> bool {
-        let topics = self.topics.iter().filter(|topic| topic.is_transactional);
-        topics
-            .map(|topic| topic.name)
-            .chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC])
-            .any(|name| self.exposure.may_have_lost(name, 0))
+    pub(super) fn may_have_lost(&self, partition: &Partition, since_ms: u64) -> bool {
+        let topic = TopicId(partition.topic_id);
+        self.exposure
+            .may_have_lost(topic, partition.index, since_ms)
     }
 
+    /// Whether the partition of `__consumer_offsets` that has the group may have lost records.
+    pub(super) fn may_have_lost_group(&self, group: &str, since_ms: u64) -> bool {
+        let java_hash = |hash: i32, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte));
+        let hash = group.bytes().fold(0, java_hash);
+        let is_own = |index| index == hash.checked_abs().unwrap_or(0) % OFFSETS_PARTITIONS;
+        self.exposure
+            .may_have_lost_in(OFFSETS_TOPIC, is_own, since_ms)
+    }
+
+    /// A coordinator that has lost an epoch or a decision also harms later transactions, so this excuse does not end.
+    pub(super) fn may_have_lost_transactions(&self) -> bool {
+        self.exposure
+            .may_have_lost_in(TRANSACTIONS_TOPIC, |_| true, 0)
+    }
+
+    /// Judges what a coordinator of transactions has said.
     pub(super) fn judge_transactions(
         &self,
         subject: impl Display,

@@ -11,6 +11,7 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 use super::client::{Client, Outcome, TIMEOUT_MS, check};
 use super::context::Context;
 use super::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::settings::DEFAULT_MIN_INSYNC_REPLICAS;
 
 /// A partition gets its election when it has no leader at two looks in a row.
 const LOOK_EVERY: Duration = Duration::from_secs(4);
@@ -22,11 +23,7 @@ pub(super) async fn run(context: Arc<Context>) {
         tokio::time::sleep(LOOK_EVERY).await;
         let before = std::mem::replace(&mut offline, waiting_for_election(&mut client).await);
         for (topic, index) in &before & &offline {
-            // With every broker up, the most complete replica is elected, and nothing more may be lost.
-            if !context.is_paused() {
-                context.exposure.limit_copies(topic, 0);
-            }
-            if request_election(&mut client, Election::Unclean, topic, index)
+            if elect(&mut client, Election::Unclean, topic, index)
                 .await
                 .is_ok()
             {
@@ -39,7 +36,8 @@ pub(super) async fn run(context: Arc<Context>) {
 async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i32)> {
     let context = Arc::clone(&client.context);
     let mut waiting = BTreeSet::new();
-    if context.exposure.damaged_nodes().is_empty() {
+    let damaged = context.exposure.damaged_nodes().len();
+    if damaged == 0 {
         return waiting;
     }
     let Some(metadata) = client.refresh().await else {
@@ -56,7 +54,12 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
         .map(|topic| topic.name)
         .chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC])
     {
-        let is_exposed = context.exposure.may_have_lost(name, 0);
+        let is_exposed = damaged
+            >= context
+                .topic(name)
+                .map_or(DEFAULT_MIN_INSYNC_REPLICAS, |topic| {
+                    topic.min_insync_replicas
+                });
         let topics = metadata
             .topics
             .iter()
@@ -83,17 +86,8 @@ pub(super) async fn elect(
     index: i32,
 ) -> Outcome<()> {
     if matches!(election, Election::Unclean) {
-        client.context.exposure.limit_copies(topic, 0);
+        client.context.exposure.on_unclean_request(topic, index);
     }
-    request_election(client, election, topic, index).await
-}
-
-async fn request_election(
-    client: &mut Client,
-    election: Election,
-    topic: &'static str,
-    index: i32,
-) -> Outcome<()> {
     let operation = match election {
         Election::Preferred => "preferred election",
         Election::Unclean => "unclean election",

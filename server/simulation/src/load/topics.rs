@@ -8,7 +8,6 @@ use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use crate::exposure::Guarantee;
 use crate::history::Cleanup;
 use crate::plan::one_of;
 
@@ -129,7 +128,7 @@ impl Topic {
         }
     }
 
-    /// With the usual guarantee, since one loss excuses all transactions.
+    /// With the usual guarantee, since a loss ends the judging of transactions in its partition.
     fn draw_transactional(rng: &mut Rng, name: &'static str, cleanup: Cleanup) -> Self {
         Topic {
             is_transactional: true,
@@ -147,14 +146,6 @@ impl Topic {
     /// Whether `cleanup.policy` contains `delete`.
     pub(super) fn allows_deletion(&self) -> bool {
         !self.cleanup.is_compacted() || self.cleanup.retention_ms.is_some()
-    }
-
-    pub(super) fn guarantee(&self) -> Guarantee {
-        Guarantee {
-            min_insync_replicas: self.min_insync_replicas,
-            is_flushed: self.is_flushed,
-            allows_unclean_election: self.allows_unclean_election,
-        }
     }
 
     pub(super) fn settings(&self) -> Vec<(&'static str, String)> {

@@ -127,8 +127,9 @@ impl PartitionHistory {
         if from == to {
             return Ok(());
         }
+        let is_lost = || lost(0) && self.between(from, to).all(|entry| lost(entry.sent_ms));
         ensure!(
-            self.cleanup.is_compacted(),
+            self.cleanup.is_compacted() || is_lost(),
             "no gaps without compaction",
             "{answer} skipped offsets {from}..{to}; known there: {:?}",
             self.between(from, to).next().map(ToString::to_string)

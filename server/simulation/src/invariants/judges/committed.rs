@@ -1,14 +1,16 @@
 //! What is committed in a partition stays, and is the same on every replica.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use highwater_storage::LeaderEpoch;
 
+use super::excuses::Missing;
 use crate::invariants::sample::{Batch, Contents, ReplicaSample};
 use crate::verdict::{Verdict, ensure, violated};
 
-/// Whether the faults excuse the loss of what was committed at a time.
-type MayHaveLost<'a> = &'a dyn Fn(u64) -> bool;
+/// Whether an election has an excuse for giving this up.
+type IsExcused<'a> = &'a dyn Fn(Missing<'_>) -> bool;
 
 struct Entry {
     batch: Arc<Batch>,
@@ -21,14 +23,13 @@ pub(crate) struct Committed {
     /// The newest epoch whose leader was sampled. That leader had all the entries.
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) end_offset: i64,
-    /// Whether the topic has ever been compacted.
+    /// Whether the topic has ever been compacted, or the log has a gap with an excuse.
     pub(crate) is_compacted: bool,
     /// Below it a leader has deleted everything, so nobody needs to have it.
     start_offset: i64,
     entries: Vec<Entry>,
-    /// As [`Entry::since_ms`], of the end offset, whose batch may have been deleted.
-    end_since_ms: u64,
-    created_ms: u64,
+    /// Whether an election has ever given up records, so that replicas may be on a branch that was abandoned.
+    pub(crate) has_branches: bool,
     sampled_ms: u64,
 }
 
@@ -40,8 +41,7 @@ impl Committed {
             is_compacted: false,
             start_offset: 0,
             entries: Vec::new(),
-            end_since_ms: now_ms,
-            created_ms: now_ms,
+            has_branches: false,
             sampled_ms: now_ms,
         }
     }
@@ -50,10 +50,8 @@ impl Committed {
         self.entries.last().map(|entry| &*entry.batch)
     }
 
-    pub(crate) fn oldest_since_ms(&self) -> u64 {
-        self.entries
-            .first()
-            .map_or(self.end_since_ms, |entry| entry.since_ms)
+    pub(crate) fn offsets(&self) -> Range<i64> {
+        self.start_offset..self.end_offset
     }
 
     /// Whether a log has the last committed batch. [`compare`](Self::compare) sees to those before it.
@@ -70,14 +68,13 @@ impl Committed {
         &mut self,
         leader: &ReplicaSample,
         now_ms: u64,
-        may_have_lost: MayHaveLost<'_>,
+        is_excused: IsExcused<'_>,
     ) -> Verdict<bool> {
         let (epoch, status) = (leader.view.leader_epoch, &leader.status);
-        if epoch < self.leader_epoch && may_have_lost(self.created_ms) {
-            // It may be on a branch that an unclean election has given up.
+        if epoch < self.leader_epoch && self.has_branches {
             return Ok(false);
         }
-        let was_cut = epoch > self.leader_epoch && self.on_elected(leader, may_have_lost)?;
+        let was_cut = epoch > self.leader_epoch && self.on_elected(leader, is_excused)?;
         // Such a topic survives power cuts because the leader flushes before it acknowledges, not before it commits.
         let end_offset = match leader.is_flushed {
             true => status.high_watermark.min(status.recovery_point),
@@ -93,25 +90,21 @@ impl Committed {
                 .take_while(|batch| batch.last_offset() < end_offset);
             self.entries
                 .extend(new.cloned().map(|batch| Entry { batch, since_ms }));
-            (self.end_offset, self.end_since_ms) = (end_offset, since_ms);
+            self.end_offset = end_offset;
         }
         self.start_offset = status.log_start_offset;
         self.sampled_ms = now_ms;
         Ok(was_cut)
     }
 
-    fn on_elected(
-        &mut self,
-        leader: &ReplicaSample,
-        may_have_lost: MayHaveLost<'_>,
-    ) -> Verdict<bool> {
+    fn on_elected(&mut self, leader: &ReplicaSample, is_excused: IsExcused<'_>) -> Verdict<bool> {
         let (epoch, log, end) = (leader.view.leader_epoch, &leader.contents, self.end_offset);
         let mut entries = self.entries.iter();
         if let Some(Entry { batch, since_ms }) =
             entries.find(|entry| !log.covers(&entry.batch, self.is_compacted))
         {
             ensure!(
-                may_have_lost(*since_ms),
+                is_excused(Missing::Batch(batch)),
                 "leader-has-committed",
                 "it leads in epoch {epoch} with {:?} in place of {batch:?}, committed after {since_ms} ms",
                 log.overlapping(batch)
@@ -121,7 +114,7 @@ impl Committed {
         // What it has appended since its election does not make up for anything.
         let inherited = leader.epoch_start_offset().unwrap_or(log.end_offset);
         ensure!(
-            inherited >= self.end_offset || may_have_lost(self.oldest_since_ms()),
+            inherited >= self.end_offset || is_excused(Missing::End(self.end_offset)),
             "leader-has-committed",
             "it leads in epoch {epoch} from offset {inherited}, but {end} was committed"
         );
@@ -137,12 +130,7 @@ impl Committed {
     /// Compares a replica with the committed batches from an offset on. Returns where to go on next time.
     ///
     /// It may differ in a tail that it has yet to truncate, and nowhere else.
-    pub(crate) fn compare(
-        &self,
-        replica: &ReplicaSample,
-        from: i64,
-        may_have_lost: MayHaveLost<'_>,
-    ) -> Verdict<i64> {
+    pub(crate) fn compare(&self, replica: &ReplicaSample, from: i64) -> Verdict<i64> {
         let log = &replica.contents;
         // An empty log may begin inside a batch that it has yet to fetch.
         if log.start_offset == log.end_offset {
@@ -166,9 +154,7 @@ impl Committed {
                 "in the same epoch"
             } else if batches.any(has) {
                 "before batches that agree"
-            } else if batch.base_offset < replica.status.high_watermark
-                && !may_have_lost(self.created_ms)
-            {
+            } else if batch.base_offset < replica.status.high_watermark && !self.has_branches {
                 "below its high watermark"
             } else {
                 return Ok(batch.base_offset);

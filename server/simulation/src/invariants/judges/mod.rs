@@ -2,6 +2,7 @@
 
 pub(super) mod committed;
 pub(super) mod derived;
+pub(super) mod excuses;
 pub(super) mod health;
 pub(super) mod leadership;
 pub(super) mod metadata;

@@ -52,7 +52,11 @@ fn a_log_of_the_right_length_may_lack_what_is_committed() {
 
 #[test]
 fn a_replica_differs_only_in_a_tail_that_it_will_truncate() {
-    let compare = |sample, is_excused| broken(committed().compare(&sample, 0, &|_| is_excused));
+    let compare = |sample, has_branches| {
+        let mut committed = committed();
+        committed.has_branches = has_branches;
+        broken(committed.compare(&sample, 0))
+    };
     assert_eq!(compare(follower(&[0, 1, 1], 1), false), None);
     assert_eq!(compare(follower(&[0, 1, 1], 2), true), None);
     let unequal = Some("committed-equal");

@@ -1,6 +1,7 @@
 //! Each judge passes what is right and names what is wrong.
 
 mod cluster;
+mod excuses;
 mod logs;
 mod members;
 mod samples;

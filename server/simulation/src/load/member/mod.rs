@@ -22,7 +22,7 @@ use super::topics::{Partition, PartitionId};
 use crate::history::Answer;
 use crate::plan::{Weights, one_of};
 
-const GROUP: &str = "group";
+pub(super) const GROUP: &str = "group";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Protocol {
@@ -125,7 +125,9 @@ impl Member {
                 // A partition changes hands in several heartbeats.
                 Protocol::Classic | Protocol::Consumer => 900,
             };
-            self.consumer.client.idle(max_idle_ms).await;
+            // Not slower than that, or its session would end.
+            let client = &mut self.consumer.client;
+            client.context.idle(client.rng.u64(1..=max_idle_ms)).await;
         }
     }
 

@@ -61,6 +61,10 @@ async fn read_to_end(reader: &mut Reader) {
         .any_partition(|partition| !done.contains(&partition.id()))
         .await
     {
+        if reader.client.context.may_have_lost(&next, 0) {
+            done.insert(next.id());
+            continue;
+        }
         let written = reader
             .client
             .context

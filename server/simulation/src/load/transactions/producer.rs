@@ -148,9 +148,14 @@ impl TransactionalProducer {
     pub(super) async fn probe(&mut self, is_commit: bool) -> Outcome<()> {
         let mut transaction = self.begin().await?;
         for target in self.targets().await? {
-            if matches!(target, Target::Records(_)) == is_commit {
+            // An earlier transaction of this producer may be open there for ever.
+            let is_blocked = self.may_have_lost(&target) && TRANSACTIONAL_IDS.contains(&self.name);
+            if matches!(target, Target::Records(_)) == is_commit && !is_blocked {
                 self.write(&mut transaction, &target).await?;
             }
+        }
+        if transaction.added.is_empty() {
+            return Ok(());
         }
         self.end(&transaction, is_commit).await
     }
@@ -257,10 +262,20 @@ impl TransactionalProducer {
                 (self.name.to_owned(), id.0 as i64, answer)
             }
         };
-        self.context.judge_transactions(&name, |history| {
-            history.on_acknowledged(&name, id, offset, answer)
-        });
+        if !self.may_have_lost(target) {
+            self.context.judge_transactions(&name, |history| {
+                history.on_acknowledged(&name, id, offset, answer)
+            });
+        }
         Ok(())
+    }
+
+    /// A lost marker also harms later transactions in its partition, so this excuse does not end.
+    fn may_have_lost(&self, target: &Target) -> bool {
+        match target {
+            Target::Records(partition) => self.context.may_have_lost(partition, 0),
+            Target::Offset => self.context.may_have_lost_group(self.name, 0),
+        }
     }
 
     async fn end(&mut self, transaction: &Transaction, is_commit: bool) -> Outcome<()> {
@@ -368,8 +383,13 @@ impl TransactionalProducer {
     }
 
     pub(super) async fn fetch_offset(&mut self, is_stable: bool) -> Outcome<()> {
+        // An offset whose marker is lost stays pending for ever.
+        let is_stable = is_stable && !self.may_have_lost(&Target::Offset);
         let call = requests::fetch_offset(self.name, is_stable);
         let (response, answer) = self.transport.send(&call, "of its group", 1).await?;
+        if self.may_have_lost(&Target::Offset) {
+            return Ok(());
+        }
         let offset = response.groups[0].topics[0].partitions[0].committed_offset;
         let found = u64::try_from(offset).ok().map(RecordId);
         self.context.judge_transactions(

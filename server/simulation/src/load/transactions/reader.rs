@@ -124,6 +124,10 @@ impl Reader {
             .map_err(Failure::clone);
         self.client.report("fetch committed", &details, &result);
         let (fetch, answer) = outcome?;
+        // After a lost marker, a later one decides the records of an earlier transaction.
+        if self.client.context.may_have_lost(partition, 0) {
+            return Ok(fetch);
+        }
         self.client
             .context
             .judge_transactions(partition, |history| {

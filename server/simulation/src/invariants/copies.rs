@@ -1,0 +1,391 @@
+//! Where the copies of one partition's batches are, which of them faults have destroyed, and what each election may
+//! therefore give up.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use highwater_replication::cluster::{
+    ClusterImage, PartitionImage, ReplicationDefaults, TopicRules,
+};
+use highwater_replication::runtime::partition::RoleView;
+use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, TopicPartition};
+use simulation_machine::now_ms;
+
+use super::files;
+use super::judges::excuses::{Candidate, Damage, Election, Excuse, Missing};
+use super::sample::{Contents, ReplicaSample};
+use crate::exposure::{Exposure, Loss};
+use crate::settings::Timing;
+use crate::story::{self, Kind};
+
+/// A broker that was hindered needs a session to get through to the controller again, and this much more.
+const RECONNECT_MS: u64 = 2000;
+/// The observer may see an image so much later than the controller made it.
+const LATE_IMAGE_MS: u64 = 500;
+
+#[derive(Default)]
+struct Copy {
+    log_dirs: Vec<PathBuf>,
+    /// As last sampled or read.
+    log: Contents,
+    /// Whether the node has been down since, so that only a fault can have changed the files.
+    is_closed: bool,
+    /// The epoch in which the node takes itself for the leader.
+    leads_in: Option<LeaderEpoch>,
+}
+
+/// An election that has given up records with an excuse.
+struct GivenUp {
+    election: Election,
+    /// What a deposed leader is later seen to have committed from here on was given up too.
+    committed_end: i64,
+}
+
+/// A broker in the previous image.
+#[derive(Clone, Copy)]
+struct Standing {
+    epoch: BrokerEpoch,
+    is_active: bool,
+    /// When an image last showed it in service, or with a new registration.
+    alive_ms: u64,
+}
+
+pub(super) struct Copies {
+    name: TopicPartition,
+    topic_id: TopicId,
+    exposure: Exposure,
+    copies: BTreeMap<i32, Copy>,
+    /// Each is kept until its replica is in sync again.
+    damages: Vec<Damage>,
+    given_up: Vec<GivenUp>,
+    /// The lowest `min.insync.replicas` since all replicas were last in sync.
+    promised_copies: usize,
+    is_flushed: bool,
+    is_compacted: bool,
+    /// The brokers of the replicas.
+    brokers: BTreeMap<i32, Standing>,
+}
+
+impl Copies {
+    pub(super) fn new(name: TopicPartition, topic_id: TopicId, exposure: Exposure) -> Self {
+        Self {
+            name,
+            topic_id,
+            exposure,
+            copies: BTreeMap::new(),
+            damages: Vec::new(),
+            given_up: Vec::new(),
+            promised_copies: usize::MAX,
+            is_flushed: false,
+            is_compacted: false,
+            brokers: BTreeMap::new(),
+        }
+    }
+
+    /// Whether an election after `epoch` has given up anything.
+    pub(super) fn has_given_up_after(&self, epoch: LeaderEpoch) -> bool {
+        self.given_up_after(epoch).next().is_some()
+    }
+
+    /// Whether an election after `epoch` has an excuse for giving up `missing`.
+    pub(super) fn excuses(&self, epoch: LeaderEpoch, missing: Missing<'_>) -> bool {
+        self.given_up_after(epoch).any(|given_up| {
+            let is_later = match missing {
+                Missing::Batch(batch) => batch.base_offset >= given_up.committed_end,
+                Missing::End(offset) => offset > given_up.committed_end,
+            };
+            is_later || given_up.election.excuse(missing).is_some()
+        })
+    }
+
+    fn given_up_after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = &GivenUp> {
+        let all = self.given_up.iter();
+        all.filter(move |given_up| given_up.election.leader_epoch > epoch.0)
+    }
+
+    pub(super) fn on_sample(&mut self, node: i32, sample: &ReplicaSample, log_dirs: &[PathBuf]) {
+        if let RoleView::Leader {
+            effective_min_isr, ..
+        } = sample.view.role
+        {
+            self.promised_copies = self.promised_copies.min(effective_min_isr);
+        }
+        let copy = self.copies.entry(node).or_default();
+        let before = std::mem::replace(&mut copy.log, sample.contents.clone());
+        copy.is_closed = false;
+        copy.leads_in = sample.view.is_leader().then_some(sample.view.leader_epoch);
+        if sample.is_first {
+            copy.log_dirs = log_dirs.to_vec();
+            // To the product, a log directory that is away is a disk that was lost.
+            if !files::are_present(log_dirs)
+                && let Some(left) = before.left_in(&sample.contents, self.is_compacted)
+            {
+                self.damages.push(Damage { node, before, left });
+            }
+        }
+    }
+
+    /// The node's replica is in the ISR of the present leader, and has all that is committed.
+    pub(super) fn on_in_sync(&mut self, node: i32) {
+        self.damages.retain(|damage| damage.node != node);
+    }
+
+    /// Every replica is in the ISR, and the present leader has been sampled.
+    pub(super) fn on_all_in_sync(&mut self, state: &PartitionImage, min_isr: usize) {
+        let is_replica = |node: i32| state.replicas.contains(&BrokerId(node));
+        let is_deposed = |(node, copy): (&i32, &Copy)| {
+            let is_outdated = copy.leads_in.is_some_and(|own| own < state.leader_epoch);
+            // One that is no replica any more is not sampled once it has heard of that.
+            is_outdated && (is_replica(*node) || self.was_hindered(*node))
+        };
+        if self.damages.iter().any(|damage| is_replica(damage.node))
+            || self.copies.iter().any(is_deposed)
+        {
+            return;
+        }
+        self.damages.clear();
+        self.promised_copies = min_isr;
+        let index = self.name.partition;
+        self.exposure.on_one_branch(self.topic_id, index, now_ms());
+    }
+
+    pub(super) fn on_down(&mut self, node: i32, log_dirs: &[PathBuf]) {
+        let copy = self.copies.entry(node).or_default();
+        (copy.log_dirs, copy.leads_in) = (log_dirs.to_vec(), None);
+        self.read(node, false);
+        self.copies.entry(node).or_default().is_closed = true;
+    }
+
+    pub(super) fn on_data_loss(&mut self, node: i32) {
+        if self.exposure.loss_of(node).is_some() {
+            self.read(node, true);
+        }
+    }
+
+    /// Brings a copy up to date from its files. On a node that a fault has damaged, what is gone counts as destroyed.
+    fn read(&mut self, node: i32, is_after_fault: bool) {
+        let Some(copy) = self.copies.get_mut(&node) else {
+            return;
+        };
+        let dirs = files::find(&copy.log_dirs, &self.name, self.topic_id);
+        if dirs.is_empty() && !is_after_fault && !files::are_present(&copy.log_dirs) {
+            return;
+        }
+        let logs = dirs.iter().map(|dir| files::read_all(dir));
+        let found = logs.max_by_key(|log| log.end_offset).unwrap_or_default();
+        let before = std::mem::replace(&mut copy.log, found);
+        let may_be_cleaned = !copy.is_closed;
+        let mut known = before.clone();
+        if may_be_cleaned && copy.log.end_offset > 0 {
+            known.start_offset = known.start_offset.max(copy.log.start_offset);
+        }
+        let Some(left) = known.left_in(&copy.log, may_be_cleaned && self.is_compacted) else {
+            return;
+        };
+        let Some(loss) = self.exposure.loss_of(node) else {
+            return;
+        };
+        if copy.is_closed {
+            copy.log = left.clone();
+        }
+        // Such a topic has to survive the loss of any page cache.
+        if loss == Loss::Synced || !self.is_flushed {
+            self.damages.push(Damage { node, before, left });
+        }
+    }
+
+    /// `committed` are the offsets that are known to be committed and not deleted.
+    pub(super) fn on_image(
+        &mut self,
+        image: &ClusterImage,
+        before: &PartitionImage,
+        state: &PartitionImage,
+        committed: Range<i64>,
+    ) {
+        let Some(topic) = image.topic_by_id(self.topic_id) else {
+            return;
+        };
+        let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+        let min_isr = rules.effective_min_isr(&state.replicas);
+        self.promised_copies = self.promised_copies.min(min_isr);
+        let setting = |key| image.topic_configs(&topic.name)?.get(key);
+        self.is_flushed = setting("flush.messages").is_some_and(|value| &**value == "1");
+        self.is_compacted |= setting("cleanup.policy").is_some_and(|is| is.contains("compact"));
+        if let Some(BrokerId(winner)) = state.leader
+            && state.leader_epoch != before.leader_epoch
+            && self.may_lose(winner, before, state)
+        {
+            let is_requested = self.exposure.is_unclean_requested(&self.name);
+            let is_allowed = rules.unclean_leader_election || is_requested;
+            let election = Election {
+                leader_epoch: state.leader_epoch.0,
+                winner,
+                candidates: self.candidates(image, before, state, is_allowed),
+                damages: self.damages.clone(),
+                promised_copies: self.promised_copies,
+                is_unclean_allowed: is_allowed && !is_clean(winner, before, state),
+                is_compacted: self.is_compacted,
+            };
+            self.on_election(election, committed);
+        }
+        let standing = |id: &BrokerId| {
+            let (epoch, is_active) = (image.broker(*id)?.epoch, image.is_active(*id));
+            let old = self.brokers.get(&id.0);
+            let alive_ms = match old {
+                Some(old) if old.epoch == epoch && !is_active => old.alive_ms,
+                // It may have been away since before it got this replica.
+                None if !is_active => 0,
+                _ => now_ms(),
+            };
+            Some((
+                id.0,
+                Standing {
+                    epoch,
+                    is_active,
+                    alive_ms,
+                },
+            ))
+        };
+        self.brokers = state.replicas.iter().filter_map(standing).collect();
+        for (node, copy) in &mut self.copies {
+            if !state.replicas.contains(&BrokerId(*node)) {
+                copy.log = Contents::default();
+            }
+        }
+    }
+
+    fn may_lose(&mut self, winner: i32, before: &PartitionImage, state: &PartitionImage) -> bool {
+        if self.exposure.loss_of(winner).is_some() {
+            self.read_if_open(winner);
+        }
+        !is_clean(winner, before, state) || self.damages.iter().any(|it| it.node == winner)
+    }
+
+    fn was_hindered(&self, node: i32) -> bool {
+        let since_ms = now_ms().saturating_sub(Timing::of_seed().session_ms + RECONNECT_MS);
+        self.exposure.was_hindered_since(node, since_ms)
+    }
+
+    fn read_if_open(&mut self, node: i32) {
+        if self.copies.get(&node).is_some_and(|copy| !copy.is_closed) {
+            self.read(node, false);
+        }
+    }
+
+    fn candidates(
+        &mut self,
+        image: &ClusterImage,
+        before: &PartitionImage,
+        state: &PartitionImage,
+        is_requested: bool,
+    ) -> Vec<Candidate> {
+        let candidate = |&id: &BrokerId| {
+            let node = id.0;
+            self.read_if_open(node);
+            let epoch = image.broker(id).map(|broker| broker.epoch);
+            // An image can bring several changes at once, so the broker may have been as in the previous one.
+            let old = self.brokers.get(&node).copied();
+            let is_fenced = !image.is_active(id) || !old.is_some_and(|old| old.is_active);
+            let is_stopping = image.broker(id).is_some_and(|it| it.in_controlled_shutdown);
+            let away_ms = now_ms() - old.map_or(0, |old| old.alive_ms);
+            let copy = self.copies.get(&node);
+            let is_absent = if state.leader == Some(id) {
+                copy.is_some_and(|copy| !files::are_present(&copy.log_dirs) && !copy.log.is_empty())
+                    && !image.has_online_directory(id, before)
+            } else {
+                epoch.is_none_or(|epoch| self.exposure.has_ended(node, epoch))
+                    || old.map(|old| old.epoch) != epoch
+                    || !image.has_online_directory(id, state)
+                    || self.was_hindered(node)
+            };
+            let mut log = copy.map(|copy| copy.log.clone()).unwrap_or_default();
+            if state.leader != Some(id) {
+                log = self.before_hole(node, log);
+            }
+            Candidate {
+                node,
+                log,
+                is_absent,
+                is_waited_out: away_ms + LATE_IMAGE_MS >= Timing::of_seed().unclean_recovery_ms,
+                is_fenced: is_stopping || (is_fenced && is_requested),
+                is_last_leader: before.leader == Some(id) || before.last_known_elr.contains(&id),
+            }
+        };
+        state.replicas.iter().map(candidate).collect()
+    }
+
+    /// The part of a log that lies before a hole which a fault has made.
+    fn before_hole(&self, node: i32, log: Contents) -> Contents {
+        let own = self.damages.iter().filter(|damage| damage.node == node);
+        let mut open = own.filter(|damage| {
+            let first_gone = damage.before.reaching(damage.left.end_offset).first();
+            first_gone.is_some_and(|batch| {
+                batch.last_offset() < log.end_offset && log.overlapping(batch).is_none()
+            })
+        });
+        open.next()
+            .map_or_else(|| log.clone(), |damage| damage.left.clone())
+    }
+
+    fn on_election(&mut self, election: Election, committed: Range<i64>) {
+        // With `min.insync.replicas=1`, a leader that is cut off goes on committing alone.
+        let goes_on = election.is_unclean_allowed
+            && self.promised_copies == 1
+            && (self.copies.iter())
+                .any(|(node, copy)| *node != election.winner && copy.leads_in.is_some());
+        let excuse = election.gives_up(committed.clone());
+        let Some(excuse) = excuse.or(goes_on.then_some(Excuse::UncleanElection)) else {
+            tracing::debug!(?election, "{} may give up nothing", self.name);
+            return;
+        };
+        story::count(Kind::Excuse, excuse.name());
+        tracing::info!(
+            "EXCUSE {}: node {} may lead {} in epoch {} without some records",
+            excuse.name(),
+            election.winner,
+            self.name,
+            election.leader_epoch
+        );
+        tracing::debug!(?election);
+        self.exposure.on_given_up(self.topic_id, &self.name);
+        // A later election can bring back an abandoned branch, which the other replicas have truncated by then.
+        self.promised_copies = 1;
+        self.given_up.push(GivenUp {
+            election,
+            committed_end: committed.end,
+        });
+    }
+}
+
+/// Whether the winner was known to have all committed records, with no other election in between.
+fn is_clean(winner: i32, before: &PartitionImage, state: &PartitionImage) -> bool {
+    let winner = BrokerId(winner);
+    state.leader_epoch.0 == before.leader_epoch.0 + 1
+        && (before.isr.contains(&winner) || before.eligible_leader_replicas.contains(&winner))
+        && (before.recovering || !state.recovering)
+}
+
+impl Contents {
+    fn is_empty(&self) -> bool {
+        self.end_offset == 0
+    }
+
+    /// This log up to the first batch that `now` lacks. `None` if it lacks nothing.
+    fn left_in(&self, now: &Self, may_be_compacted: bool) -> Option<Self> {
+        let mut batches = self.visible().iter();
+        let gone = batches.find(|batch| match now.overlapping(batch) {
+            Some(own) => !own.matches(batch, true),
+            None => !may_be_compacted || batch.last_offset() >= now.end_offset,
+        });
+        let end_offset = gone.map_or(self.end_offset, |batch| batch.base_offset);
+        let end_offset = end_offset.min(now.end_offset);
+        let kept = self.batches.len() - self.reaching(end_offset).len();
+        (end_offset < self.end_offset).then(|| Self {
+            start_offset: self.start_offset.min(end_offset),
+            end_offset,
+            batches: Arc::new(self.batches[..kept].to_vec()),
+        })
+    }
+}

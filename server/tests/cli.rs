@@ -22,5 +22,7 @@ mod scripts;
 mod security_flags;
 #[path = "cli/stored_data.rs"]
 mod stored_data;
+#[path = "cli/stored_nodes.rs"]
+mod stored_nodes;
 #[path = "cli/text_files.rs"]
 mod text_files;

@@ -3,108 +3,97 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
 use tempfile::TempDir;
 
-use super::process::{Running, highwater, reserve_port, run, stderr};
+use super::process::{self, highwater, reserve_port, run, stderr};
+use super::stored_nodes::{SCRAM, Three, start, unpack};
 
-const PARTITIONS: [(&str, u8); 6] = [
-    ("compacted", 0),
-    ("compacted", 1),
-    ("plain", 0),
-    ("plain", 1),
-    ("plain", 2),
-    ("set", 0),
-];
-/// The dynamic settings in both archives, by the arguments that describe them.
-const SETTINGS: [(&str, &str); 4] = [
+/// The dynamic settings in the archives of a release, by the arguments that describe them.
+type Settings = &'static [(&'static str, &'static str)];
+
+const SET: (&str, &str) = (
+    "topics --entity-name set",
+    "max.message.bytes=2000000 retention.ms=-1 segment.bytes=1048576",
+);
+const SETTINGS_OF_2EDCB69: Settings = &[
     ("topics --entity-name plain", ""),
     (
         "topics --entity-name compacted",
         "cleanup.policy=compact min.cleanable.dirty.ratio=0.01 segment.bytes=1048576",
     ),
-    (
-        "topics --entity-name set",
-        "max.message.bytes=2000000 retention.ms=-1 segment.bytes=1048576",
-    ),
+    SET,
     (
         "brokers --entity-default",
         "log.cleaner.threads=2 min.insync.replicas=1",
     ),
 ];
+const SETTINGS_OF_C3DABFF: Settings = &[
+    ("topics --entity-name plain", "retention.ms=-1"),
+    ("topics --entity-name ledger", "retention.ms=-1"),
+    (
+        "topics --entity-name compacted",
+        "cleanup.policy=compact min.cleanable.dirty.ratio=0.01 segment.bytes=1048576",
+    ),
+    SET,
+    (
+        "brokers --entity-default",
+        "log.cleaner.threads=2 log.retention.ms=-1 min.insync.replicas=1",
+    ),
+];
 
 /// What the release that wrote an archive reports for it.
 struct Expected {
-    topic_ids: [&'static str; 3],
-    /// In the order of `PARTITIONS`.
-    end_offsets: [usize; 6],
-    /// Topic, partition and offset.
+    topic_ids: &'static [&'static str],
+    settings: Settings,
+    /// Topic, partition and end offset, sorted.
+    partitions: &'static [(&'static str, u8, usize)],
+    /// Group, topic, partition and offset, sorted.
     committed: &'static [&'static str],
-    /// The segments as they are in the archive, in the order of `PARTITIONS`.
-    segments: [Vec<u8>; 6],
 }
 
-fn unpack(name: &str) -> TempDir {
-    let dir = tempfile::tempdir().expect("a directory");
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/data")
-        .join(name);
-    let status = Command::new("tar")
-        .arg("xzf")
-        .arg(archive)
-        .current_dir(&dir)
-        .status();
-    assert!(status.expect("tar runs").success());
-    dir
-}
-
-fn segments(log_dir: &Path) -> [Vec<u8>; 6] {
-    PARTITIONS.map(|(topic, partition)| {
-        let path = log_dir.join(format!("{topic}-{partition}/00000000000000000000.log"));
-        std::fs::read(path).expect("the segment")
-    })
-}
-
-fn start(mut command: Command, log_dir: &Path, overrides: &[&str]) -> Running {
-    let log_dirs = format!("log.dirs={}", log_dir.display());
-    // The data gets older, and must not expire.
-    let common = [
-        &log_dirs,
-        "log.retention.ms=-1",
-        "offsets.retention.minutes=2147483647",
-    ];
-    for setting in common.iter().chain(overrides) {
-        command.args(["--override", setting]);
+impl Expected {
+    /// The only segment of each of the partitions.
+    fn segments(&self, log_dir: &Path) -> Vec<Vec<u8>> {
+        let segments = self.partitions.iter().map(|(topic, partition, _)| {
+            let path = log_dir.join(format!("{topic}-{partition}/00000000000000000000.log"));
+            std::fs::read(path).expect("the segment")
+        });
+        segments.collect()
     }
-    Running::start(command)
 }
 
 fn tool(broker: SocketAddr, arguments: &str) -> String {
-    let line = format!("{arguments} --bootstrap-server {broker}");
+    // `transactions` wants the server before its command.
+    let line = arguments.replacen(' ', &format!(" --bootstrap-server {broker} "), 1);
     let output = run(&line.split_whitespace().collect::<Vec<_>>());
     assert!(output.status.success(), "{line}: {}", stderr(&output));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// The records of a segment as the console consumer prints them.
-fn printed_records(segment: &[u8]) -> Vec<String> {
+/// The records of a segment as the console consumer prints them; `None` for a transaction's marker.
+fn printed_records(segment: &[u8]) -> Vec<Option<String>> {
     let text = |bytes: Option<Bytes>| {
         String::from_utf8_lossy(bytes.as_deref().unwrap_or(b"null")).into_owned()
     };
     let mut lines = Vec::new();
     for batch in Batches::new(segment) {
-        let batch = Bytes::copy_from_slice(batch.expect("a batch").1);
+        let (header, batch) = batch.expect("a batch");
+        if header.is_control() {
+            lines.push(None);
+            continue;
+        }
+        let batch = Bytes::copy_from_slice(batch);
         for record in decode_records(&batch, DecompressLimits::default()).expect("records") {
             let record = record.expect("a record");
             let (key, value) = (text(record.key), text(record.value));
-            lines.push(format!(
+            lines.push(Some(format!(
                 "CreateTime:{}\tOffset:{}\t{key}\t{value}",
                 record.timestamp, record.offset
-            ));
+            )));
         }
     }
     lines
@@ -143,13 +132,14 @@ fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
     }
 }
 
-fn assert_served(broker: SocketAddr, expected: &Expected) {
+/// `segments` are those of the archive, read before any broker has run on it.
+fn assert_served(broker: SocketAddr, expected: &Expected, segments: &[Vec<u8>]) {
     wait_until_in_sync(broker);
     let topics = tool(broker, "topics --describe --exclude-internal");
     for id in expected.topic_ids {
         assert!(topics.contains(id), "{id} in {topics}");
     }
-    for (entity, settings) in SETTINGS {
+    for (entity, settings) in expected.settings {
         let described = tool(
             broker,
             &format!("configs --describe --entity-type {entity}"),
@@ -162,11 +152,12 @@ fn assert_served(broker: SocketAddr, expected: &Expected) {
         assert_eq!(found, settings.split_whitespace().collect(), "{entity}");
     }
     let mut end_offsets = Vec::new();
-    for (index, (topic, partition)) in PARTITIONS.into_iter().enumerate() {
-        let count = expected.end_offsets[index];
-        end_offsets.push(format!("{topic}:{partition}:{count}\n"));
-        let stored = printed_records(&expected.segments[index]);
-        assert_eq!(stored.len(), count);
+    for ((topic, partition, end), segment) in expected.partitions.iter().zip(segments) {
+        end_offsets.push(format!("{topic}:{partition}:{end}\n"));
+        let stored = printed_records(segment);
+        assert_eq!(stored.len(), *end);
+        let stored = Vec::from_iter(stored.into_iter().flatten());
+        let count = stored.len();
         if count == 0 {
             continue;
         }
@@ -184,16 +175,19 @@ fn assert_served(broker: SocketAddr, expected: &Expected) {
         tool(broker, "get-offsets --exclude-internal-topics"),
         end_offsets.concat()
     );
-    let group = tool(
-        broker,
-        "consumer-groups --describe --group readers --timeout 60000",
+    let groups = BTreeSet::from_iter(
+        expected
+            .committed
+            .iter()
+            .filter_map(|row| row.split(' ').next()),
     );
-    let rows = group
-        .lines()
-        .filter_map(|line| line.strip_prefix("readers"));
-    let mut committed: Vec<_> = rows
-        .map(|row| row.split_whitespace().collect::<Vec<_>>()[..3].join(" "))
-        .collect();
+    let mut committed = Vec::new();
+    for group in groups {
+        let line = format!("consumer-groups --describe --group {group} --timeout 60000");
+        let described = tool(broker, &line);
+        let rows = described.lines().filter(|line| line.starts_with(group));
+        committed.extend(rows.map(|row| Vec::from_iter(row.split_whitespace().take(4)).join(" ")));
+    }
     committed.sort();
     assert_eq!(committed, expected.committed);
 }
@@ -228,20 +222,108 @@ fn assert_consumer_protocol_resumes(broker: SocketAddr) {
     assert!(listed.contains("readers"), "{listed}");
 }
 
+/// The transactions of `books` wrote ten records to each partition of `ledger`, and every second one was aborted.
+fn assert_transactions_kept(broker: SocketAddr) {
+    for partition in [0, 1] {
+        let from = format!("--topic ledger --partition {partition}");
+        let range = "--offset earliest --max-messages 50 --timeout-ms 60000";
+        let line = format!("console-consumer {from} {range} --isolation-level read_committed");
+        let kept = (0..10).step_by(2).flat_map(|transaction| {
+            (partition..20)
+                .step_by(2)
+                .map(move |record| format!("kept-{transaction}-{record}\n"))
+        });
+        assert_eq!(tool(broker, &line), kept.collect::<String>());
+
+        let producers = tool(broker, &format!("transactions describe-producers {from}"));
+        let row = last_row(&producers);
+        // Producer id, its epoch, its last sequence, and no open transaction.
+        assert_eq!(
+            [row[0], row[1], row[3], row[5]],
+            ["1000", "0", "99", "None"]
+        );
+    }
+    let books = tool(broker, "transactions describe --transactional-id books");
+    assert_eq!(
+        last_row(&books)[1..6],
+        ["books", "1000", "0", "CompleteAbort", "60000"]
+    );
+}
+
+fn last_row(table: &str) -> Vec<&str> {
+    table
+        .lines()
+        .last()
+        .expect("a row")
+        .split_whitespace()
+        .collect()
+}
+
+/// What the archives of c3dabff hold beyond records, settings and offsets.
+fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &TempDir) {
+    assert_transactions_kept(broker);
+    let listed = tool(broker, "groups --list --group-type consumer");
+    assert_eq!(last_row(&listed), ["auditors", "Consumer", "consumer"]);
+    assert_eq!(
+        tool(broker, "configs --describe --entity-type clients"),
+        "Quota configs for client-id 'slow' are producer_byte_rate=4096.0\n"
+    );
+    for (password, is_right) in [("example", true), ("another", false)] {
+        let file = dir.path().join("client.properties");
+        let settings = format!(
+            "security.protocol=SASL_PLAINTEXT
+             sasl.mechanism=SCRAM-SHA-256
+             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
+                 username=app password={password};"
+        );
+        std::fs::write(&file, settings).expect("written");
+        let line = format!("topics --list --command-config {}", file.display());
+        let listed = process::tool(&login.to_string(), &line);
+        assert_eq!(listed.is_ok(), is_right, "{listed:?}");
+    }
+    wait_for_level(broker, "transaction.version", "2");
+    wait_for_level(broker, "group.version", "1");
+}
+
+/// The first start adds to the stored metadata, and the second finds that.
+fn assert_metadata_grows(broker: SocketAddr, is_first_start: bool) {
+    if is_first_start {
+        tool(
+            broker,
+            "configs --alter --user later --add-config consumer_byte_rate=7",
+        );
+    } else {
+        let described = tool(broker, "configs --describe --user later");
+        assert!(described.contains("consumer_byte_rate=7"), "{described}");
+    }
+}
+
 #[test]
 fn a_killed_broker_of_2edcb69_opens_whole() {
     let dir = unpack("one-2edcb69.tar.gz");
     let log_dir = dir.path().join("one");
     let expected = Expected {
-        topic_ids: [
+        topic_ids: &[
             "TD4Fh6LQRFq9WLGr9FJjCg",
             "PxKTTltCTGaPC8JQM8rARg",
             "39Lh0fbMSUqJ-TYwOYl9RQ",
         ],
-        end_offsets: [321, 279, 0, 1216, 784, 3000],
-        committed: &["plain 0 0", "plain 1 1216", "plain 2 18"],
-        segments: segments(&log_dir),
+        settings: SETTINGS_OF_2EDCB69,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("plain", 0, 0),
+            ("plain", 1, 1216),
+            ("plain", 2, 784),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "readers plain 0 0",
+            "readers plain 1 1216",
+            "readers plain 2 18",
+        ],
     };
+    let segments = expected.segments(&log_dir);
     let (_reserved, address) = reserve_port();
     // The second start reads what the first has made of the files.
     for (transaction_version, group_version) in [("2", "1"), ("0", "0")] {
@@ -250,7 +332,7 @@ fn a_killed_broker_of_2edcb69_opens_whole() {
             &log_dir,
             &[&format!("listeners=PLAINTEXT://{address}")],
         );
-        assert_served(address, &expected);
+        assert_served(address, &expected, &segments);
         // The features are new to this folder. Turned off by the operator, they stay off.
         wait_for_level(address, "transaction.version", transaction_version);
         wait_for_level(address, "group.version", group_version);
@@ -258,57 +340,130 @@ fn a_killed_broker_of_2edcb69_opens_whole() {
         let disable = format!("features --bootstrap-server {address} disable {features}");
         assert!(run(&Vec::from_iter(disable.split(' '))).status.success());
         broker.stop();
-        assert!(segments(&log_dir) == expected.segments);
+        assert!(expected.segments(&log_dir) == segments);
     }
 }
 
 #[test]
 fn a_stopped_cluster_of_2edcb69_opens_whole() {
     let dir = unpack("three-2edcb69.tar.gz");
-    let nodes = [0, 1, 2];
-    let log_dirs = nodes.map(|node| dir.path().join(format!("three/broker-{}", node + 1)));
+    let three = Three::new(&dir);
     let expected = Expected {
-        topic_ids: [
+        topic_ids: &[
             "c5390YHGRVeAmAWY_FXF2Q",
             "yJStZypOR_mpunWyBMGcug",
             "blQc-Hm7R7qEwrLoYClpeQ",
         ],
-        end_offsets: [321, 279, 0, 91, 1909, 3000],
-        committed: &["plain 0 0", "plain 2 1234"],
-        segments: segments(&log_dirs[0]),
+        settings: SETTINGS_OF_2EDCB69,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("plain", 0, 0),
+            ("plain", 1, 91),
+            ("plain", 2, 1909),
+            ("set", 0, 3000),
+        ],
+        committed: &["readers plain 0 0", "readers plain 2 1234"],
     };
-    let (brokers, controllers) = (nodes.map(|_| reserve_port()), nodes.map(|_| reserve_port()));
-    let voters = nodes
-        .map(|node| format!("{}@{}", node + 1, controllers[node].1))
-        .join(",");
-    let start_node = |node: usize| {
-        let (broker, controller) = (brokers[node].1, controllers[node].1);
-        let mut command = highwater(&["start"]);
-        command.arg(log_dirs[node].with_extension("properties"));
-        start(
-            command,
-            &log_dirs[node],
-            &[
-                &format!("controller.quorum.voters={voters}"),
-                &format!("listeners=PLAINTEXT://{broker},CONTROLLER://{controller}"),
-                &format!("advertised.listeners=PLAINTEXT://{broker}"),
-            ],
-        )
-    };
+    let segments = expected.segments(&three.log_dirs[0]);
     // The second start follows a kill of all three.
-    for (_, address) in &brokers[..2] {
-        let running = std::thread::scope(|scope| {
-            nodes
-                .map(|node| scope.spawn(move || start_node(node)))
-                .map(|thread| thread.join().expect("ready"))
-        });
-        assert_served(*address, &expected);
+    for (_, address) in &three.brokers[..2] {
+        let running = three.start();
+        assert_served(*address, &expected, &segments);
         wait_for_level(*address, "transaction.version", "2");
         wait_for_level(*address, "group.version", "1");
         assert_consumer_protocol_resumes(*address);
         drop(running);
-        for log_dir in &log_dirs {
-            assert!(segments(log_dir) == expected.segments, "{log_dir:?}");
+        for log_dir in &three.log_dirs {
+            assert!(expected.segments(log_dir) == segments, "{log_dir:?}");
+        }
+    }
+}
+
+#[test]
+fn a_killed_broker_of_c3dabff_opens_whole() {
+    let dir = unpack("one-c3dabff.tar.gz");
+    let log_dir = dir.path().join("one");
+    let expected = Expected {
+        topic_ids: &[
+            "TD4Fh6LQRFq9WLGr9FJjCg",
+            "PxKTTltCTGaPC8JQM8rARg",
+            "39Lh0fbMSUqJ-TYwOYl9RQ",
+            "sVgnD3VAQki_F-aa7HkjcQ",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 1216),
+            ("plain", 2, 784),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 98",
+            "auditors ledger 1 110",
+            "readers plain 0 0",
+            "readers plain 1 1216",
+            "readers plain 2 18",
+        ],
+    };
+    let segments = expected.segments(&log_dir);
+    let [(_reserved, address), (_also_reserved, login)] = [reserve_port(), reserve_port()];
+    let listeners = format!("listeners=PLAINTEXT://{address},SASL_PLAINTEXT://{login}");
+    let overrides = [&[listeners.as_str()][..], &SCRAM].concat();
+    for is_first_start in [true, false] {
+        let broker = start(highwater(&["start"]), &log_dir, &overrides);
+        assert_served(address, &expected, &segments);
+        assert_additions_of_c3dabff(address, login, &dir);
+        assert_metadata_grows(address, is_first_start);
+        broker.stop();
+        assert!(expected.segments(&log_dir) == segments);
+    }
+}
+
+#[test]
+fn a_stopped_cluster_of_c3dabff_opens_whole() {
+    let dir = unpack("three-c3dabff.tar.gz");
+    let three = Three::new(&dir);
+    let expected = Expected {
+        topic_ids: &[
+            "c5390YHGRVeAmAWY_FXF2Q",
+            "yJStZypOR_mpunWyBMGcug",
+            "blQc-Hm7R7qEwrLoYClpeQ",
+            "17I_A_5hS8KMJpCoJdjseA",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 91),
+            ("plain", 2, 1909),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 110",
+            "auditors ledger 1 98",
+            "readers plain 0 0",
+            "readers plain 2 1234",
+        ],
+    };
+    let segments = expected.segments(&three.log_dirs[0]);
+    // The second start follows a kill of all three.
+    for node in [0, 1] {
+        let running = three.start();
+        let address = three.brokers[node].1;
+        assert_served(address, &expected, &segments);
+        assert_additions_of_c3dabff(address, three.logins[node].1, &dir);
+        assert_metadata_grows(address, node == 0);
+        drop(running);
+        for log_dir in &three.log_dirs {
+            assert!(expected.segments(log_dir) == segments, "{log_dir:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Builds and starts Highwater.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
@@ -63,9 +63,9 @@ fn build() -> Result<PathBuf> {
         .context("cargo names no executable of highwater")
 }
 
-/// The command that starts Highwater with `properties`.
-pub(crate) fn command(properties: &BTreeMap<String, String>) -> Result<Command> {
-    let mut command = Command::new(binary()?);
+/// The command that starts this binary of Highwater with `properties`.
+pub(crate) fn command(binary: &Path, properties: &BTreeMap<String, String>) -> Command {
+    let mut command = Command::new(binary);
     command.arg("start");
     for (key, value) in properties {
         command.arg("--override").arg(format!("{key}={value}"));
@@ -75,5 +75,5 @@ pub(crate) fn command(properties: &BTreeMap<String, String>) -> Result<Command> 
         "RUST_LOG",
         std::env::var_os("HIGHWATER_LOG").unwrap_or_else(|| "info".into()),
     );
-    Ok(command)
+    command
 }

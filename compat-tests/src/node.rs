@@ -44,6 +44,8 @@ pub(crate) struct JavaOptions {
 #[derive(Debug)]
 pub struct Node {
     kind: BrokerKind,
+    /// Another binary of Highwater than the one under test.
+    binary: Option<PathBuf>,
     properties: BTreeMap<String, String>,
     folder: PathBuf,
     removed_with_tests: PathBuf,
@@ -67,6 +69,7 @@ impl Node {
     ) -> Self {
         Self {
             kind,
+            binary: None,
             properties,
             folder: folder.to_owned(),
             removed_with_tests: removed_with_tests.to_owned(),
@@ -82,6 +85,25 @@ impl Node {
     /// Levels of features that Apache Kafka's directories are formatted with, in place of its defaults.
     pub(crate) fn set_features(&mut self, features: BTreeMap<String, i16>) {
         self.features = features;
+    }
+
+    /// The binary of Highwater for its next start; `None` for the one under test.
+    pub(crate) fn set_binary(&mut self, binary: Option<&Path>) {
+        self.binary = binary.map(Path::to_owned);
+    }
+
+    /// The binary of Highwater that it starts with.
+    pub(crate) fn binary(&self) -> Result<PathBuf> {
+        self.binary.clone().map_or_else(highwater::binary, Ok)
+    }
+
+    /// Writes its properties into a file for the tools, and gives the path.
+    pub(crate) fn write_properties(&self) -> Result<PathBuf> {
+        let properties = self.properties.iter();
+        let lines = Vec::from_iter(properties.map(|(key, value)| format!("{key}={value}\n")));
+        let file = self.folder.join("tools.properties");
+        std::fs::write(&file, lines.concat())?;
+        Ok(file)
     }
 
     /// Gives it a wall clock of its own in place of the machine's.
@@ -100,7 +122,7 @@ impl Node {
             bail!("it still runs");
         }
         let mut command = match self.kind {
-            BrokerKind::Highwater => highwater::command(&self.properties)?,
+            BrokerKind::Highwater => highwater::command(&self.binary()?, &self.properties),
             BrokerKind::ApacheKafka => apache_kafka::command(
                 &self.properties,
                 &self.features,

@@ -6,14 +6,17 @@
     reason = "the report is what this program is for"
 )]
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use compat_tests::broker::BrokerKind;
+use compat_tests::cluster::Voters;
 use compat_tests::faults::plan::Kind;
 use compat_tests::faults::run::{Program, Settings, run};
+use compat_tests::faults::upgrade::{Order, Upgrade};
 
 /// Which implementation.
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -22,7 +25,7 @@ enum Product {
     Kafka,
 }
 
-/// Faults, or a rolling restart, under load.
+/// Faults, a rolling restart or a rolling upgrade, under load.
 #[derive(Parser)]
 struct Arguments {
     /// Which implementation.
@@ -46,6 +49,10 @@ struct Arguments {
     /// In place of faults, so many rolling restarts.
     #[arg(long)]
     rolling_restarts: Option<u32>,
+    /// In place of faults, rolling upgrades from this binary of an earlier release: with listed and with formatted
+    /// voters, and with the active controller first and last.
+    #[arg(long, value_name = "BINARY", conflicts_with_all = ["product", "seconds", "longest_fault_seconds", "seed", "fault", "rolling_restarts"])]
+    upgrade_from: Option<PathBuf>,
     /// Number of partitions.
     #[arg(long, default_value_t = 3)]
     partitions: i32,
@@ -64,6 +71,39 @@ fn kind(name: &str) -> Result<Kind, String> {
     })
 }
 
+/// What one of `--runs` consists of, each with its title.
+fn programs(arguments: &Arguments, seed: u64) -> Vec<(String, Program)> {
+    if let Some(from) = &arguments.upgrade_from {
+        let mut upgrades = Vec::new();
+        for voters in [Voters::Listed, Voters::Formatted] {
+            for order in [Order::LeaderFirst, Order::LeaderLast] {
+                let from = from.clone();
+                let program = Program::Upgrade(Upgrade {
+                    from,
+                    voters,
+                    order,
+                });
+                upgrades.push((format!("upgrade: {voters:?}, {order:?}"), program));
+            }
+        }
+        return upgrades;
+    }
+    let program = match arguments.rolling_restarts {
+        Some(rounds) => Program::RollingRestart { rounds },
+        None => Program::Faults {
+            seed,
+            kinds: if arguments.fault.is_empty() {
+                Kind::ALL.into()
+            } else {
+                arguments.fault.clone()
+            },
+            lasts: Duration::from_secs(arguments.seconds),
+            longest: Duration::from_secs(arguments.longest_fault_seconds),
+        },
+    };
+    vec![(format!("seed {seed}"), program)]
+}
+
 fn main() -> Result<ExitCode> {
     let arguments = Arguments::parse();
     ensure!(
@@ -75,26 +115,15 @@ fn main() -> Result<ExitCode> {
         Product::Kafka => BrokerKind::ApacheKafka,
     };
     let mut found = false;
-    for seed in arguments.seed..arguments.seed + arguments.runs {
-        let program = match arguments.rolling_restarts {
-            Some(rounds) => Program::RollingRestart { rounds },
-            None => Program::Faults {
-                seed,
-                kinds: if arguments.fault.is_empty() {
-                    Kind::ALL.into()
-                } else {
-                    arguments.fault.clone()
-                },
-                lasts: Duration::from_secs(arguments.seconds),
-                longest: Duration::from_secs(arguments.longest_fault_seconds),
-            },
-        };
+    for (title, program) in (arguments.seed..arguments.seed + arguments.runs)
+        .flat_map(|seed| programs(&arguments, seed))
+    {
         let mut settings = Settings::new(program);
         settings.partitions = arguments.partitions;
         settings.clients.producers = arguments.producers;
         settings.clients.per_second = arguments.per_second;
         settings.verbose = true;
-        println!("seed {seed}");
+        println!("{title}");
         let report = run(broker, &settings)?;
         println!("{report}");
         found |= report.findings().next().is_some();

@@ -224,7 +224,8 @@ impl Cluster {
         id
     }
 
-    fn try_create_topic(
+    /// As [`Cluster::create_topic`], without waiting for the replicas.
+    pub(crate) fn try_create_topic(
         &self,
         name: &str,
         assignment: &[&[i32]],

@@ -2,7 +2,8 @@
 //! and links fail, and checks of what they were told.
 //!
 //! [`history`] and [`checkers`] are pure; [`plan`] chooses faults from a seed; [`nemesis`] does them to a cluster;
-//! [`workload`] runs the clients; [`run`] puts them together. [`transactions`] is a run of its own on the same parts.
+//! [`workload`] runs the clients; [`run`] puts them together, or does an [`upgrade`] in place of faults.
+//! [`transactions`] is a run of its own on the same parts.
 
 pub mod checkers;
 pub mod history;
@@ -11,4 +12,5 @@ pub mod plan;
 pub mod replicas;
 pub mod run;
 pub mod transactions;
+pub mod upgrade;
 pub mod workload;

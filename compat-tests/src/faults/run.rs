@@ -10,6 +10,7 @@ use super::checkers::{Finding, Verdict, check};
 use super::nemesis;
 use super::plan::{Kind, Plan};
 use super::replicas::{compare, ends, wait_until_in_sync};
+use super::upgrade::Upgrade;
 use super::workload::{Clients, Workload};
 use crate::broker::BrokerKind;
 use crate::cluster::{Cluster, ClusterOptions};
@@ -37,6 +38,8 @@ pub enum Program {
         /// How often each node is restarted.
         rounds: u32,
     },
+    /// A rolling upgrade of Highwater.
+    Upgrade(Upgrade),
 }
 
 /// A run.
@@ -144,7 +147,13 @@ pub fn run(kind: BrokerKind, settings: &Settings) -> Result<Report> {
             options = options.with_clocks();
         }
     }
-    let mut cluster = Cluster::start(kind, &options)?;
+    let mut cluster = match &settings.program {
+        Program::Upgrade(upgrade) => {
+            ensure!(kind == BrokerKind::Highwater, "only Highwater is upgraded");
+            Cluster::start_release(&upgrade.from, &options, upgrade.voters)?
+        }
+        _ => Cluster::start(kind, &options)?,
+    };
     run_on(&mut cluster, settings).with_context(|| cluster.ends_of_logs(40))
 }
 
@@ -182,6 +191,7 @@ fn run_on(cluster: &mut Cluster, settings: &Settings) -> Result<Report> {
             longest,
         } => run.faults(Plan::new(*seed, kinds, &[1, 2, 3], *longest), *lasts)?,
         Program::RollingRestart { rounds } => run.rolling_restart(*rounds)?,
+        Program::Upgrade(upgrade) => upgrade.carry_out(&mut run)?,
     }
     let Run {
         done,
@@ -204,8 +214,9 @@ fn run_on(cluster: &mut Cluster, settings: &Settings) -> Result<Report> {
     })
 }
 
-struct Run<'a> {
-    cluster: &'a mut Cluster,
+/// A cluster under load, and what has been done to it.
+pub(super) struct Run<'a> {
+    pub(super) cluster: &'a mut Cluster,
     workload: &'a Workload,
     settings: &'a Settings,
     done: BTreeMap<String, u32>,
@@ -214,21 +225,21 @@ struct Run<'a> {
 
 impl Run<'_> {
     /// A healthy cluster serves its clients: more than one second's worth of values goes through.
-    fn wait_for_progress(&self) -> Result<()> {
+    pub(super) fn wait_for_progress(&self) -> Result<()> {
         let clients = &self.settings.clients;
         let count = clients.producers * clients.per_second;
         self.workload
             .wait_for_progress(usize::try_from(count)?, Cluster::PATIENCE)
     }
 
-    fn note(&mut self, what: &str, details: &dyn fmt::Display) {
+    pub(super) fn note(&mut self, what: &str, details: &dyn fmt::Display) {
         *self.done.entry(what.to_owned()).or_default() += 1;
         if self.settings.verbose {
             eprintln!("{details}");
         }
     }
 
-    fn recover(&mut self) -> Result<()> {
+    pub(super) fn recover(&mut self) -> Result<()> {
         let ended = Instant::now();
         wait_until_in_sync(self.cluster, TOPIC, self.settings.partitions)?;
         self.slowest_recovery = self.slowest_recovery.max(ended.elapsed());
@@ -254,23 +265,28 @@ impl Run<'_> {
         for round in 1..=rounds {
             for node in self.cluster.shape().nodes() {
                 self.note("restart", &format_args!("round {round}: restart {node}"));
-                let status = self.cluster.stop(node)?;
-                // A JVM ended by SIGTERM exits with 143 after its shutdown hooks have run.
-                ensure!(
-                    matches!(status.code(), Some(0 | 143)),
-                    "node {node}: {status}"
-                );
-                self.wait_until_led()?;
-                self.cluster.start_again(node)?;
-                self.recover()
+                self.restart(node)
                     .with_context(|| format!("round {round}, node {node}"))?;
             }
         }
         Ok(())
     }
 
+    /// Stops a node in order, starts it again, and waits until the cluster has recovered.
+    pub(super) fn restart(&mut self, node: i32) -> Result<()> {
+        let status = self.cluster.stop(node)?;
+        // A JVM ended by SIGTERM exits with 143 after its shutdown hooks have run.
+        ensure!(
+            matches!(status.code(), Some(0 | 143)),
+            "node {node}: {status}"
+        );
+        self.wait_until_led()?;
+        self.cluster.start_again(node)?;
+        self.recover()
+    }
+
     /// Waits until every partition is led by a broker that runs.
-    fn wait_until_led(&mut self) -> Result<()> {
+    pub(super) fn wait_until_led(&mut self) -> Result<()> {
         let stopped = Instant::now();
         let awake = self.cluster.awake_brokers();
         let led = |partition: i32| {

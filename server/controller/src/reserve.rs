@@ -15,7 +15,9 @@ use highwater_storage::StorageError;
 
 const FILE_NAME: &str = "reserve";
 /// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
-const RESERVE_BYTES: usize = 1 << 20;
+pub(super) const RESERVE_BYTES: usize = 1 << 20;
+/// The reserve is made only where more than this is free.
+pub(super) const AMPLE_BYTES: u64 = 4 * RESERVE_BYTES as u64;
 
 /// Whether the disk takes writes, for those who must not wait for it.
 #[derive(Debug, Clone)]
@@ -94,9 +96,9 @@ impl Reserve {
     }
 
     /// Whether there is more space than the reserve takes: the last of it belongs to those who write records.
-    pub(super) fn has_free_space(&self) -> bool {
+    fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
-        fs::space(dir).is_ok_and(|space| space.usable_bytes > 4 * RESERVE_BYTES as u64)
+        fs::space(dir).is_ok_and(|space| space.usable_bytes > AMPLE_BYTES)
     }
 
     /// Keeps the space back again, if it is not. A full disk is no error: it is tried again later.

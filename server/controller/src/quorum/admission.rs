@@ -9,8 +9,9 @@ use tokio::time::timeout;
 use super::announce::ping_all;
 use super::election::Electorate;
 use super::network::QuorumNetwork;
+use super::origin::Origin;
 use super::place::{Change, Place};
-use super::seat::{Admission, Awaited, Round, Seat, decide};
+use super::seat::{Admission, Awaited, Seat, decide};
 use super::types::{node_id, raft_id};
 
 /// Leases after which the log says what is waited for.
@@ -22,25 +23,28 @@ const MAX_PAUSE: Duration = Duration::from_millis(250);
 pub(super) async fn until_seated(
     electorate: &Electorate,
     network: &QuorumNetwork,
-    place: &Place,
-    is_declared_new: bool,
+    place: &mut Place,
+    origin: &Origin,
 ) -> Result<(), MetadataError> {
     let Electorate { roster, store, .. } = electorate;
-    let change = place.change()?;
+    let change = origin.change;
+    // Time for a leader to call that is newer than the copy.
+    let listens = change == Some(Change::Copied);
+    let listens_until = clock::now() + electorate.leader_lease * u32::from(listens);
     let warning_due = clock::now() + electorate.leader_lease * LEASES_BEFORE_WARNING;
     let (mut pause, mut explained) = (network.retry_backoff, None);
     let (id, floor, term) = loop {
         let own = electorate.standing(None);
-        let round = Round {
-            is_declared_new,
-            is_copy: change == Some(Change::Copied),
-            ..ping_all(network).await
-        };
+        let has_listened = clock::now() >= listens_until;
+        let mut round = ping_all(network).await;
+        (round.is_declared_new, round.change) = (origin.is_declared_new, change);
+        round.has_silent_server &= !origin.has_nobody_to_ask;
         match decide(&own, &round) {
             Admission::Join => {
                 tracing::info!("the other controllers have taken this one in as an observer");
                 break (own.id, None, 0);
             }
+            Admission::Vote { .. } if !has_listened => {}
             Admission::Vote { id, floor, term } => {
                 if let Some(last) = floor {
                     tracing::info!(
@@ -52,7 +56,7 @@ pub(super) async fn until_seated(
             }
             Admission::Wait(awaited) => {
                 if clock::now() >= warning_due && explained.as_ref() != Some(&awaited) {
-                    explain(&awaited, change.map(|_| place));
+                    explain(&awaited, change.map(|_| &*place));
                     explained = Some(awaited);
                 }
             }
@@ -77,7 +81,7 @@ fn explain(awaited: &Awaited, changed: Option<&Place>) {
         format!(
             ". This directory is a copy, or has a new address: if it is complete and the original never runs again, \
              remove {} and restart",
-            place.path().display()
+            place.pattern().display()
         )
     });
     match awaited {
@@ -91,8 +95,8 @@ fn explain(awaited: &Awaited, changed: Option<&Place>) {
         ),
         Awaited::Voters(missing) => tracing::warn!(
             ?missing,
-            "this controller does not vote: waiting for the voters that may have metadata which it lacks. If they are \
-             gone for good, {RECOVERY_HINT}{vouch}"
+            "this controller does not vote: waiting for controllers that may have metadata which it lacks. Start \
+             them{vouch}. If a majority is gone for good, {RECOVERY_HINT}"
         ),
         Awaited::BootstrapServers => tracing::warn!(
             "this controller does not vote: waiting for all of controller.quorum.bootstrap.servers, which may have \

@@ -11,6 +11,7 @@ use tokio::time::{sleep, sleep_until};
 use super::election::Electorate;
 use super::message::ANY_NODE;
 use super::network::QuorumNetwork;
+use super::roster::own_address;
 use super::seat::Round;
 use super::types::{Raft, node_id, node_ids};
 
@@ -42,7 +43,7 @@ pub(super) async fn announce(raft: Raft, electorate: Electorate, network: Quorum
     }
 }
 
-/// Pings every controller that this one knows of, and the leader that they name.
+/// Pings every controller that this one knows of, and those that they know of.
 pub(super) async fn ping_all(network: &QuorumNetwork) -> Round {
     let roster = &network.roster;
     let ping = |id, address| {
@@ -50,9 +51,9 @@ pub(super) async fn ping_all(network: &QuorumNetwork) -> Round {
         async move { (id, client.ping().await) }
     };
     let mut pings = JoinSet::new();
-    let mut asked = BTreeSet::new();
+    let mut asked = BTreeSet::from([own_address(&roster.settings)]);
     for id in roster.others() {
-        asked.insert((id, roster.address(id)));
+        asked.extend(roster.address(id));
         pings.spawn(ping(id, None));
     }
     if roster.settings.voters.is_empty() {
@@ -64,28 +65,35 @@ pub(super) async fn ping_all(network: &QuorumNetwork) -> Round {
         listed: node_ids(&roster.listed()),
         ..Round::default()
     };
-    while let Some(Ok((id, answer))) = pings.join_next().await {
+    let mut named = roster.addresses();
+    loop {
+        for (id, address) in named.drain(..) {
+            // A list says how its nodes are reached from here, but not where another one with this node's id is.
+            let node = node_id(id);
+            let is_listed = node != roster.settings.node_id && round.listed.contains(&node);
+            if !is_listed && asked.insert(address.clone()) {
+                pings.spawn(ping(id, Some(address)));
+            }
+        }
+        let Some(Ok((id, answer))) = pings.join_next().await else {
+            return round;
+        };
         // The client logs who does not answer.
         let Ok(answer) = answer else {
             round.has_silent_server |= id == ANY_NODE;
             continue;
         };
-        if let Some((leader, address)) = &answer.leader {
-            if *leader == id && answer.standing.is_none() {
-                round.committed_by_earlier_release = roster.committed_by(id);
-            }
-            if !round.listed.contains(&node_id(*leader))
-                && asked.insert((*leader, Some(address.clone())))
-            {
-                pings.spawn(ping(*leader, Some(address.clone())));
-            }
-        }
+        round.has_earlier_release |= answer.standing.is_none();
+        named.extend(answer.leader.clone());
         let standing = answer.into_standing(id, &roster.membership());
-        round
-            .answers
-            .extend(standing.filter(|it| it.id != roster.id()));
+        if let Some(standing) = standing.filter(|it| it.id != roster.id()) {
+            if standing.leads {
+                round.committed = roster.committed_by(standing.id);
+            }
+            named.extend(standing.addresses.iter().cloned());
+            round.answers.push(standing);
+        }
     }
-    round
 }
 
 fn explain(electorate: &Electorate) {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::Log;
 use parking_lot::Mutex;
 
 use super::log_store::LogStore;
-use crate::reserve::{Reserve, Room};
+use crate::reserve::{AMPLE_BYTES, RESERVE_BYTES, Reserve, Room};
 
 /// Reserved in the metadata log beyond what is needed, so that not every entry asks the file system.
 const STEP_BYTES: u64 = 64 << 10;
@@ -51,9 +52,23 @@ impl DiskSpace {
         reserved.inspect_err(|_| self.room.set(false))
     }
 
-    /// False from a write or reservation that failed until the disk has space again. Never waits for the disk.
+    /// Whether the disk took the last write, and had more than the reserve free when it was measured. Never waits.
     pub(super) fn has_room(&self) -> bool {
         self.room.get()
+    }
+
+    /// Asks the file system. A disk that was short of space has room again when the reserve could be made anew.
+    pub(super) fn measure_room(&self) {
+        let had_room = self.has_room();
+        let needed = if had_room {
+            RESERVE_BYTES as u64
+        } else {
+            AMPLE_BYTES
+        };
+        let has_space = fs::space(self.log.dir()).is_ok_and(|it| it.usable_bytes > needed);
+        if has_space != had_room {
+            self.room.set(has_space && self.reserve(0, false).is_ok());
+        }
     }
 
     /// How much of the quorum's log is on disk for sure.
@@ -74,20 +89,14 @@ impl DiskSpace {
         &self.full_disk
     }
 
-    /// Whether the disk has room, and space is kept back for the day it is full.
+    /// Whether space is kept back for the day the disk is full.
     pub(crate) fn holds_reserve(&self) -> bool {
-        self.has_room() && self.reserve.lock().is_held()
+        self.reserve.lock().is_held()
     }
 
-    /// Keeps space back again for the day the disk is full, and notes that it has room, if there is enough.
+    /// Keeps space back again for the day the disk is full, if there is enough.
     pub(crate) fn hold_reserve(&self) {
-        let mut reserve = self.reserve.lock();
-        reserve.hold();
-        let may_have_room = !self.has_room() && reserve.has_free_space();
-        drop(reserve);
-        if may_have_room && self.reserve(0, false).is_ok() {
-            self.room.set(true);
-        }
+        self.reserve.lock().hold();
     }
 }
 

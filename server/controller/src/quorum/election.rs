@@ -18,10 +18,10 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::disk_space::DiskSpace;
 use super::lease::Lease;
 use super::log_store::LogStore;
-use super::member::{Ids, entry_bytes, is_leaving, is_majority};
+use super::member::{Ids, entry_bytes, is_alone, is_leaving, is_majority};
 use super::message::PreVote;
 use super::network::{QuorumClient, QuorumNetwork};
-use super::roster::Roster;
+use super::roster::{Roster, own_address};
 use super::seat::Standing;
 use super::types::{LogId, Raft};
 
@@ -86,7 +86,18 @@ impl Electorate {
             has_data: self.has_data,
             has_room: self.disk_space.has_room(),
             knows_asker: asker.is_some_and(|id| self.roster.is_committed_member(id)),
+            leads: self.roster.leader().is_some_and(|(leader, _)| leader == id),
+            address: own_address(&self.roster.settings),
+            addresses: Vec::new(),
         }
+    }
+
+    /// Whether this node is the only controller that its log and its settings know of, and has all of the log.
+    pub(super) fn is_alone(&self) -> bool {
+        let roster = &self.roster;
+        is_alone(&roster.membership(), roster.id())
+            && roster.settings.voters.len() <= 1
+            && self.store.last_log_id() >= self.floor()
     }
 
     /// The shortest log that this node votes for, however short its own is.
@@ -152,6 +163,7 @@ impl ElectionTimer {
         let Electorate {
             roster, disk_space, ..
         } = &self.electorate;
+        disk_space.measure_room();
         roster.membership().voter_ids().any(|id| id == roster.id())
             && last_log_id >= self.electorate.floor()
             && disk_space.reserve(entry_bytes(0), true).is_ok()

@@ -5,7 +5,7 @@ use openraft::raft::VoteRequest;
 use tokio::time::sleep;
 
 use super::election::Electorate;
-use super::member::is_alone;
+use super::member::{Ids, is_alone, is_majority};
 use super::types::{Metrics, Raft, Vote, is_handing_over};
 
 /// Signs of life of a leader while one of them counts: some may be late or lost. A leader steps down when as many in a
@@ -38,11 +38,12 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
             "no majority follows it"
         } else if is_handing_over(&now) && has_successor(&now, |_| true) {
             "it is being removed"
-        } else if !electorate.disk_space.has_room()
-            && has_successor(&now, |id| electorate.roster.has_room(id))
-        {
+        } else if electorate.disk_space.has_room() {
+            continue;
+        } else if others_have_room(&now, &electorate) {
             "it cannot write to its disk"
         } else {
+            electorate.disk_space.measure_room();
             continue;
         };
         if step_down(&raft, &now).await {
@@ -53,6 +54,19 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
             }
         }
     }
+}
+
+/// Whether the others can go on without this node's disk. If not, it stays: it spends its reserve on deletions only, and
+/// as a follower it would spend it on whatever the leader writes.
+fn others_have_room(metrics: &Metrics, electorate: &Electorate) -> bool {
+    let membership = metrics.membership_config.membership();
+    let with_room = Ids::from_iter(
+        membership
+            .voter_ids()
+            .filter(|id| electorate.roster.has_room(*id)),
+    );
+    is_majority(membership.get_joint_config(), &with_room)
+        && has_successor(metrics, |id| with_room.contains(&id))
 }
 
 /// Whether another voter that stays has every entry, so that it can be elected.

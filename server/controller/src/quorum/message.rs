@@ -137,6 +137,7 @@ impl Responder {
                 id,
                 is_seated,
                 has_data: is_seated,
+                leads: self.leader.is_some_and(|(leader, _)| leader == id),
                 voters: membership.get_joint_config().clone(),
                 ..Standing::default()
             })

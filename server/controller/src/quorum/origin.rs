@@ -13,7 +13,7 @@ use openraft::entry::RaftEntry;
 use super::log_file::LOG_FILE;
 use super::log_store::LogStore;
 use super::member::{Details, Ids, Membership, is_alone, is_dynamic, restore};
-use super::place::Place;
+use super::place::{Change, Place};
 use super::rebuild::{adopt_rebuilt, is_rebuilt};
 use super::seat::has_only_begun;
 use super::snapshot_meta::SnapshotMetaFile;
@@ -31,6 +31,10 @@ pub(super) struct Origin {
     pub(super) is_alone: bool,
     /// The directory was formatted for a new cluster of these voters, so none of them has an older history.
     pub(super) is_declared_new: bool,
+    /// How its place differs from the one where it had its seat.
+    pub(super) change: Option<Change>,
+    /// Whether the settings name no other controller.
+    pub(super) has_nobody_to_ask: bool,
 }
 
 /// Makes `store`, which was opened with lazy durability, ready for the consensus. Blocks on the disk.
@@ -38,7 +42,7 @@ pub(super) fn prepare(
     store: &LogStore,
     replica: &MetadataReplica,
     settings: &QuorumSettings,
-    place: &Place,
+    place: &mut Place,
 ) -> Result<Origin, ControllerError> {
     let id = raft_id(settings.node_id);
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
@@ -70,19 +74,22 @@ pub(super) fn prepare(
     let mut membership = newest_membership(store, snapshot.as_ref())?;
     let stored_seat = || store.seat().map(|seat| seat.id.unwrap_or(id));
     let is_sole_voter = |membership: &Membership| membership.voter_ids().eq(stored_seat());
-    let mut is_copy = place.change()?.is_some();
-    if is_copy && has_nobody_to_ask && is_sole_voter(&membership) {
+    let last = store.last_log_id();
+    let in_snapshot = snapshot.as_ref().and_then(|meta| meta.last_log_id);
+    let mut change = place.change(last.max(in_snapshot).map_or(0, |last| last.index))?;
+    // A copy that has a listener may be called by a leader that it knows nothing of.
+    let is_out_of_reach = settings.own.port == 0 || change == Some(Change::Readdressed);
+    if change.is_some() && has_nobody_to_ask && is_out_of_reach && is_sole_voter(&membership) {
         place.adopt()?;
-        is_copy = false;
+        change = None;
     }
-    let is_alone = !is_copy
+    let is_alone = change.is_none()
         && stored_seat().is_some_and(|id| is_alone(&membership, id))
-        && settings.voters.len() <= 1;
+        && settings.voters.len() <= 1
+        && store.seat().is_some_and(|seat| last >= seat.floor);
     if !is_alone {
         store.sync_always()?;
     }
-    let last = store.last_log_id();
-    let in_snapshot = snapshot.as_ref().and_then(|meta| meta.last_log_id);
     store.recover(in_snapshot, Entry::new_membership(LogId::default(), first))?;
     // The consensus would count such entries as this node's, in elections too.
     assert!(
@@ -95,9 +102,11 @@ pub(super) fn prepare(
     check_settings(&membership, settings)?;
     Ok(Origin {
         membership,
-        seat: stored_seat().filter(|_| !is_copy),
+        seat: stored_seat().filter(|_| change.is_none()),
         is_alone,
         is_declared_new,
+        change,
+        has_nobody_to_ask,
     })
 }
 

@@ -98,17 +98,14 @@ impl Roster {
         self.publish(&state);
     }
 
-    /// Notes that `membership` is committed.
-    pub(super) fn set_committed(&self, membership: &Membership) {
+    /// Notes that `membership` is committed. Returns whether that makes this node a voter.
+    pub(super) fn set_committed(&self, membership: &Membership) -> bool {
         let mut state = self.state.lock();
         state.committed = membership.nodes().map(|(id, _)| *id).collect();
         let votes =
             matches!(&membership.get_joint_config()[..], [voters] if voters.contains(&state.id));
-        let has_company = state.committed.len() > 1;
         drop(state);
-        if self.view.set_seated_voter(votes) && votes && has_company {
-            tracing::info!("this controller is a voter");
-        }
+        self.view.set_seated_voter(votes) && votes
     }
 
     pub(super) fn is_committed_member(&self, id: u64) -> bool {
@@ -202,6 +199,11 @@ impl Roster {
             profile,
             has_room: has_room.or(known.map(|it| it.has_room)).unwrap_or(true),
         };
+        // The id that it asked for before it got its seat must not become a learner.
+        if let Some(seated) = heard.profile.as_ref().filter(|it| it.may_vote) {
+            let is_asking = |known: &Profile| !known.may_vote && known.address == seated.address;
+            (state.heard).retain(|_, known| !known.profile.as_ref().is_some_and(is_asking));
+        }
         state.heard.insert(id, heard);
         if state.heard.len() > MAX_HEARD
             && let Some((&oldest, _)) = state.heard.iter().min_by_key(|(_, heard)| heard.at)
@@ -261,6 +263,16 @@ impl Roster {
     pub(super) fn leader(&self) -> Option<(u64, Address)> {
         let id = self.voter(self.view.leader_id()?);
         Some((id, self.address(id)?))
+    }
+
+    /// Where the voters and the running controllers are.
+    pub(super) fn addresses(&self) -> Vec<(u64, Address)> {
+        let state = self.state.lock();
+        let voters = state.membership.voter_ids();
+        let voters = voters.filter_map(|id| Some((id, self.address_in(&state, id)?)));
+        let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
+        let live = live.filter_map(|(id, it)| Some((*id, it.profile.as_ref()?.address.clone())));
+        voters.chain(live).collect()
     }
 
     pub(super) fn address(&self, id: u64) -> Option<Address> {

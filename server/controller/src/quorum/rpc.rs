@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::task;
+use highwater_host::{clock, task};
 use highwater_metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
+use highwater_replication::log_at;
+use highwater_replication::runtime::outage::Outage;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest, VoteResponse,
@@ -42,6 +44,7 @@ pub struct QuorumServer {
     changes: mpsc::Sender<Request>,
     /// The snapshot that is being received, and how much of it is there.
     receiving: Mutex<Option<(String, u64)>>,
+    no_space: Mutex<Outage>,
 }
 
 impl std::fmt::Debug for QuorumServer {
@@ -70,6 +73,7 @@ impl QuorumServer {
             events,
             changes,
             receiving: Mutex::default(),
+            no_space: Mutex::default(),
         }
     }
 
@@ -171,14 +175,17 @@ impl QuorumServer {
             postcard::take_from_bytes(body).map_err(|error| error.to_string())?;
         let (trailer, rest) = take_optional(rest).map_err(|error| error.to_string())?;
         let (sender, _) = take_optional(rest).map_err(|error| error.to_string())?;
-        let asker = envelope.sender;
+        let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
         let roster = &self.electorate.roster;
         let responder = ResponderInfo {
             profile: roster.profile(),
             leader: roster.leader(),
         };
-        let standing = self.electorate.standing(Some(asker));
+        let mut standing = self.electorate.standing(Some(asker));
+        if is_ping {
+            standing.addresses = roster.addresses();
+        }
         postcard::to_stdvec(&(answer, responder, standing)).map_err(|error| error.to_string())
     }
 
@@ -253,7 +260,10 @@ impl QuorumServer {
             Message::AppendEntries(request) => {
                 let request = request.clone();
                 let index = self
-                    .on_disk(move |_, store| conflict(store, &applied, &request, trailer.previous))
+                    .on_disk(move |disk_space, store| {
+                        disk_space.measure_room();
+                        conflict(store, &applied, &request, trailer.previous)
+                    })
                     .await?;
                 Ok(index.map(|index| self.refuse_history(envelope, &format!("entry {index}"))))
             }
@@ -335,9 +345,11 @@ impl QuorumServer {
                 .on_disk(move |disk_space, _| disk_space.reserve(bytes, true))
                 .await
             {
-                tracing::error!(%error, "no space for what the active controller writes");
+                let level = self.no_space.lock().on_failure(clock::now());
+                log_at!(level, %error, "no space for what the active controller writes");
                 return Answer::Refused(error);
             }
+            self.no_space.lock().end();
         }
         match raft.append_entries(request).await {
             Ok(response) => {

@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::member::{Ids, is_majority};
+use super::member::{Address, Ids, is_majority};
+use super::place::Change;
 use super::types::{LogId, node_id, node_ids, raft_id};
 
 /// The place of a log in the consensus. Stored: fields must not change.
@@ -44,6 +45,11 @@ pub(super) struct Standing {
     pub(super) has_room: bool,
     /// Whether a membership that it knows to be committed has the one who asks.
     pub(super) knows_asker: bool,
+    /// Whether it is the active controller.
+    pub(super) leads: bool,
+    pub(super) address: Address,
+    /// Where it knows the voters and the running controllers to be. Only in the answer to a ping.
+    pub(super) addresses: Vec<(u64, Address)>,
 }
 
 impl Standing {
@@ -68,10 +74,12 @@ pub(super) struct Round {
     pub(super) has_silent_server: bool,
     /// Whether the directory was formatted for a new cluster.
     pub(super) is_declared_new: bool,
-    /// Whether the log is a copy, and so may be from before the cluster had the nodes that the settings name.
-    pub(super) is_copy: bool,
-    /// What the active controller has committed, if it runs a release that knows no seats.
-    pub(super) committed_by_earlier_release: Option<LogId>,
+    /// Why a log that had a seat has none.
+    pub(super) change: Option<Change>,
+    /// Whether one that answered runs a release that knows controllers only by their `node.id`.
+    pub(super) has_earlier_release: bool,
+    /// What the active controller has committed, once it has called this node.
+    pub(super) committed: Option<LogId>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -106,14 +114,21 @@ pub(super) enum Awaited {
 
 /// Whether the controller `own`, which has no seat, gets one.
 pub(super) fn decide(own: &Standing, round: &Round) -> Admission {
-    // A majority has agreed to that without this node, so it has all that was committed before.
-    if round.answers.iter().any(|other| other.knows_asker) {
-        return Admission::Join;
-    }
     let all = Vec::from_iter(round.answers.iter().chain([own]));
     let best = all.iter().max_by_key(|it| it.last_log_id).unwrap_or(&own);
-    let seat = match round.committed_by_earlier_release {
-        Some(committed) => Ok((raft_id(node_id(own.id)), Some(committed))),
+    let old_seat = seat_of(own, &best.voters);
+    // One of two voters cannot be replaced by a change that needs its vote, so its seat must stay within reach.
+    let is_one_of_two = |set: &Ids| set.len() == 2 && old_seat.is_some_and(|id| set.contains(&id));
+    let may_join = !round.has_earlier_release && !best.voters.iter().any(is_one_of_two);
+    // A majority has agreed to that without this node, so it has all that was committed before.
+    if may_join && round.answers.iter().any(|other| other.knows_asker) {
+        return Admission::Join;
+    }
+    let seat = match round.committed.filter(|_| round.has_earlier_release) {
+        Some(committed) => Ok((
+            old_seat.unwrap_or(raft_id(node_id(own.id))),
+            Some(committed),
+        )),
         None if best.has_entries() => resume(own, best, &all, round),
         None => found(own, &all, round),
     };
@@ -162,33 +177,50 @@ fn resume(own: &Standing, best: &Standing, all: &[&Standing], round: &Round) -> 
     };
     let can_elect = is_majority(&best.voters, &seated().map(|it| it.id).collect())
         && seated().map(|it| it.last_log_id).max() >= seated().map(|it| it.floor).max();
-    if can_elect {
+    if can_elect || all.iter().any(|it| it.leads) {
         return Err(Awaited::Leader);
     }
-    let mut needed = node_ids(&voters);
-    needed.extend(round.listed.iter().filter(|_| round.is_copy));
-    let missing = &needed - &node_ids(all.iter().map(|it| &it.id));
-    if !missing.is_empty() {
-        return Err(Awaited::Voters(missing));
-    }
-    if voters.len() == 1 && round.is_copy && round.has_silent_server {
-        return Err(Awaited::BootstrapServers);
-    }
-    // The floor must be within reach of a voter, and an observer may have entries that were never committed.
+    // An observer may have entries that were never committed, and the floor must be within reach of a voter.
     let unheld = &node_ids(&voters) - &node_ids(seated().map(|it| &it.id));
     let returning = all
         .iter()
         .filter(|it| !it.is_seated && unheld.contains(&node_id(it.id)));
     let floor = seated()
-        .chain(returning)
+        .chain(returning.clone())
         .filter_map(|it| it.last_log_id)
         .max();
-    let with_log = all
+    // An observer that runs where its voter ran has replaced that one. Elsewhere it says nothing about the voter.
+    let successors = all.iter().filter(|it| {
+        let is_its_voter = |id: &u64| voters.contains(id) && node_id(*id) == node_id(it.id);
+        let mut addresses = all.iter().flat_map(|other| &other.addresses);
+        addresses.any(|(id, address)| is_its_voter(id) && *address == it.address)
+    });
+    let present = Vec::from_iter(seated().chain(returning).chain(successors));
+    let with_log = present
         .iter()
         .filter(|it| it.has_entries() && it.last_log_id <= floor);
     let with_log = node_ids(with_log.map(|it| &it.id));
-    let has_half = |set: &Ids| 2 * node_ids(set).intersection(&with_log).count() >= set.len();
-    match best.voters.iter().all(has_half) {
+    let logs_in = |set: &Ids| node_ids(set).intersection(&with_log).count();
+
+    let mut missing = &node_ids(&voters) - &node_ids(present.iter().map(|it| &it.id));
+    match round.change {
+        // The files are its own, so a majority is enough.
+        Some(Change::Readdressed) if best.voters.iter().all(|it| 2 * logs_in(it) > it.len()) => {
+            missing.clear()
+        }
+        // It may be from before the cluster had the nodes that the settings name.
+        Some(Change::Copied) if voters.len() == 1 && round.has_silent_server => {
+            return Err(Awaited::BootstrapServers);
+        }
+        Some(Change::Copied) => {
+            missing.extend(&round.listed - &node_ids(all.iter().map(|it| &it.id)))
+        }
+        _ => {}
+    }
+    if !missing.is_empty() {
+        return Err(Awaited::Voters(missing));
+    }
+    match best.voters.iter().all(|it| 2 * logs_in(it) >= it.len()) {
         true => Ok((id, floor)),
         false => Err(Awaited::Recovery),
     }

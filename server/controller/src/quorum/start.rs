@@ -22,7 +22,7 @@ use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
 use super::network::QuorumNetwork;
-use super::origin;
+use super::origin::{self, Origin};
 use super::place::Place;
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
@@ -49,7 +49,7 @@ struct Parts {
     events: Events,
     /// Gets the consensus once it runs.
     raft: watch::Sender<Option<Raft>>,
-    is_declared_new: bool,
+    origin: Origin,
 }
 
 impl Quorum {
@@ -70,8 +70,8 @@ impl Quorum {
             store.reserve(0)?;
             Ok(store)
         })?;
-        let place = Place::new(&dir, own_address(settings));
-        let origin = origin::prepare(&store, &replica, settings, &place)?;
+        let mut place = Place::open(&dir, own_address(settings))?;
+        let origin = origin::prepare(&store, &replica, settings, &mut place)?;
         let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
         let disk_space = Arc::new(disk_space);
         let config = Arc::new(raft_config(settings)?);
@@ -85,7 +85,7 @@ impl Quorum {
             Arc::clone(view),
         );
         let roster = Arc::new(roster);
-        roster.set_membership(origin.membership);
+        roster.set_membership(origin.membership.clone());
         let lease = Arc::new(Lease::new(leader_lease, roster.id(), voters));
         let network = QuorumNetwork {
             cluster_id: Arc::clone(replica.image().cluster_id()),
@@ -128,6 +128,7 @@ impl Quorum {
             events.clone(),
             change_voters,
         );
+        let started_alone = origin.is_alone;
         let parts = Parts {
             config,
             state_machine: state_machine.clone(),
@@ -136,7 +137,7 @@ impl Quorum {
             place,
             events: events.clone(),
             raft,
-            is_declared_new: origin.is_declared_new,
+            origin,
         };
 
         let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
@@ -153,7 +154,7 @@ impl Quorum {
             disk_space,
             lease,
             roster,
-            started_alone: origin.is_alone,
+            started_alone,
             server: Arc::new(server),
             state_machine,
             stop: Some(stop),
@@ -164,7 +165,7 @@ impl Quorum {
 
 impl Parts {
     /// The life of the consensus on its thread. It ends also when the sender of `stopped` is gone.
-    async fn run(self, changes: mpsc::Receiver<Request>, mut stopped: oneshot::Receiver<()>) {
+    async fn run(mut self, changes: mpsc::Receiver<Request>, mut stopped: oneshot::Receiver<()>) {
         let Electorate { roster, store, .. } = &self.electorate;
         self.network.prefetch_addresses();
         let admitted = match roster.own() {
@@ -172,7 +173,7 @@ impl Parts {
             _ => tokio::select! {
                 biased;
                 _ = &mut stopped => return,
-                admitted = until_seated(&self.electorate, &self.network, &self.place, self.is_declared_new) => admitted,
+                admitted = until_seated(&self.electorate, &self.network, &mut self.place, &self.origin) => admitted,
             },
         };
         let started = match admitted {
@@ -184,6 +185,7 @@ impl Parts {
             // Nobody listens once the controller has stopped.
             Err(reason) => return drop(self.events.send(QuorumEvent::Failed(reason))),
         };
+        self.place.advance(0);
         let watcher = Watcher {
             raft: raft.clone(),
             state_machine: self.state_machine.clone(),
@@ -192,6 +194,9 @@ impl Parts {
             metadata_dir: self.network.view.metadata_log().dir().to_owned(),
             events: self.events.clone(),
             max_bytes_between_snapshots: roster.settings.max_bytes_between_snapshots,
+            place: self.place,
+            floor: self.electorate.floor(),
+            is_new_seat: self.origin.seat.is_none(),
         };
         let (electorate, network) = (&self.electorate, &self.network);
         let disk_space = Arc::clone(&electorate.disk_space);
@@ -213,7 +218,6 @@ impl Parts {
         if let Err(error) = closed {
             tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
         }
-        self.place.renew();
     }
 
     async fn start_raft(&self) -> Result<Raft, String> {
@@ -224,7 +228,6 @@ impl Parts {
             ..
         } = &self.electorate;
         let id = roster.id();
-        self.place.renew();
         store.resign(id);
         lease.set_voters(id, roster.membership().get_joint_config().clone());
         let made = Raft::new(
@@ -242,8 +245,7 @@ impl Parts {
 
 /// Looks for a leader, or stands for election, whenever there is none.
 async fn find_leaders(raft: Raft, electorate: Electorate, network: QuorumNetwork) {
-    let roster = &electorate.roster;
-    if is_alone(&roster.membership(), roster.id()) && roster.settings.voters.len() <= 1 {
+    if electorate.is_alone() {
         if let Err(error) = raft.trigger().elect().await {
             tracing::error!(%error, "the only controller cannot elect itself");
         }

@@ -7,12 +7,13 @@ use std::time::Duration;
 use openraft::ServerState;
 
 use super::lease::Lease;
-use super::member::{Ids, StoredMembership};
+use super::member::{Ids, Membership, StoredMembership, is_alone};
 use super::origin::mark_joined;
+use super::place::Place;
 use super::roster::Roster;
 use super::state_machine::StateMachine;
 use super::types::{
-    Metrics, Raft, epoch_of, is_handing_over, is_membership_applied, node_id, node_ids,
+    LogId, Metrics, Raft, epoch_of, is_handing_over, is_membership_applied, node_id, node_ids,
 };
 use super::{Events, QuorumEvent, Role};
 
@@ -28,11 +29,16 @@ pub(super) struct Watcher {
     pub(super) metadata_dir: PathBuf,
     pub(super) events: Events,
     pub(super) max_bytes_between_snapshots: u64,
+    pub(super) place: Place,
+    /// [`Seat::floor`](super::seat::Seat::floor).
+    pub(super) floor: Option<LogId>,
+    /// Whether this run got the seat: only then an old membership cannot pass for the present one.
+    pub(super) is_new_seat: bool,
 }
 
 impl Watcher {
     /// Runs until the consensus ends on this node.
-    pub(super) async fn run(self) {
+    pub(super) async fn run(mut self) {
         let mut metrics = self.raft.metrics();
         let mut known = Role::default();
         let mut snapshot_asked_at = None;
@@ -43,9 +49,17 @@ impl Watcher {
                 membership = Arc::clone(&now.membership_config);
                 self.on_membership(&membership);
             }
-            if membership != committed && is_membership_applied(&now) {
+            let has_caught_up = is_membership_applied(&now) && now.last_applied >= self.floor;
+            if membership != committed && has_caught_up {
                 committed = Arc::clone(&membership);
-                self.roster.set_committed(committed.membership());
+                if self.roster.set_committed(committed.membership()) && self.is_new_seat {
+                    tracing::info!("this controller is a voter");
+                }
+            }
+            // A node that is alone does not sync every entry, and nobody relies on its votes.
+            if !is_alone(membership.membership(), now.id) {
+                self.place
+                    .advance(now.last_applied.map_or(0, |it| it.index));
             }
             self.lease.on_term(now.current_term);
             let (role, is_leader) = (self.role(&now), now.state == ServerState::Leader);
@@ -86,10 +100,13 @@ impl Watcher {
     fn on_membership(&self, stored: &StoredMembership) {
         let (membership, before) = (stored.membership(), self.roster.membership());
         let voters = membership.get_joint_config();
-        let observers: Ids = membership.learner_ids().collect();
-        if voters != before.get_joint_config() || observers != before.learner_ids().collect() {
-            let voters = Vec::from_iter(voters.iter().map(node_ids));
-            let observers = node_ids(&observers);
+        let nodes = |of: &Membership| {
+            let mut sets = Vec::from_iter(of.get_joint_config().iter().map(node_ids));
+            sets.dedup();
+            (sets, node_ids(&Ids::from_iter(of.learner_ids())))
+        };
+        if nodes(membership) != nodes(&before) {
+            let (voters, observers) = nodes(membership);
             tracing::info!(?voters, ?observers, "the controllers have changed");
         }
         self.lease.set_voters(self.roster.id(), voters.clone());

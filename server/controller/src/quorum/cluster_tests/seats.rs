@@ -60,6 +60,39 @@ fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
 }
 
 #[test]
+fn a_backup_that_is_laid_over_a_voter_elects_nobody_who_lacks_what_it_had() {
+    let mut cluster = Cluster::start();
+    let [_, restored, behind] = three_with_a(&cluster);
+    cluster.kill(behind);
+    let backup = cluster.backup(restored);
+    create(&cluster, "b");
+    cluster.until_alike(&["a", "b"]);
+    cluster.stop_all();
+    cluster.lay_over(restored, &backup);
+    cluster.restart(restored);
+    cluster.restart(behind);
+    assert_nobody_leads(&cluster);
+    cluster.restart(6 - restored - behind);
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn a_backup_of_the_only_voter_follows_the_second_that_it_got_since() {
+    let mut cluster = Cluster::stopped(|_| {});
+    cluster.run_with(&[1], &[]);
+    create(&cluster, "a");
+    let backup = cluster.backup(1);
+    cluster.format(2, &[]);
+    cluster.restart(2);
+    wait_until("it is added", || cluster.add(2).is_ok());
+    create(&cluster, "b");
+    cluster.kill(1);
+    cluster.restore(1, backup);
+    cluster.restart(1);
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
 fn two_voters_heal_when_one_is_emptied() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1, 2], &[1, 2]);

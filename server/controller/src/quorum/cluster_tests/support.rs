@@ -342,8 +342,11 @@ impl Cluster {
 
     /// Makes the directory of a node that does not run count as the original, like a snapshot of its whole disk.
     pub(super) fn vouch_for(&self, id: i32) {
-        // A node that never had a seat has no such file.
-        let _ = std::fs::remove_file(self.quorum_log(id).with_file_name("quorum-place"));
+        for path in names(self.nodes[&id].dir.path()) {
+            if path.file_stem().is_some_and(|stem| stem == "quorum-place") {
+                std::fs::remove_file(path).expect("removed");
+            }
+        }
     }
 
     /// Starts a copy of the directory of `original` at the address of `machine`.
@@ -398,6 +401,11 @@ impl Cluster {
     pub(super) fn restore(&mut self, id: i32, backup: TempDir) {
         let node = self.nodes.get_mut(&id).expect("a node");
         (node.dir, node.lost_from) = (backup, None);
+    }
+
+    /// Copies a backup over the directory of a node that does not run, without emptying that.
+    pub(super) fn lay_over(&mut self, id: i32, backup: &TempDir) {
+        copy(backup.path(), self.nodes[&id].dir.path());
     }
 
     /// Truncates the metadata log of a node before its next start.

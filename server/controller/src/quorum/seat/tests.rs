@@ -37,7 +37,7 @@ fn decided(text: &str, change: impl FnOnce(&mut Round)) -> Admission {
     let own = answers.remove(0);
     let mut round = Round {
         answers,
-        is_copy: text.starts_with('c'),
+        change: text.starts_with('c').then_some(Change::Copied),
         ..Round::default()
     };
     change(&mut round);
@@ -105,8 +105,39 @@ fn a_copy_of_the_only_voter_hears_all_that_its_settings_name() {
     assert_eq!(listed, Admission::Wait(Awaited::Voters([2].into())));
     let silent = decided("c4", |round| round.has_silent_server = true);
     assert_eq!(silent, Admission::Wait(Awaited::BootstrapServers));
-    let readdressed = |round: &mut Round| (round.listed, round.is_copy) = ([1, 2].into(), false);
-    assert_eq!(decided("c4", readdressed), votes(4));
+}
+
+#[test]
+fn a_voter_with_only_a_new_address_needs_a_majority() {
+    let readdressed = |text| decided(text, |round| round.change = Some(Change::Readdressed));
+    assert_eq!(readdressed("c4 s5 -"), votes(5));
+    assert_eq!(readdressed("c4 s5 s5"), Admission::Wait(Awaited::Leader));
+    assert_eq!(
+        readdressed("c4 - -"),
+        Admission::Wait(Awaited::Voters([2, 3].into()))
+    );
+}
+
+#[test]
+fn one_of_two_voters_is_not_replaced_while_the_other_leads() {
+    let beside = decided("e s5", |round| {
+        (round.answers[0].leads, round.answers[0].knows_asker) = (true, true);
+    });
+    assert_eq!(beside, Admission::Wait(Awaited::Leader));
+}
+
+#[test]
+fn an_observer_stands_for_its_voter_only_at_that_ones_address() {
+    for (port, admission) in [
+        (3, votes(5)),
+        (4, Admission::Wait(Awaited::Voters([3].into()))),
+    ] {
+        let decided = decided("e s5 s5", |round| {
+            round.answers[0].addresses = vec![(3, ("three".to_owned(), 3))];
+            (round.answers[1].id, round.answers[1].address) = (NEW | 3, ("three".to_owned(), port));
+        });
+        assert_eq!(decided, admission);
+    }
 }
 
 #[test]
@@ -129,7 +160,13 @@ fn an_observer_does_not_raise_the_floor() {
 }
 
 #[test]
-fn a_leader_of_an_earlier_release_gives_the_old_seat_back() {
-    let called = decided("e s5 -", |it| it.committed_by_earlier_release = entry(5));
-    assert_eq!(called, votes(5));
+fn beside_an_earlier_release_the_old_seat_is_taken_when_the_leader_calls() {
+    let called = |committed| {
+        decided("e s5 s5", |round| {
+            round.answers[0].knows_asker = true;
+            (round.has_earlier_release, round.committed) = (true, committed);
+        })
+    };
+    assert_eq!(called(None), Admission::Wait(Awaited::Leader));
+    assert_eq!(called(entry(5)), votes(5));
 }

@@ -15,7 +15,7 @@ const HEARTBEATS_IN_LEASE: u32 = 4;
 /// Runs until the consensus ends on this node.
 pub(super) async fn lead(raft: Raft, electorate: Electorate) {
     let mut metrics = raft.metrics();
-    let (mut term, mut unanswered) = (0, 0);
+    let (mut term, mut unanswered, mut had_room) = (0, 0, true);
     loop {
         let leads = metrics.wait_for(|now| {
             now.state == ServerState::Leader
@@ -32,13 +32,16 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
             true => 0,
             false => unanswered + 1,
         };
+        // A round later, since a disk that all nodes share has filled for the others too.
+        let has_room = electorate.disk_space.has_room();
+        let may_have_room = std::mem::replace(&mut had_room, has_room) || has_room;
         let reason = if now.state != ServerState::Leader {
             continue;
         } else if unanswered >= HEARTBEATS_IN_LEASE {
             "no majority follows it"
         } else if is_handing_over(&now) && has_successor(&now, |_| true) {
             "it is being removed"
-        } else if electorate.disk_space.has_room() {
+        } else if may_have_room {
             continue;
         } else if others_have_room(&now, &electorate) {
             "it cannot write to its disk"

@@ -218,8 +218,8 @@ impl Situation {
             let (old, new) = (self.details(voter), self.profile(learner)?);
             let is_named = (is_by_list && has_list(learner))
                 || old.is_some_and(|old| old.directory_id == new.directory_id);
-            // A voter at another address may only be restarting.
-            let is_gone = match old.is_none_or(|old| old.address == new.address) {
+            // A voter at another address may only be restarting. A list has one address for both.
+            let is_gone = match is_by_list || old.is_none_or(|old| old.address == new.address) {
                 true => self.silent.contains(&voter),
                 false => self.expired.contains(&voter),
             };

@@ -73,6 +73,7 @@ impl Quorum {
         let mut place = Place::open(&dir, own_address(settings))?;
         let origin = origin::prepare(&store, &replica, settings, &mut place)?;
         let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
+        disk_space.measure_room();
         let disk_space = Arc::new(disk_space);
         let config = Arc::new(raft_config(settings)?);
         let leader_lease = Duration::from_millis(config.election_timeout_max);

@@ -10,7 +10,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 };
 use simulation_machine::disk::Disk;
 use simulation_machine::network::{Interface, Network};
-use simulation_machine::{Machine, rng};
+use simulation_machine::{Machine, now_ms, rng};
 
 use crate::plan::{CLIENTS, CONTROLLER_PORT, ip};
 
@@ -33,27 +33,38 @@ pub(crate) fn with_controller<T>(
     timeout_ms: u64,
     requests: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
 ) -> Option<T> {
+    with_node(network, id, CONTROLLER_PORT, timeout_ms, requests)
+}
+
+/// As [`with_controller`], for any listener.
+pub(crate) fn with_node<T>(
+    network: &Network,
+    id: i32,
+    port: u16,
+    timeout_ms: u64,
+    requests: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+) -> Option<T> {
     let result: anyhow::Result<T> = on_own_machine(network, async {
         let client = Client::new(
             ip(id).to_string(),
-            CONTROLLER_PORT,
+            port,
             Arc::new(ClientConfig::named("admin")),
         );
         Ok(tokio::time::timeout(Duration::from_millis(timeout_ms), requests(&client)).await??)
     });
     result
-        .inspect_err(|error| tracing::info!("admin requests to controller {id} end: {error}"))
+        .inspect_err(|error| tracing::info!("admin requests to node {id} end: {error}"))
         .ok()
 }
 
 /// Makes harmless changes, each an entry of the quorum's log, until the controller refuses one. Returns how many.
 pub(crate) fn change_metadata(network: &Network, id: i32, changes: i32) -> i32 {
     let mut made = 0;
+    // A value that is set already would make no entry.
+    let first = 1_000_000 + now_ms() as i32;
     with_controller(network, id, 4000, async |controller| {
         while made < changes {
-            let response = controller
-                .call(&set_max_connections(1_000_000 + made))
-                .await?;
+            let response = controller.call(&set_max_connections(first + made)).await?;
             let error_code = response.responses[0].error_code;
             if error_code != 0 {
                 tracing::info!(error_code, "controller {id} refuses a change");

@@ -12,6 +12,7 @@ use crate::exposure::Exposure;
 use crate::invariants::Observer;
 use crate::node::Node;
 use crate::plan::{Plan, one_of};
+use crate::quorum::Quorum;
 use crate::{settings, story};
 
 /// After the last fault, the cluster must be whole within this time.
@@ -21,23 +22,25 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) struct Cluster {
     pub(crate) plan: Plan,
     pub(crate) nodes: Vec<Arc<Node>>,
+    pub(crate) quorum: Arc<Quorum>,
     pub(crate) network: Network,
     pub(crate) observer: Observer,
     pub(crate) exposure: Exposure,
 }
 
 impl Cluster {
-    pub(crate) fn start(plan: Plan, rng: &mut Rng) -> Self {
+    /// No node runs yet.
+    pub(crate) fn new(plan: Plan, rng: &mut Rng) -> Self {
         let exposure = Exposure::default();
         let observer = Observer::new(&plan, exposure.clone());
         let network = Network::start(one_of(rng, &[1, 4, 25]));
-        let common = settings::draw_common(&plan, rng);
+        let common = settings::draw_common(plan.seed, rng);
         let text: Vec<_> = common
             .iter()
             .map(|(key, value)| format!("{key}={value}"))
             .collect();
         tracing::info!("{}", text.join(" "));
-        let start = |&plan| {
+        let new = |&plan| {
             let node = Arc::new(Node::new(
                 plan,
                 common.clone(),
@@ -46,11 +49,12 @@ impl Cluster {
                 exposure.clone(),
             ));
             node.set_wall_clock_offset(rng.i64(-500..500));
-            node.start();
             node
         };
+        let nodes = Vec::from_iter(plan.nodes.iter().map(new));
         Self {
-            nodes: plan.nodes.iter().map(start).collect(),
+            quorum: Quorum::start(nodes.clone(), network.clone(), observer.clone()),
+            nodes,
             plan,
             network,
             observer,
@@ -58,10 +62,35 @@ impl Cluster {
         }
     }
 
-    /// Waits until all nodes serve and every partition has a leader and a full ISR, or fails the seed.
+    /// The first start of all nodes together.
+    pub(crate) fn start(&self, rng: &mut Rng) {
+        let voters = self.plan.controllers().collect();
+        self.quorum.found(voters, self.plan.voters_by, rng);
+        self.nodes.iter().for_each(Node::start);
+    }
+
+    pub(crate) fn node(&self, id: i32) -> &Arc<Node> {
+        let node = self.nodes.iter().find(|node| node.plan.id == id);
+        node.expect("a node of the plan")
+    }
+
+    /// The controllers that vote; during a change, the old and the new ones.
+    pub(crate) fn voters(&self) -> Vec<i32> {
+        self.quorum.voters().into_iter().collect()
+    }
+
+    /// Why the cluster is not whole; `None` when it is.
+    pub(crate) fn unhealthy(&self) -> Option<String> {
+        self.observer
+            .unhealthy()
+            .or_else(|| self.quorum.unsettled())
+    }
+
+    /// Waits until all nodes serve, the wanted voters vote, and every partition has a leader and a full ISR, or fails
+    /// the seed.
     pub(crate) fn wait_until_whole(&self) {
         let deadline = now_ms() + HEALING_TIMEOUT_MS;
-        while let Some(reason) = self.observer.unhealthy() {
+        while let Some(reason) = self.unhealthy() {
             if now_ms() >= deadline {
                 story::fail(
                     "available again",
@@ -81,7 +110,7 @@ impl Cluster {
                 for node in self
                     .nodes
                     .iter()
-                    .filter(|node| node.plan.is_controller == is_controller)
+                    .filter(|node| node.roles().is_controller == is_controller)
                 {
                     scope.spawn(|| node.stop());
                 }

@@ -2,6 +2,7 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+mod acts;
 mod admin;
 pub mod cli;
 mod cluster;
@@ -13,9 +14,9 @@ mod invariants;
 mod load;
 mod node;
 mod plan;
+mod quorum;
 mod runner;
 mod scenario;
-mod second_history;
 mod settings;
 mod story;
 mod verdict;

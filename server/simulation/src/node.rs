@@ -9,20 +9,24 @@ use highwater_broker::broker::{BoundListeners, Broker, RunningBroker, StartError
 use highwater_broker::log_dirs;
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
+use highwater_storage::MetaProperties;
 use parking_lot::{Condvar, Mutex};
 use simulation_machine::disk::Disk;
 use simulation_machine::network::{Interface, Network};
 use simulation_machine::{Machine, Process, now_ms, rng};
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
+use uuid::Uuid;
 
 use crate::exposure::Exposure;
 use crate::invariants::Observer;
 use crate::plan::{NodePlan, ip, one_of};
-use crate::settings::{self, Settings};
+use crate::quorum::{CLUSTER_ID, Setup};
+use crate::settings::Settings;
 use crate::story;
 
-const CLUSTER_ID: &str = "c2ltdWxhdGVkY2x1c3Rlcg";
+/// Added to the id of a node, it is the number of its second machine.
+const SECOND_MACHINES: i32 = 10;
 /// An orderly stop may take so long, whatever else is wrong.
 const STOP_TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -39,6 +43,10 @@ struct Run {
 struct State {
     run: Option<Run>,
     wall_clock_offset_ms: i64,
+    /// For the next start.
+    setup: Option<Setup>,
+    /// That of the last start.
+    last_setup: Option<Setup>,
 }
 
 pub(crate) struct Node {
@@ -61,7 +69,7 @@ impl Node {
         observer: Observer,
         exposure: Exposure,
     ) -> Self {
-        let mut node = Self {
+        Self {
             plan,
             disk: Disk::new(plan.disk_root(), rng()),
             settings: common,
@@ -70,13 +78,56 @@ impl Node {
             exposure,
             state: Mutex::default(),
             ended: Condvar::new(),
+        }
+    }
+
+    /// Another machine with this `node.id`, an address of its own and an empty disk, which is to be left empty.
+    pub(crate) fn second_machine(&self, is_broker: bool) -> Self {
+        let plan = NodePlan {
+            machine: self.plan.id + SECOND_MACHINES,
+            is_broker,
+            ..self.plan
         };
-        let dirs: Vec<_> = node
-            .log_dirs()
-            .map(|dir| dir.display().to_string())
-            .collect();
-        node.settings.extend(settings::of_node(plan, &dirs));
+        let (network, observer) = (self.network.clone(), self.observer.clone());
+        let node = Self::new(
+            plan,
+            self.settings.clone(),
+            network,
+            observer,
+            self.exposure.clone(),
+        );
+        node.set_up(self.setup());
         node
+    }
+
+    pub(crate) fn set_up(&self, setup: Setup) {
+        self.state.lock().setup = Some(setup);
+    }
+
+    pub(crate) fn setup(&self) -> Setup {
+        self.state.lock().setup.clone().expect("it was set up")
+    }
+
+    /// Whether the quorum waits for it to start with its new file.
+    pub(crate) fn needs_restart(&self) -> bool {
+        let running = self.state.lock().last_setup.clone();
+        running.is_some_and(|running| self.setup().outdates(&running))
+    }
+
+    /// Its plan, with the roles of its last start.
+    pub(crate) fn roles(&self) -> NodePlan {
+        let state = self.state.lock();
+        let setup = state.last_setup.as_ref().or(state.setup.as_ref());
+        NodePlan {
+            is_controller: setup.is_some_and(|setup| setup.is_controller),
+            ..self.plan
+        }
+    }
+
+    /// Of the directory with the metadata, as an operator reads it in `meta.properties`.
+    pub(crate) fn directory_id(&self) -> Option<Uuid> {
+        let properties = MetaProperties::read(&self.plan.log_dir(0)).ok()??;
+        Some(properties.directory_id.0)
     }
 
     pub(crate) fn log_dirs(&self) -> impl Iterator<Item = PathBuf> {
@@ -84,8 +135,8 @@ impl Node {
     }
 
     pub(crate) fn start(self: &Arc<Self>) {
-        let (id, observer) = (self.plan.id, self.observer.clone());
-        self.start_with(move |broker| observer.watch(id, broker));
+        let (plan, observer) = (self.plan, self.observer.clone());
+        self.start_with(move |broker| observer.watch(plan, broker));
     }
 
     /// `on_ready` is called inside the node's process and runtime.
@@ -93,13 +144,16 @@ impl Node {
         self: &Arc<Self>,
         on_ready: impl FnOnce(Arc<Broker>) + Send + 'static,
     ) {
-        let name = format!("node {}", self.plan.id);
+        let name = format!("node {}", self.plan.machine);
         tracing::info!("{name} starts");
-        self.exposure.on_start(self.plan.id, now_ms());
+        self.exposure.on_start(self.plan.machine, now_ms());
         let (stop, stopped) = oneshot::channel();
         let node = Arc::clone(self);
-        let process = Process::spawn(&name, move || node.main(stopped, on_ready));
+        let setup = self.setup();
+        let last_setup = Some(setup.clone());
+        let process = Process::spawn(&name, move || node.main(&setup, stopped, on_ready));
         let mut state = self.state.lock();
+        state.last_setup = last_setup;
         assert!(state.run.is_none(), "{name} runs already");
         process.set_wall_clock_offset(state.wall_clock_offset_ms);
         state.run = Some(Run {
@@ -114,7 +168,7 @@ impl Node {
 
     /// Stops it in order and waits for the end.
     pub(crate) fn stop(&self) {
-        let id = self.plan.id;
+        let id = self.plan.machine;
         if let Some(stop) = self.with_run(|run| run.stop.take()) {
             tracing::info!("node {id} is asked to stop");
             drop(stop);
@@ -129,7 +183,7 @@ impl Node {
 
     pub(crate) fn kill(&self) {
         if let Some(process) = self.process() {
-            tracing::info!("node {} is killed", self.plan.id);
+            tracing::info!("node {} is killed", self.plan.machine);
             process.kill();
             assert!(self.ends_within(STOP_TIMEOUT));
         }
@@ -173,8 +227,10 @@ impl Node {
 
     fn clean_up_after(&self, process: Process) {
         process.wait();
-        let id = self.plan.id;
-        self.observer.on_down(id);
+        let id = self.plan.machine;
+        if id == self.plan.id {
+            self.observer.on_down(id);
+        }
         self.disk.release();
         match self.with_run(|run| Some(run.ends_silently)) {
             Some(true) => self.network.forget_sockets(ip(id)),
@@ -186,22 +242,27 @@ impl Node {
     }
 
     /// What `highwater start` does, without arguments, signals and the console.
-    fn main(&self, stopped: oneshot::Receiver<()>, on_ready: impl FnOnce(Arc<Broker>)) {
+    fn main(
+        &self,
+        setup: &Setup,
+        stopped: oneshot::Receiver<()>,
+        on_ready: impl FnOnce(Arc<Broker>),
+    ) {
         let _entered = highwater_host::enter(Arc::new(Machine {
             disk: self.disk.clone(),
-            network: Interface::new(&self.network, ip(self.plan.id)),
+            network: Interface::new(&self.network, ip(self.plan.machine)),
         }));
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(one_of(&mut rng(), &[1, 2, 2]));
         let runtime = highwater_host::task::build_runtime(&mut builder).expect("a runtime");
-        match runtime.block_on(self.serve(stopped, on_ready)) {
+        match runtime.block_on(self.serve(setup, stopped, on_ready)) {
             Ok(()) => tracing::info!("exits"),
             Err(error) if self.with_run(|run| Some(run.may_fail)) == Some(true) => {
                 tracing::info!("exits: {error}");
             }
             Err(error) => story::fail(
                 "a node stays up",
-                format_args!("node {} exits: {error}", self.plan.id),
+                format_args!("node {} exits: {error}", self.plan.machine),
             ),
         }
         runtime.shutdown_background();
@@ -209,15 +270,19 @@ impl Node {
 
     async fn serve(
         &self,
+        setup: &Setup,
         mut stopped: oneshot::Receiver<()>,
         on_ready: impl FnOnce(Arc<Broker>),
     ) -> anyhow::Result<()> {
+        let own = setup.settings(self.plan);
         let entries = self
             .settings
             .iter()
+            .chain(&own)
             .map(|(key, value)| (*key, value.as_str()));
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
         let current = config.current();
+        setup.format(&current)?;
         let listeners = BoundListeners::bind(&current)?;
         let dirs = log_dirs::open(current.log_manager(), current.node_id, Some(CLUSTER_ID))?;
         if current.quorum.is_quorum_of_one() {

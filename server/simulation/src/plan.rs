@@ -9,6 +9,8 @@ pub(crate) const CLIENT_PORT: u16 = 9092;
 pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// The machine of the clients, where a node's id is expected.
 pub(crate) const CLIENTS: i32 = 100;
+/// Relative to the root of a disk.
+pub(crate) const METADATA_LOG: &str = "data0/__cluster_metadata-0";
 
 /// The address of a machine in the simulated network.
 pub(crate) fn ip(id: i32) -> IpAddr {
@@ -18,21 +20,36 @@ pub(crate) fn ip(id: i32) -> IpAddr {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodePlan {
     pub(crate) id: i32,
+    /// The same as the id, except for a second machine with that `node.id`.
+    pub(crate) machine: i32,
     pub(crate) is_broker: bool,
+    /// When the load begins; `Node::roles` has the present.
     pub(crate) is_controller: bool,
     pub(crate) log_dirs: usize,
+}
+
+/// How the voters are named and changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum VotersBy {
+    /// `controller.quorum.voters`.
+    List,
+    /// `storage format`, `add-controller` and `remove-controller` (KIP-853).
+    Requests,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
     pub(crate) nodes: Vec<NodePlan>,
+    pub(crate) voters_by: VotersBy,
+    /// Node 1 runs alone at first.
+    pub(crate) grows: bool,
 }
 
 impl NodePlan {
     /// Relative to the working directory.
     pub(crate) fn disk_root(self) -> PathBuf {
-        format!("node{}", self.id).into()
+        format!("node{}", self.machine).into()
     }
 
     pub(crate) fn log_dir(self, index: usize) -> PathBuf {
@@ -41,13 +58,15 @@ impl NodePlan {
 }
 
 impl Plan {
-    /// At least three brokers, and one, three or five controllers.
+    /// At least three brokers, and one, two, three or five controllers.
     pub(crate) fn draw(seed: u64, rng: &mut Rng, nodes: Option<i32>) -> Self {
         let count = nodes.unwrap_or(one_of(rng, &[3, 3, 3, 4, 4, 5]));
-        let controllers = one_of(rng, &[1, 1, 3, 3, if count == 5 { 5 } else { 3 }]);
+        let controllers = one_of(rng, &[1, 2, 3, 3, 3, 5, 5]);
+        let controllers = if controllers > count { 3 } else { controllers };
         let without_broker = rng.i32(0..=controllers.min(count - 3));
         let node = |id| NodePlan {
             id,
+            machine: id,
             is_broker: id > without_broker,
             is_controller: id <= controllers,
             log_dirs: if id > without_broker {
@@ -57,7 +76,12 @@ impl Plan {
             },
         };
         let nodes = (1..=count).map(node).collect();
-        Self { seed, nodes }
+        Self {
+            seed,
+            nodes,
+            voters_by: one_of(rng, &[VotersBy::List, VotersBy::Requests]),
+            grows: controllers > 1 && without_broker == 0 && rng.u8(..5) == 0,
+        }
     }
 
     pub(crate) fn has_transactions(&self) -> bool {
@@ -66,6 +90,10 @@ impl Plan {
 
     pub(crate) fn has_consumer_protocol(&self) -> bool {
         self.seed % 3 == 1
+    }
+
+    pub(crate) fn aims_at_quorum(&self) -> bool {
+        self.seed % 4 == 3
     }
 
     pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
@@ -127,13 +155,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_plan_has_three_brokers_an_odd_quorum_and_no_idle_node() {
+    fn every_plan_has_three_brokers_and_no_idle_node() {
         for seed in 0..500 {
             let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None);
             assert!(plan.brokers().count() >= 3, "{plan:?}");
-            assert_eq!(plan.controllers().count() % 2, 1, "{plan:?}");
             assert!(plan.nodes.iter().all(|n| n.is_broker || n.is_controller));
         }
+    }
+
+    #[test]
+    fn every_size_of_the_quorum_comes_up_with_both_ways_to_change_it() {
+        let shape = |seed| {
+            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None);
+            (plan.controllers().count(), plan.voters_by == VotersBy::List)
+        };
+        let wanted = [1, 2, 3, 5]
+            .map(|size| [(size, false), (size, true)])
+            .concat();
+        assert_eq!(
+            BTreeSet::from_iter((0..250).map(shape)),
+            BTreeSet::from_iter(wanted)
+        );
     }
 
     #[test]

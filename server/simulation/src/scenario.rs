@@ -7,11 +7,11 @@ use simulation_machine::network::Interface;
 use simulation_machine::{Halt, Machine, Process, now_ms, rng, try_run};
 use tokio::sync::mpsc;
 
+use crate::acts::{clone, growth, lone_leader, recovery, second_history};
 use crate::cluster::Cluster;
 use crate::faults::Faults;
 use crate::load::Load;
 use crate::plan::{CLIENTS, Plan, ip};
-use crate::second_history;
 use crate::story::{self, Failure, Outcome};
 
 /// Between two rounds of a long seed, at most. Longer than the time after which idle connections are closed.
@@ -58,10 +58,16 @@ fn play(seed: u64, options: Options) {
         Vec::from_iter(plan.controllers()),
     );
     tracing::info!(
-        "seed {}: brokers {brokers:?}, controllers {controllers:?}",
-        plan.seed
+        "seed {}: brokers {brokers:?}, controllers {controllers:?} by {:?}",
+        plan.seed,
+        plan.voters_by
     );
-    let cluster = Cluster::start(plan, rng);
+    let cluster = Cluster::new(plan, rng);
+    if cluster.plan.grows {
+        growth::play(&cluster, rng);
+    } else {
+        cluster.start(rng);
+    }
     cluster.wait_until_whole();
 
     let (clients, pause) = start_clients(&cluster);
@@ -83,14 +89,21 @@ fn play(seed: u64, options: Options) {
     clients.wait();
 
     cluster.wait_until_whole();
+    match rng.u8(..16) {
+        0 | 1 => clone::play(&cluster, rng),
+        2 => lone_leader::play(&cluster),
+        _ => {}
+    }
     cluster.stop();
     let dirs = cluster
         .nodes
         .iter()
         .map(|node| (node.plan.id, node.log_dirs().collect()));
     cluster.observer.check_stopped(&dirs.collect());
-    if rng.u8(..8) == 0 {
-        second_history::play(&cluster, rng);
+    match rng.u8(..8) {
+        0 => second_history::play(&cluster, rng),
+        1 => recovery::play(&cluster, rng),
+        _ => {}
     }
     story::end();
 }

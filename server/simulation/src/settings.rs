@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use fastrand::Rng;
 
-use crate::plan::{CLIENT_PORT, CONTROLLER_PORT, NodePlan, Plan, ip, one_of};
+use crate::plan::one_of;
 
 pub(crate) type Settings = Vec<(&'static str, String)>;
 
@@ -148,35 +148,11 @@ fn draw(seed: u64, rng: &mut Rng) -> Settings {
 }
 
 /// What all nodes of a seed have in common.
-pub(crate) fn draw_common(plan: &Plan, rng: &mut Rng) -> Settings {
-    let voter = |id| format!("{id}@{}:{CONTROLLER_PORT}", ip(id));
-    let voters: Vec<_> = plan.controllers().map(voter).collect();
-    let mut settings = vec![
-        ("controller.quorum.voters", voters.join(",")),
-        ("controller.listener.names", "CONTROLLER".to_owned()),
-    ];
-    settings.extend(draw(plan.seed, rng));
+pub(crate) fn draw_common(seed: u64, rng: &mut Rng) -> Settings {
+    let mut settings = vec![("controller.listener.names", "CONTROLLER".to_owned())];
+    settings.extend(draw(seed, rng));
     TIMING.get_or_init(|| Timing::of(&settings));
     settings
-}
-
-/// What is particular to one node.
-pub(crate) fn of_node(node: NodePlan, log_dirs: &[String]) -> Settings {
-    let (mut roles, mut listeners) = (Vec::new(), Vec::new());
-    if node.is_broker {
-        roles.push("broker");
-        listeners.push(format!("PLAINTEXT://{}:{CLIENT_PORT}", ip(node.id)));
-    }
-    if node.is_controller {
-        roles.push("controller");
-        listeners.push(format!("CONTROLLER://{}:{CONTROLLER_PORT}", ip(node.id)));
-    }
-    vec![
-        ("node.id", node.id.to_string()),
-        ("process.roles", roles.join(",")),
-        ("listeners", listeners.join(",")),
-        ("log.dirs", log_dirs.join(",")),
-    ]
 }
 
 #[cfg(test)]
@@ -191,14 +167,12 @@ mod tests {
         let mut counts = BTreeMap::<_, u64>::new();
         for seed in 0..SEEDS {
             let rng = &mut Rng::with_seed(seed);
-            for (key, _) in draw_common(&Plan::draw(seed, rng, None), rng) {
+            for (key, _) in draw_common(seed, rng) {
                 *counts.entry(key).or_default() += 1;
             }
         }
-        // These say where the nodes are, and have no default.
-        counts.retain(|key, _| {
-            !["controller.listener.names", "controller.quorum.voters"].contains(key)
-        });
+        // It has no default.
+        counts.remove("controller.listener.names");
         counts.retain(|_, count| *count * 2 >= SEEDS);
         let manual = include_str!("../../../docs/testing.md");
         let (_, table) = manual.split_once("| never at its default |").unwrap();

@@ -60,6 +60,12 @@ pub(crate) fn count(kind: Kind, name: &str) {
         .or_default() += 1;
 }
 
+/// Counts a fault and puts it into the story.
+pub(crate) fn announce(name: &str, details: impl Display) {
+    count(Kind::Fault, name);
+    tracing::info!("FAULT {name}: {details}");
+}
+
 /// Ends the seed because `invariant` does not hold.
 pub(crate) fn fail(invariant: &'static str, message: impl Display) -> ! {
     let failure = Failure {

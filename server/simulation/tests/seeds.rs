@@ -54,6 +54,13 @@ fn no_seed_breaks_an_invariant() {
         "power cut",
         "full disk",
         "emptied disk",
+        "deposed leader",
+        "second machine",
+        "change of voters",
+        "add controller",
+        "growth",
+        "clone",
+        "recovery from a stale copy",
         "isolation",
         "pause",
     ] {

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 use simulation_machine::network::LinkFault;
 use simulation_machine::now_ms;
 
-use super::disk::{METADATA_LOG, remove_files};
+use super::disk::remove_files;
 use super::network::{both_ways, others, with_link_fault};
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
@@ -36,9 +36,9 @@ const LOG_FILES: &[&str] = &[
     "-delete",
     "-future",
 ];
-const METADATA_SNAPSHOT: &str = ".checkpoint";
+pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
-const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
+pub(super) const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
@@ -91,7 +91,7 @@ pub(super) fn crash_in_election(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> 
 pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let active = stage.cluster.observer.active_controller()?;
     let node = stage.claim(rng, |node| node.id != active)?;
-    let changes = if node.plan.is_controller {
+    let changes = if node.roles().is_controller {
         rng.i32(160..180)
     } else {
         rng.i32(10..60)
@@ -110,29 +110,6 @@ pub(super) fn long_absence(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     }
     node.start();
     ambush(stage, &node, rng, METADATA_SNAPSHOT);
-    Some(())
-}
-
-/// A controller that has lost its metadata needs a snapshot, and crashes while it installs that. Raft covers such a
-/// loss only while nothing else is wrong, so no other fault may run.
-pub(super) fn new_controller(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
-    let cluster = stage.cluster;
-    cluster.wait_until_whole();
-    let active = cluster.observer.active_controller()?;
-    let node = stage.claim(rng, |node| node.is_controller && node.id != active)?;
-    announce("new controller", format_args!("node {}", node.plan.id));
-    stop_or_kill(&node, rng);
-    node.disk.empty(METADATA_LOG);
-    cluster.observer.on_disk_replaced(node.plan.id);
-    change_metadata(&cluster.network, active, rng.i32(140..180));
-    node.disk
-        .crash_after_change_of(METADATA_SNAPSHOT, rng.u32(..12));
-    node.start();
-    node.ends_within(AMBUSH_TIMEOUT);
-    node.kill();
-    node.disk.clear_faults();
-    node.start();
-    cluster.wait_until_whole();
     Some(())
 }
 
@@ -189,7 +166,7 @@ pub(super) fn rolling_outage(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     nodes.retain(|node| node.plan.is_broker);
     rng.shuffle(&mut nodes);
     // The quorum has to see as much of it as possible.
-    nodes.sort_by_key(|node| node.plan.is_controller);
+    nodes.sort_by_key(|node| node.roles().is_controller);
     let harmed = nodes.get(rng.usize(1..3))?.plan.id;
     announce("rolling outage", format_args!("{} brokers", nodes.len()));
     for node in &nodes {

@@ -3,18 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
-use simulation_machine::disk::Operation;
+use simulation_machine::disk::{Backup, Operation};
 
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::exposure::Loss;
-use crate::plan::one_of;
+use crate::plan::{METADATA_LOG, one_of};
 
-const WHOLE_DISK: &str = "";
-pub(super) const METADATA_LOG: &str = "data0/__cluster_metadata-0";
+pub(super) const WHOLE_DISK: &str = "";
 const SECOND_LOG_DIR: &str = "data1";
-/// A controller whose disk is replaced stays down until the others have had time to elect a leader.
-const CONTROLLER_REPLACEMENT_MS: u64 = 8000;
 
 pub(super) fn slow_sync(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let (node, max_ms) = (stage.any_node(rng), one_of(rng, &[20, 200, 2000]));
@@ -80,7 +77,7 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     stop_or_kill(&node, rng);
     node.disk.detach(SECOND_LOG_DIR);
     node.start();
-    if !node.plan.is_controller {
+    if !node.roles().is_controller {
         // A broker that finds no metadata refuses to start, since they may be in that directory.
         node.allow_failure();
     }
@@ -94,9 +91,7 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 pub(super) fn emptied(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |node| stage.may_damage(node))?;
     let path = one_of(rng, &[WHOLE_DISK, SECOND_LOG_DIR][..node.plan.log_dirs]);
-    replace(stage, &node, rng, "emptied disk", path, || {
-        node.disk.empty(path)
-    })
+    replace(stage, &node, rng, "emptied disk", path, None)
 }
 
 pub(super) fn older_copy(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
@@ -104,9 +99,7 @@ pub(super) fn older_copy(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         stage.may_damage(node) && stage.backup(node.id).is_some()
     })?;
     let backup = stage.backup(node.plan.id)?;
-    replace(stage, &node, rng, "older copy", WHOLE_DISK, || {
-        node.disk.restore(&backup, WHOLE_DISK)
-    })
+    replace(stage, &node, rng, "older copy", WHOLE_DISK, Some(&backup))
 }
 
 /// A node's copy of the metadata is gone, or older than its records.
@@ -119,10 +112,7 @@ pub(super) fn older_metadata(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         rng,
         "older metadata",
         METADATA_LOG,
-        || match backup {
-            Some(backup) => node.disk.restore(&backup, METADATA_LOG),
-            None => node.disk.empty(METADATA_LOG),
-        },
+        backup.as_deref(),
     )
 }
 
@@ -166,45 +156,50 @@ pub(super) fn remove_files(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) {
 }
 
 /// None if `path` is no directory.
-fn sorted_entries(path: &Path) -> Vec<PathBuf> {
+pub(super) fn sorted_entries(path: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let mut paths: Vec<_> = entries.map(|entry| entry.path()).collect();
     paths.sort();
     paths
 }
 
-/// Restarts a node after `change` has replaced what is under `path`.
-fn replace(
+/// Restarts a node after what is under `path` was replaced by `backup`, or else emptied. A controller loses its metadata only
+/// within the quorum's budget of lost disks.
+pub(super) fn replace(
     stage: &Stage<'_>,
     node: &Claim<'_>,
     rng: &mut Rng,
     name: &str,
     path: &str,
-    change: impl FnOnce(),
+    backup: Option<&Backup>,
 ) -> Option<()> {
-    let (cluster, id) = (stage.cluster, node.plan.id);
-    // Raft allows a voter to forget only while the others have a majority without it.
-    let forgets_votes = node.plan.is_controller && path != SECOND_LOG_DIR;
-    if forgets_votes {
-        cluster.plan.controllers().find(|&other| other != id)?;
-        stage.make_exclusive()?;
-    }
-    announce(name, format_args!("node{id}/{path}"));
+    let _lost = if path != SECOND_LOG_DIR && node.setup().is_controller {
+        Some(stage.cluster.quorum.lose_disk(node.plan.id)?)
+    } else {
+        None
+    };
+    announce(name, format_args!("node{}/{path}", node.plan.id));
+    swap(stage, node, rng, path, backup);
+    wait(duration_ms(rng));
+    node.start();
+    Some(())
+}
+
+/// Ends a node's run, and replaces what is under `path` by `backup`, or else empties it.
+pub(super) fn swap(
+    stage: &Stage<'_>,
+    node: &Claim<'_>,
+    rng: &mut Rng,
+    path: &str,
+    backup: Option<&Backup>,
+) {
     if path != METADATA_LOG {
         stage.damage(node.plan, Loss::Synced);
     }
     stop_or_kill(node, rng);
-    change();
-    cluster.observer.on_data_loss(id);
-    cluster.observer.on_disk_replaced(id);
-    wait(if forgets_votes {
-        CONTROLLER_REPLACEMENT_MS
-    } else {
-        duration_ms(rng)
-    });
-    node.start();
-    if forgets_votes {
-        cluster.wait_until_whole();
+    match backup {
+        Some(backup) => node.disk.restore(backup, path),
+        None => node.disk.empty(path),
     }
-    Some(())
+    stage.cluster.observer.on_disk_replaced(node.plan.id);
 }

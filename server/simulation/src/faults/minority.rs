@@ -52,7 +52,7 @@ enum Break {
 pub(super) fn stays_broken(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let cluster = stage.cluster;
     cluster.wait_until_whole();
-    let voters = Vec::from_iter(cluster.plan.controllers());
+    let voters = cluster.voters();
     let is_spare = |id| voters.len() >= 3 || !voters.contains(&id);
     let active = cluster
         .observer

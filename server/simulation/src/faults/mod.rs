@@ -7,6 +7,7 @@ mod late;
 mod minority;
 mod network;
 mod process;
+mod quorum;
 mod stage;
 
 use std::thread;
@@ -54,6 +55,18 @@ const FAULTS: &[(Fault, u32)] = &[
     (late::overtaken_proposal, 3),
 ];
 
+/// With their usual weights, which some seeds multiply.
+const QUORUM_FAULTS: &[(Fault, u32)] = &[
+    (quorum::lost_disk, 3),
+    (quorum::undetected_restore, 1),
+    (quorum::copied_disks, 1),
+    (quorum::restored_majority, 1),
+    (quorum::new_controller, 1),
+    (quorum::deposed_leader, 2),
+    (quorum::second_machine, 2),
+    (quorum::change_voters, 4),
+];
+
 /// One round of faults.
 pub(crate) struct Faults<'a> {
     stage: Stage<'a>,
@@ -63,18 +76,20 @@ pub(crate) struct Faults<'a> {
 
 impl<'a> Faults<'a> {
     pub(crate) fn draw(cluster: &'a Cluster, rng: &mut Rng) -> Self {
+        let factor = if cluster.plan.aims_at_quorum() { 10 } else { 1 };
+        let of_quorum = QUORUM_FAULTS
+            .iter()
+            .map(|&(fault, weight)| (fault, weight * factor));
+        let faults = Vec::from_iter(FAULTS.iter().copied().chain(of_quorum));
         Self {
             stage: Stage::new(cluster, rng),
-            weights: Weights::draw(rng, FAULTS),
+            weights: Weights::draw(rng, &faults),
             max_interval_ms: one_of(rng, &[1500, 3000, 6000]),
         }
     }
 
     /// Starts faults for so long, and returns when the last has ended.
     pub(crate) fn inject_for(self, duration_ms: u64, rng: &mut Rng) {
-        if rng.u8(..8) == 0 {
-            aimed::new_controller(&self.stage, rng);
-        }
         let (stage, end_ms) = (&self.stage, now_ms() + duration_ms);
         if rng.u8(..8) == 0 {
             minority::stays_broken(stage, rng);

@@ -1,7 +1,6 @@
 //! What faults that overlap must agree on: who has which node, and how much data may be lost.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +15,7 @@ use crate::exposure::Loss;
 use crate::node::Node;
 use crate::plan::{NodePlan, one_of};
 use crate::settings::Timing;
-use crate::story::{self, Kind};
+pub(super) use crate::story::announce;
 
 pub(super) fn wait(ms: u64) {
     std::thread::sleep(Duration::from_millis(ms));
@@ -35,12 +34,6 @@ pub(super) fn duration_ms(rng: &mut Rng) -> u64 {
         ],
     );
     rng.u64(least..most)
-}
-
-/// Counts a fault and puts it into the story.
-pub(super) fn announce(name: &str, details: impl Display) {
-    story::count(Kind::Fault, name);
-    tracing::info!("FAULT {name}: {details}");
 }
 
 #[derive(Default)]
@@ -103,7 +96,7 @@ impl<'a> Stage<'a> {
     /// Keeps other faults out until the calling one ends, if the cluster is whole and no other runs.
     pub(super) fn make_exclusive(&self) -> Option<()> {
         let mut state = self.state.lock();
-        let is_calm = state.running_faults == 1 && self.cluster.observer.unhealthy().is_none();
+        let is_calm = state.running_faults == 1 && self.cluster.unhealthy().is_none();
         is_calm.then(|| {
             state.is_exclusive = true;
             self.cluster.network.spare_connections();
@@ -155,7 +148,7 @@ impl<'a> Stage<'a> {
         }
         let candidates = (0..16).map(|_| self.any_node(rng));
         candidates
-            .filter(|node| fits(node.plan))
+            .filter(|node| fits(node.roles()))
             .find_map(|node| self.try_claim(node))
     }
 
@@ -166,6 +159,11 @@ impl<'a> Stage<'a> {
             .iter()
             .filter_map(|node| self.try_claim(node))
             .collect()
+    }
+
+    /// This very node, if it is free, however many others are claimed.
+    pub(super) fn claim_node(&self, id: i32) -> Option<Claim<'_>> {
+        self.try_claim(self.cluster.node(id))
     }
 
     fn try_claim(&self, node: &'a Arc<Node>) -> Option<Claim<'_>> {

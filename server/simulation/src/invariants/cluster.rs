@@ -37,7 +37,7 @@ pub(super) struct Cluster {
     disks: BTreeMap<i32, Disk>,
     /// Those of the newest image.
     partitions: BTreeMap<PartitionId, PartitionHistory>,
-    has_one_voter: bool,
+    pub(super) has_one_voter: bool,
     /// Up to where all nodes had the metadata, and all replicas their partitions, when the cluster was last healthy.
     healthy_metadata_end: i64,
     healthy_ends: BTreeMap<PartitionId, (i64, Vec<i32>)>,
@@ -54,7 +54,7 @@ impl Cluster {
             metadata: MetadataHistory::default(),
             quorum: QuorumHistory::default(),
             exposure,
-            has_one_voter: nodes.clone().filter(|node| node.is_controller).count() == 1,
+            has_one_voter: false,
             nodes: nodes.map(|plan| (plan.id, node(plan.is_broker))).collect(),
             disks: BTreeMap::new(),
             partitions: BTreeMap::new(),
@@ -120,9 +120,18 @@ impl Cluster {
     }
 
     pub(super) fn on_image(&mut self, id: i32, image: &Arc<ClusterImage>) -> Verdict {
-        if self.node(id).judged_offset.replace(image.offset()) == Some(image.offset())
-            || !self.metadata.on_image(id, image)?
-        {
+        if self.node(id).judged_offset.replace(image.offset()) == Some(image.offset()) {
+            return Ok(());
+        }
+        self.judge_image(id, image)
+    }
+
+    pub(super) fn sample(&self, id: i32) -> Option<NodeSample> {
+        self.nodes[&id].sample
+    }
+
+    pub(super) fn judge_image(&mut self, machine: i32, image: &Arc<ClusterImage>) -> Verdict {
+        if !self.metadata.on_image(machine, image)? {
             return Ok(());
         }
         self.partitions

@@ -19,4 +19,5 @@ mod sampler;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use judges::health::of_partitions as check_partitions_are_whole;
 pub(crate) use observer::Observer;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::cluster::Cluster;
 use super::probe::{self, enforce};
 use crate::exposure::Exposure;
-use crate::plan::Plan;
+use crate::plan::{NodePlan, Plan};
 
 /// Watches the state of all nodes, and ends the seed when an invariant is broken.
 #[derive(Clone)]
@@ -31,13 +31,32 @@ impl Observer {
     }
 
     /// Begins to watch a node that has started. To be called inside its process and runtime.
-    pub(crate) fn watch(&self, id: i32, broker: Arc<Broker>) {
-        probe::start(
-            id,
-            &broker,
-            Arc::clone(&self.cluster),
-            self.exposure.clone(),
-        );
+    pub(crate) fn watch(&self, node: NodePlan, broker: Arc<Broker>) {
+        let cluster = Arc::clone(&self.cluster);
+        if node.machine == node.id {
+            probe::start(node.id, &broker, cluster, self.exposure.clone());
+        } else {
+            probe::start_on_second_machine(node.machine, &broker, cluster);
+        }
+    }
+
+    /// Whether the quorum may consist of one voter at present.
+    pub(crate) fn set_has_one_voter(&self, has_one_voter: bool) {
+        self.cluster.lock().has_one_voter = has_one_voter;
+    }
+
+    /// Whether a running node has the metadata up to `offset`, and votes with the disk that it has.
+    pub(crate) fn is_voter_at(&self, id: i32, offset: i64) -> bool {
+        let sample = self.cluster.lock().sample(id);
+        sample.is_some_and(|sample| sample.is_voter && sample.metadata_offset >= offset)
+    }
+
+    /// Whether a running node takes itself for the active controller.
+    pub(crate) fn acts_as_controller(&self, id: i32) -> bool {
+        let sample = self.cluster.lock().sample(id);
+        sample
+            .and_then(|sample| sample.controller)
+            .is_some_and(|(leader, _)| leader == id)
     }
 
     /// The node's process has ended or was killed.

@@ -86,6 +86,20 @@ pub(super) fn start(
     broker.controller.publisher().join(&image, vec![subscriber]);
 }
 
+/// Of a second machine with some node's id only the metadata is judged.
+pub(super) fn start_on_second_machine(machine: i32, broker: &Broker, cluster: Arc<Mutex<Cluster>>) {
+    let reporter = Reporter {
+        id: machine,
+        cluster,
+    };
+    let image = broker.image();
+    reporter.report(|cluster, id| cluster.judge_image(id, &image));
+    let subscriber: MetadataSubscriber = Box::new(move |image, _| {
+        reporter.report(|cluster, id| cluster.judge_image(id, image));
+    });
+    broker.controller.publisher().join(&image, vec![subscriber]);
+}
+
 async fn watch_votes(server: Arc<QuorumServer>, reporter: Reporter) {
     let mut known = QuorumVote::default();
     while let Some(vote) = server.next_vote(known).await {
@@ -123,6 +137,7 @@ impl Probe {
                 .borrow()
                 .as_ref()
                 .map(|node| (node.id, node.epoch)),
+            is_voter: broker.controller.quorum().is_seated_voter(),
             offline_replicas: broker.replicas.offline_count(),
             is_stopping: broker.is_stopping(),
         };

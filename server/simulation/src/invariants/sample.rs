@@ -248,6 +248,8 @@ pub(crate) struct NodeSample {
     pub(super) broker_epoch: BrokerEpoch,
     /// Id and epoch of the controller that it takes for active.
     pub(super) controller: Option<(i32, i32)>,
+    /// Whether it votes with the disk that it has.
+    pub(super) is_voter: bool,
     pub(super) offline_replicas: usize,
     pub(super) is_stopping: bool,
 }

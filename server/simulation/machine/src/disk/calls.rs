@@ -177,7 +177,8 @@ impl Disk {
     /// Survives the end of a process, but neither a power cut nor a restore.
     pub(crate) fn cache_id(&self, file: &File) -> Option<String> {
         let open = self.descriptor(file)?;
-        Some(format!("{} {}", self.state().power_cuts, open.id))
+        let root = self.root().display();
+        Some(format!("{root}:{} {}", self.state().power_cuts, open.id))
     }
 
     pub(crate) fn sync(&self, file: &File) -> io::Result<()> {

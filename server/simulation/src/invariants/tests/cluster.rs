@@ -61,6 +61,7 @@ fn health_needs_current_nodes_and_full_isrs() {
         metadata_offset: 5,
         broker_epoch: BrokerEpoch(-1),
         controller: None,
+        is_voter: false,
         offline_replicas: 0,
         is_stopping: false,
     });

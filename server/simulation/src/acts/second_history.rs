@@ -3,25 +3,23 @@
 //! That is beyond what the quorum covers, so the usual invariants are off, and any node may refuse to go on. But two
 //! histories never mix, and a node that has the first one keeps its logs.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
 use fastrand::Rng;
-use highwater_broker::broker::Broker;
 use highwater_replication::cluster::ClusterImage;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateTopicsRequest, TopicName};
-use parking_lot::Mutex;
 
+use super::ONE_HISTORY;
+use super::images::Images;
 use crate::admin::{change_metadata, with_controller};
 use crate::cluster::Cluster;
 use crate::node::Node;
-use crate::story::{self, Kind};
+use crate::story::{self, announce};
 
-const INVARIANT: &str = "one history";
 /// Enough to elect a controller and to register with it.
 const SETTLING: Duration = Duration::from_secs(5);
 /// How long a new cluster waits for a voter that is away.
@@ -31,12 +29,16 @@ const ALL_VOTERS_WAIT: Duration = Duration::from_secs(20);
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     let mut nodes = cluster.nodes.clone();
     rng.shuffle(&mut nodes);
-    nodes.sort_by_key(|node| !node.plan.is_controller);
-    let (forgetful, intact) = nodes.split_at(cluster.plan.controllers().count() / 2 + 1);
+    let voters = cluster.quorum.voters();
+    nodes.sort_by_key(|node| !voters.contains(&node.plan.id));
+    let (forgetful, intact) = nodes.split_at(voters.len() / 2 + 1);
     // Disks are emptied in a new cluster, so that both histories have about the same epochs and length.
     let is_emptied = rng.bool();
     if is_emptied {
         nodes.iter().for_each(|node| node.disk.empty(""));
+        cluster
+            .quorum
+            .found(voters, cluster.quorum.voters_by(), rng);
     }
     let backups: Vec<_> = forgetful.iter().map(|node| node.disk.backup()).collect();
     let first = Images::default();
@@ -53,16 +55,12 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     } else {
         "older quorum"
     };
-    story::count(Kind::Fault, name);
-    tracing::info!(
-        "FAULT {name}: nodes {:?}",
-        Vec::from_iter(forgetful.iter().map(|node| node.plan.id))
-    );
+    let ids = Vec::from_iter(forgetful.iter().map(|node| node.plan.id));
+    announce(name, format_args!("nodes {ids:?}"));
 
-    let first = first.0.lock().clone();
     let logs: Vec<_> = intact
         .iter()
-        .filter_map(|node| Some(logs_of(node, first.get(&node.plan.id)?)))
+        .filter_map(|node| Some(logs_of(node, &*first.of_node(node.plan.id)?)))
         .flatten()
         .collect();
     let images = Images::default();
@@ -72,7 +70,7 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     };
     forgetful.iter().for_each(start);
     if rng.u8(..4) != 0 {
-        if is_emptied && intact.iter().any(|node| node.plan.is_controller) {
+        if is_emptied && intact.iter().any(|node| node.roles().is_controller) {
             sleep(ALL_VOTERS_WAIT);
         }
         sleep(SETTLING);
@@ -91,7 +89,7 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     images.check_agreement();
     if let Some(gone) = logs.iter().find(|log| !log.is_dir()) {
         story::fail(
-            INVARIANT,
+            ONE_HISTORY,
             format_args!("{} was set aside or deleted", gone.display()),
         );
     }
@@ -105,7 +103,7 @@ fn create_topic(cluster: &Cluster, name: &'static str, replicas: i16) {
         .with_num_partitions(1)
         .with_replication_factor(replicas);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]);
-    for id in cluster.plan.controllers() {
+    for id in cluster.voters() {
         with_controller(&cluster.network, id, 1000, async |controller| {
             let error_code = controller.call(&request).await?.topics[0].error_code;
             tracing::info!(
@@ -132,45 +130,4 @@ fn logs_of(node: &Node, image: &ClusterImage) -> Vec<PathBuf> {
     }
     logs.retain(|log| log.is_dir());
     logs
-}
-
-/// The latest metadata of each node that has started.
-#[derive(Clone, Default)]
-struct Images(Arc<Mutex<BTreeMap<i32, Arc<ClusterImage>>>>);
-
-impl Images {
-    fn start(&self, node: &Arc<Node>) {
-        let (id, images) = (node.plan.id, self.clone());
-        node.start_with(move |broker| images.watch(id, &broker));
-    }
-
-    fn watch(self, id: i32, broker: &Broker) {
-        let image = broker.image();
-        self.0.lock().insert(id, Arc::clone(&image));
-        broker.controller.publisher().join(
-            &image,
-            vec![Box::new(move |image, _| {
-                self.0.lock().insert(id, Arc::clone(image));
-            })],
-        );
-    }
-
-    /// The nodes that have learned of the last topic serve together.
-    fn check_agreement(&self) {
-        let mut images = self.0.lock().clone();
-        images.retain(|_, image| image.topic("late").is_some());
-        let names = |image: &ClusterImage| {
-            BTreeSet::from_iter(image.topics().map(|topic| topic.name.clone()))
-        };
-        let topics: BTreeMap<_, _> = images
-            .iter()
-            .map(|(id, image)| (id, names(image)))
-            .collect();
-        if BTreeSet::from_iter(topics.values()).len() > 1 {
-            story::fail(
-                INVARIANT,
-                format_args!("the nodes have different topics: {topics:?}"),
-            );
-        }
-    }
 }

@@ -1,0 +1,81 @@
+//! A late act of some seeds: a copy of a node's volume is started on another machine while that node runs.
+
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::Duration;
+
+use fastrand::Rng;
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::BrokerId;
+
+use super::ONE_HISTORY;
+use crate::admin::change_metadata;
+use crate::cluster::Cluster;
+use crate::plan::VotersBy;
+use crate::quorum::Setup;
+use crate::story::{self, announce};
+
+/// Longer than a broker's session, and than the silence after which a voter is replaced.
+const RUN_TIME: Duration = Duration::from_secs(12);
+
+/// Begins and ends with a cluster that is whole.
+pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
+    let original = &cluster.nodes[rng.usize(..cluster.nodes.len())];
+    let id = original.plan.id;
+    // The copy of the only voter cannot tell itself from that voter on a new machine.
+    if cluster.voters() == [id] {
+        return;
+    }
+    let copy = Arc::new(original.second_machine(original.plan.is_broker));
+    let machine = copy.plan.machine;
+    copy.disk.restore(&original.disk.backup(), "");
+    let is_alone = rng.bool();
+    if is_alone {
+        copy.set_up(Setup {
+            is_controller: true,
+            voters_by: VotersBy::List,
+            controllers: [id].into(),
+            format: None,
+        });
+    }
+    announce(
+        if is_alone {
+            "clone as the only voter"
+        } else {
+            "clone"
+        },
+        format_args!("node {machine} is a copy of node {id}"),
+    );
+    let registrations = |image: Arc<ClusterImage>| {
+        let epoch = image.broker(BrokerId(id)).map(|broker| broker.epoch);
+        (
+            epoch,
+            image.controllers().get(&id).map(|it| it.end_points.clone()),
+        )
+    };
+    let before = cluster.observer.image().map(registrations);
+    copy.start();
+    copy.allow_failure();
+    sleep(RUN_TIME);
+    if change_metadata(&cluster.network, machine, 1) > 0 {
+        story::fail(
+            ONE_HISTORY,
+            format_args!("the copy of node {id} changes the metadata"),
+        );
+    }
+    let after = cluster.observer.image().map(registrations);
+    if after != before {
+        story::fail(
+            "a copy displaces no node",
+            format_args!("the registrations of node {id} went from {before:?} to {after:?}"),
+        );
+    }
+    // The original has to follow the quorum, and the quorum to go on, also while the copy runs.
+    if let Some(active) = cluster.observer.active_controller() {
+        change_metadata(&cluster.network, active, 1);
+    }
+    cluster.wait_until_whole();
+    copy.kill();
+    copy.disk.empty("");
+    cluster.wait_until_whole();
+}

@@ -1,0 +1,153 @@
+//! A topic with one partition whose records an act writes and reads back.
+
+use std::fmt::Display;
+
+use bytes::Bytes;
+use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
+use kafka_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{
+    BrokerId, CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest, TopicName,
+};
+use kafka_protocol::protocol::Request;
+use uuid::Uuid;
+
+use super::eventually;
+use crate::admin::with_node;
+use crate::cluster::Cluster;
+use crate::plan::CLIENT_PORT;
+use crate::story;
+
+const NAME: &str = "witness";
+const TIMEOUT_MS: i32 = 2000;
+
+pub(super) struct Witness<'a> {
+    cluster: &'a Cluster,
+    replicas: Vec<i32>,
+    topic_id: Uuid,
+    /// The offset and the checksum of each batch.
+    acknowledged: Vec<(i64, u32)>,
+}
+
+impl<'a> Witness<'a> {
+    /// The first replica leads. All have to be registered.
+    pub(super) fn create(cluster: &'a Cluster, replicas: &[i32]) -> Self {
+        let assignment = CreatableReplicaAssignment::default()
+            .with_broker_ids(replicas.iter().map(|id| BrokerId(*id)).collect());
+        let min_isr = CreatableTopicConfig::default()
+            .with_name("min.insync.replicas".into())
+            .with_value(Some(replicas.len().min(2).to_string().into()));
+        let topic = CreatableTopic::default()
+            .with_name(TopicName(NAME.into()))
+            .with_num_partitions(-1)
+            .with_replication_factor(-1)
+            .with_assignments(vec![assignment])
+            .with_configs(vec![min_isr]);
+        let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+        let mut witness = Self {
+            cluster,
+            replicas: replicas.to_vec(),
+            topic_id: Uuid::nil(),
+            acknowledged: Vec::new(),
+        };
+        witness.topic_id = witness.ask("a topic is created", &request, |response| {
+            let topic = response.topics.first()?;
+            (topic.error_code == 0).then_some(topic.topic_id)
+        });
+        witness
+    }
+
+    /// Writes a record with `acks=all`.
+    pub(super) fn write(&mut self) {
+        let mut builder = RecordBatchBuilder::new();
+        let value = format!("record {}", self.acknowledged.len());
+        builder.append(
+            highwater_host::clock::now_ms(),
+            None,
+            Some(value.as_bytes()),
+        );
+        let batch = builder.build().expect("one record fits into a batch");
+        let partition = PartitionProduceData::default().with_records(Some(batch.clone()));
+        let topic = TopicProduceData::default()
+            .with_topic_id(self.topic_id)
+            .with_partition_data(vec![partition]);
+        let request = ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(TIMEOUT_MS)
+            .with_topic_data(vec![topic]);
+        let offset = self.ask("a record is acknowledged", &request, |response| {
+            let partition = response.responses.first()?.partition_responses.first()?;
+            (partition.error_code == 0).then_some(partition.base_offset)
+        });
+        tracing::info!("{NAME}: {value} is acknowledged at offset {offset}");
+        self.acknowledged.push((offset, batches(&batch)[0].1));
+    }
+
+    /// Fails the seed unless the partition takes a write and has all that it has acknowledged.
+    pub(super) fn check(&mut self) {
+        self.write();
+        let partition = FetchPartition::default().with_partition_max_bytes(i32::MAX);
+        let mut found: Vec<(i64, u32)> = Vec::new();
+        let last = self.acknowledged.last().map_or(0, |(offset, _)| *offset);
+        while let next = found.last().map_or(0, |(offset, _)| offset + 1)
+            && next <= last
+        {
+            let topic = FetchTopic::default()
+                .with_topic_id(self.topic_id)
+                .with_partitions(vec![partition.clone().with_fetch_offset(next)]);
+            let request = FetchRequest::default().with_topics(vec![topic]);
+            found.extend(self.ask("the records are read", &request, |response| {
+                let partition = response.responses.first()?.partitions.first()?;
+                Some(batches(partition.records.as_ref()?)).filter(|read| !read.is_empty())
+            }));
+        }
+        if let Some((offset, _)) = self.acknowledged.iter().find(|it| !found.contains(it)) {
+            story::fail(
+                "acknowledged records stay",
+                format_args!("{NAME}: the record at offset {offset} is gone"),
+            );
+        }
+    }
+
+    pub(super) fn delete(self) {
+        let topic = DeleteTopicState::default()
+            .with_name(None)
+            .with_topic_id(self.topic_id);
+        let request = DeleteTopicsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(TIMEOUT_MS);
+        self.ask("a topic is deleted", &request, |response| {
+            (response.responses.first()?.error_code == 0).then_some(())
+        });
+    }
+
+    /// Asks the replicas in turn until `accept` takes an answer.
+    fn ask<R: Request + Clone, T>(
+        &self,
+        what: impl Display,
+        request: &R,
+        accept: impl Fn(R::Response) -> Option<T>,
+    ) -> T {
+        let (network, timeout_ms) = (&self.cluster.network, 2 * TIMEOUT_MS as u64);
+        let ask = |&id| {
+            with_node(network, id, CLIENT_PORT, timeout_ms, async |broker| {
+                broker.call(request).await
+            })
+        };
+        eventually(what, || {
+            self.replicas.iter().filter_map(ask).find_map(&accept)
+        })
+    }
+}
+
+/// The offset and the checksum of each.
+fn batches(bytes: &Bytes) -> Vec<(i64, u32)> {
+    let valid = Batches::new(bytes).map_while(Result::ok);
+    valid
+        .map(|(header, _)| (header.base_offset, header.crc))
+        .collect()
+}

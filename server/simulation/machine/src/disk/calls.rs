@@ -37,7 +37,7 @@ impl Disk {
     ) -> io::Result<T> {
         let delay_ms = {
             let state = &mut *self.state();
-            state.faults.delay_ms(operation, &mut state.rng)
+            state.faults.delay_ms(operation, &mut state.rng) + state.faults.take_stall_ms(path)
         };
         match delay_ms {
             0 => preempt(),

@@ -47,6 +47,10 @@ pub(super) struct Full {
 pub(super) struct Faults {
     pub(super) max_delay_ms: u64,
     pub(super) full: Option<Full>,
+    /// Writes, renames and removals fail, and nothing is lost.
+    pub(super) is_failed: bool,
+    /// The next call on a path that contains the text takes so many ms.
+    pub(super) stalls: Vec<(String, u64)>,
     /// Each with the number of calls that it still lets pass. No operation stands for all but reads.
     armed: Vec<(Option<Operation>, u32, Fault)>,
     /// Armed when a path that contains the text is changed.
@@ -72,6 +76,9 @@ impl Faults {
 
     /// Counts a call, and returns the fault that hits it.
     pub(super) fn on_call(&mut self, operation: Operation) -> Option<Fault> {
+        if self.is_failed && !matches!(operation, Operation::Read | Operation::Sync) {
+            return Some(Fault::IoError);
+        }
         let counts = |kind: Option<Operation>| {
             kind.map_or(operation != Operation::Read, |kind| kind == operation)
         };
@@ -93,6 +100,14 @@ impl Faults {
         } else {
             0
         }
+    }
+
+    /// How long a call on `path` stalls; each stall happens once.
+    pub(super) fn take_stall_ms(&mut self, path: &Path) -> u64 {
+        let due = self
+            .stalls
+            .extract_if(.., |(part, _)| path.to_string_lossy().contains(&**part));
+        due.map(|(_, ms)| ms).sum()
     }
 
     pub(super) fn refuses_names(&self) -> bool {

@@ -58,6 +58,16 @@ impl Disk {
         });
     }
 
+    /// On a failed disk nothing can be written, created, renamed or removed. What it has stays, and can be synced.
+    pub fn set_failed(&self, is_failed: bool) {
+        self.state().faults.is_failed = is_failed;
+    }
+
+    /// Makes the next read, write, sync, rename or removal of a path that contains `part` take `ms`.
+    pub fn stall_next_access(&self, part: &str, ms: u64) {
+        self.state().faults.stalls.push((part.to_owned(), ms));
+    }
+
     /// Lets `skip` such calls pass and fails the next with EIO.
     pub fn fail_next(&self, operation: Operation, skip: u32) {
         self.state().faults.arm(operation, skip, Fault::IoError);

@@ -78,6 +78,10 @@ impl State {
         let file = options.open(&real)?;
         let id = match self.model.find(path) {
             Some(id) => id,
+            None if self.faults.is_failed => {
+                fs::remove_file(real)?;
+                return Err(Errno::IO.into());
+            }
             None if self.faults.refuses_names() => {
                 fs::remove_file(real)?;
                 return Err(Errno::NOSPC.into());
@@ -192,6 +196,7 @@ impl State {
         let real = self.real_path(path)?;
         match (self.model.find(path), path.parent()) {
             (Some(id), _) if recursive && self.model.file(id).is_none() => return Ok(()),
+            (None, _) if self.faults.is_failed => return Err(Errno::IO.into()),
             (None, _) if self.faults.refuses_names() => return Err(Errno::NOSPC.into()),
             (None, Some(parent)) if recursive => self.create_dir(parent, true)?,
             _ => {}

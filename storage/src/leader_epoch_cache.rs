@@ -198,14 +198,16 @@ impl LeaderEpochCache {
     }
 
     /// Whether [`Self::flush`] would do something.
-    fn is_flush_due(&self) -> bool {
+    pub(crate) fn is_flush_due(&self) -> bool {
         self.file_is_stale || self.file_starts_early || self.file_is_unsynced
     }
 
     /// Forces the file to disk, with all that is known.
     pub(crate) fn flush(&mut self) -> Result<(), StorageError> {
-        self.sync_file()?;
-        self.on_written(Durability::Synced);
+        if self.is_flush_due() {
+            let is_rewritten = self.sync_file()?;
+            self.on_synced(is_rewritten);
+        }
         Ok(())
     }
 
@@ -213,25 +215,30 @@ impl LeaderEpochCache {
     pub(crate) fn flush_shared(epochs: &RwLock<Self>) -> Result<(), StorageError> {
         let epochs = epochs.upgradable_read();
         if epochs.is_flush_due() {
-            epochs.sync_file()?;
-            RwLockUpgradableReadGuard::upgrade(epochs).on_written(Durability::Synced);
+            let is_rewritten = epochs.sync_file()?;
+            RwLockUpgradableReadGuard::upgrade(epochs).on_synced(is_rewritten);
         }
         Ok(())
     }
 
-    fn sync_file(&self) -> Result<(), StorageError> {
-        if self.file_is_stale || self.file_starts_early {
-            match self.write_in(&self.partition_dir, Durability::Synced) {
-                // The file that is there will do.
-                Err(error) if error.is_storage_full() && !self.file_is_stale => {}
-                written => return written,
+    /// Writes the file anew, even if it is only unsynced: it was closed, so an fsync may not tell that its writeback
+    /// has failed. Returns `false` if there is no space for that and the file that is there will do.
+    fn sync_file(&self) -> Result<bool, StorageError> {
+        match self.write_in(&self.partition_dir, Durability::Synced) {
+            Err(error) if error.is_storage_full() && !self.file_is_stale => {
+                if self.file_is_unsynced {
+                    sync_leader_epochs(&self.partition_dir)?;
+                }
+                Ok(false)
             }
+            written => written.map(|()| true),
         }
-        if self.file_is_unsynced {
-            // Written before: that takes no space any more.
-            sync_leader_epochs(&self.partition_dir)?;
-        }
-        Ok(())
+    }
+
+    fn on_synced(&mut self, is_rewritten: bool) {
+        let starts_early = self.file_starts_early && !is_rewritten;
+        self.on_written(Durability::Synced);
+        self.file_starts_early = starts_early;
     }
 
     fn on_written(&mut self, durability: Durability) {

@@ -12,11 +12,12 @@
 //! [`read_errors`] describes how that becomes an error.
 //!
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
-//! partitions cost neither descriptors nor maps. This is the only file of the crate with `unsafe` in it.
+//! partitions cost neither descriptors nor maps; [`unsynced`] has the exception. This is the only file of the crate with `unsafe` in it.
 #![allow(unsafe_code)]
 
 pub(crate) mod read_errors;
 mod sync_error;
+mod unsynced;
 
 use std::fmt;
 use std::fs::File;
@@ -31,6 +32,7 @@ use bytes::Bytes;
 use highwater_host::{fs, system};
 use memmap2::{Advice, Mmap, MmapOptions};
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
+use unsynced::Unsynced;
 
 use crate::file_mode::options_in;
 
@@ -52,6 +54,7 @@ pub(crate) struct MappedFile {
     is_open: AtomicBool,
     /// Set for good when published bytes could not be read. Shared with the maps, which may outlive this.
     is_unreadable: Arc<AtomicBool>,
+    unsynced: Unsynced,
 }
 
 impl MappedFile {
@@ -65,6 +68,7 @@ impl MappedFile {
             is_retired: AtomicBool::new(false),
             is_open: AtomicBool::new(false),
             is_unreadable: Arc::default(),
+            unsynced: Unsynced::default(),
         }
     }
 
@@ -75,6 +79,7 @@ impl MappedFile {
     /// Makes an empty file; whatever was there is gone. The descriptor is closed again.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.close();
+        self.forget_writes();
         fs::open_with(
             self.path(),
             options_in(&self.dir).create(true).truncate(true),
@@ -125,22 +130,11 @@ impl MappedFile {
     }
 
     /// Writes all of `parts` at `position`. After an error some of it may be in the file.
-    pub(crate) fn write_at(&self, mut position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
+    pub(crate) fn write_at(&self, position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
         let file = self.file()?;
-        let mut parts = parts;
-        IoSlice::advance_slices(&mut parts, 0);
-        while !parts.is_empty() {
-            match fs::write_vectored_at(&file, parts, position) {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(written) => {
-                    position += written as u64;
-                    IoSlice::advance_slices(&mut parts, written);
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
+        let written = write_all_vectored_at(&file, position, parts);
+        self.note_written(file);
+        written
     }
 
     /// Cuts what lies behind `len`, which must be unpublished, or fills up with zeros.
@@ -153,14 +147,6 @@ impl MappedFile {
         match fs::reserve(&*self.file()?, len) {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(()),
             result => result,
-        }
-    }
-
-    /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
-    pub(crate) fn sync(&self) -> Result<(), SyncError> {
-        match self.file() {
-            Err(_) if self.is_retired.load(Ordering::SeqCst) && self.is_open() => Ok(()),
-            file => fs::sync_data(&*file?).map_err(SyncError::Failed),
         }
     }
 
@@ -252,13 +238,34 @@ impl MappedFile {
         self.file.store(None);
     }
 
-    /// Closes descriptor and map; slices in flight keep the map alive. Whether anything was open.
+    /// Closes descriptor and map, but for [a descriptor with unsynced writes](unsynced); slices in flight keep the map alive.
+    /// Whether anything was open.
     pub(crate) fn close(&self) -> bool {
         self.is_open.store(false, Ordering::SeqCst);
         let map = self.map.swap(None).is_some();
         let file = self.file.swap(None).is_some();
         map || file
     }
+}
+
+fn write_all_vectored_at(
+    file: &File,
+    mut position: u64,
+    mut parts: &mut [IoSlice<'_>],
+) -> io::Result<()> {
+    IoSlice::advance_slices(&mut parts, 0);
+    while !parts.is_empty() {
+        match fs::write_vectored_at(file, parts, position) {
+            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+            Ok(written) => {
+                position += written as u64;
+                IoSlice::advance_slices(&mut parts, written);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 /// A read-only map of a file, longer than the file may be.

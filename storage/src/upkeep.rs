@@ -124,10 +124,12 @@ impl UpkeepQueue {
 pub(crate) struct DirUpkeep {
     /// Absent while nobody runs the queues.
     pub(crate) settings: OnceLock<UpkeepSettings>,
-    /// For space, index entries and recovery marks.
+    /// For space and index entries.
     pub(crate) steps: Arc<UpkeepQueue>,
     /// Apart from the steps, which must go on when the disk cannot keep up.
     pub(crate) writeback: Arc<UpkeepQueue>,
+    /// Apart from both, since a recovery mark waits for the disk.
+    pub(crate) marks: Arc<UpkeepQueue>,
     pub(crate) is_reserving_unsupported: AtomicBool,
     reserving: Mutex<Vec<Weak<Segment>>>,
 }

@@ -15,6 +15,7 @@ mod faults;
 mod following;
 mod group_coordinator;
 mod harness;
+mod holes;
 mod isr_proposals;
 mod librdkafka;
 mod markers;

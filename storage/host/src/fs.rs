@@ -120,8 +120,25 @@ pub fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> {
     host::with(|host| host.start_writeback(file, range))
 }
 
-/// Stays the same only while the file can have lost no write: a copy has another id, and so has the file after a
-/// reboot or a new mount. `None` if the system cannot tell.
+/// Writes a file's changed pages to the disk and waits for them, so that they may leave the page cache. They need not
+/// survive a power cut. Like an fsync, it reports a failed writeback once, and then no later call does.
+pub fn finish_writeback(file: &File) -> io::Result<()> {
+    host::with(|host| host.finish_writeback(file))
+}
+
+/// Reports a writeback that has failed, once, where the system can tell without writing or waiting.
+pub fn check_writeback(file: &File) -> io::Result<()> {
+    host::with(|host| host.check_writeback(file))
+}
+
+/// Takes a file's pages out of the page cache, at least those from the position `from` on, where the system can. Pages
+/// that are mapped or wait to be written stay.
+pub fn drop_cache(file: &File, from: u64) -> io::Result<()> {
+    host::with(|host| host.drop_cache(file, from))
+}
+
+/// Stays the same only while the file can have lost no write that [`finish_writeback`] has confirmed: a copy has
+/// another id, and so has the file after a reboot or a new mount. `None` if the system cannot tell.
 pub fn cache_id(file: &File) -> Option<String> {
     host::with(|host| host.cache_id(file))
 }

@@ -143,6 +143,21 @@ pub trait Host: Send + Sync + 'static {
         system::start_writeback(file, range)
     }
 
+    /// See [`crate::fs::finish_writeback`].
+    fn finish_writeback(&self, file: &File) -> io::Result<()> {
+        system::finish_writeback(file)
+    }
+
+    /// See [`crate::fs::check_writeback`].
+    fn check_writeback(&self, file: &File) -> io::Result<()> {
+        system::check_writeback(file)
+    }
+
+    /// See [`crate::fs::drop_cache`].
+    fn drop_cache(&self, file: &File, from: u64) -> io::Result<()> {
+        system::drop_cache(file, from)
+    }
+
     /// See [`crate::fs::cache_id`].
     fn cache_id(&self, file: &File) -> Option<String> {
         system::cache_id(file)

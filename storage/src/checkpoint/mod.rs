@@ -9,7 +9,7 @@ mod offset_checkpoint;
 mod partition_metadata;
 
 pub(crate) use clean_shutdown::CleanShutdownMark;
-pub(crate) use file::Durability;
+pub(crate) use file::{Durability, read_text, write_atomically};
 pub(crate) use leader_epochs::{
     LEADER_EPOCH_CHECKPOINT, read_leader_epochs, sync_leader_epochs, write_leader_epochs,
 };

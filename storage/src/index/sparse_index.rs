@@ -329,12 +329,11 @@ impl<E: Entry> SparseIndex<E> {
         let mut new_path = path.clone().into_os_string();
         new_path.push(".tmp");
         let _writing = self.writing.lock();
-        let written = fs::write(&new_path, &bytes);
-        let _replacing = self.replacing.write();
-        let written = written
-            .and_then(|()| fs::rename(&new_path, &path))
-            .map(|()| entries.len());
-        let entries_in_file = match written {
+        let keep_readers_out = || self.replacing.write();
+        let (_replacing, written) = self
+            .file
+            .replace(new_path.as_ref(), &bytes, keep_readers_out);
+        let entries_in_file = match written.map(|()| entries.len()) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(index = %path.display(), %error, "going on without the index");
                 for path in [Path::new(&new_path), &path] {
@@ -343,6 +342,7 @@ impl<E: Entry> SparseIndex<E> {
                         _ => {}
                     }
                 }
+                self.file.forget_writes();
                 0
             }
             written => written?,

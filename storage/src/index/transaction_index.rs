@@ -126,6 +126,7 @@ impl TransactionIndex {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
+        self.file.forget_writes();
         self.assume_empty();
         Ok(())
     }
@@ -223,13 +224,10 @@ impl TransactionIndex {
         }
         let mut bytes = Vec::with_capacity(new.len() * ENTRY_BYTES);
         new.iter().for_each(|entry| entry.encode(&mut bytes));
-        let path = self.path();
-        let mut new_path = path.clone().into_os_string();
+        let mut new_path = self.path().into_os_string();
         new_path.push(".tmp");
         let mut state = self.state.lock();
-        fs::write(&new_path, &bytes)?;
-        fs::rename(&new_path, &path)?;
-        self.file.close();
+        self.file.replace(new_path.as_ref(), &bytes, || ()).1?;
         *state = State {
             entries: Some(Arc::new(new.to_vec())),
             unwritten: 0,

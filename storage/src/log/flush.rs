@@ -6,7 +6,9 @@ use std::sync::atomic::Ordering;
 use highwater_host::fs;
 
 use super::{Log, Writer};
-use crate::checkpoint::PARTITION_METADATA;
+use crate::checkpoint::{
+    Durability, PARTITION_METADATA, read_partition_metadata, write_partition_metadata,
+};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
@@ -98,12 +100,23 @@ impl Log {
 
     /// Records without their topic's id could be taken for those of a later topic with the same name.
     fn sync_topic_id(&self) -> Result<(), StorageError> {
-        if self.is_topic_id_synced.load(Ordering::Acquire) || self.topic_id().is_none() {
+        if self.is_topic_id_synced.load(Ordering::Acquire) {
             return Ok(());
         }
-        let path = self.location().dir.join(PARTITION_METADATA);
+        let Some(topic_id) = self.topic_id() else {
+            return Ok(());
+        };
+        let dir = &self.location().dir;
+        let path = dir.join(PARTITION_METADATA);
         let sync = || fs::sync_data(&fs::open(&path)?).map_err(SyncError::Failed);
         self.on_synced(&path, unless_absent(sync()))?;
+        // The file was closed unsynced. If the system has forgotten that it failed to write it, its page is gone too.
+        match read_partition_metadata(dir) {
+            Err(StorageError::Corrupt { .. }) => {
+                write_partition_metadata(dir, topic_id, Durability::Synced)?;
+            }
+            read => drop(read?),
+        }
         self.is_topic_id_synced.store(true, Ordering::Release);
         Ok(())
     }
@@ -169,14 +182,62 @@ impl Log {
         Err(error)
     }
 
+    /// Takes the log offline if asking for the outcome of a writeback has brought an error: no later flush would.
+    pub(super) fn on_writeback(
+        &self,
+        answer: Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        answer.inspect_err(|error| {
+            self.set_failed(error.clone());
+            self.location().log_dir.note_error(error);
+        })
+    }
+
+    /// Fails if the disk is known to have lost a write. To be called after bytes were copied and before the copy takes
+    /// their place: what was lost may have been read as zeros.
+    pub(super) fn check_writeback(&self) -> Result<(), StorageError> {
+        let segments = self.segments.load_full();
+        let mut segments = segments.as_slice().iter();
+        self.on_writeback(segments.try_for_each(|segment| segment.check_writeback()))
+    }
+
+    /// Starts what the sweep is about to wait for. Done for all logs first, it lets the disk work on many at once.
+    pub(crate) fn start_idle_writeback(&self) {
+        let segments = self.segments.load_full();
+        let idle = segments
+            .as_slice()
+            .iter()
+            .filter(|segment| segment.is_idle());
+        idle.for_each(|segment| segment.start_all_writeback());
+    }
+
+    /// Asks for errors of writeback, and lets go of the descriptors that idle segments were written through.
+    fn sweep_writeback(&self) -> Result<(), StorageError> {
+        let mut result = Ok(());
+        for segment in self.segments.load_full().as_slice() {
+            result = result.and(if segment.is_idle() {
+                segment.finish_writeback()
+            } else {
+                segment.check_writeback()
+            });
+        }
+        // A log that is offline has reported its error.
+        if self.check_open().is_err() {
+            return Ok(());
+        }
+        self.on_writeback(result)
+    }
+
     /// The sweep: flushes what `flush.ms` makes due, and segments that were rolled; builds damaged indexes again;
     /// closes files that were not used since the last sweep.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
         self.fail_if_unreadable();
+        let written_back = self.sweep_writeback();
         if self.check_open().is_err() {
             self.close_idle_files();
-            return Ok(());
+            return written_back;
         }
+        self.flush_owed_epochs();
         let config = self.config.load_full();
         let is_due = config.flush_ms != i64::MAX && {
             let writer = self.writer.lock();
@@ -274,9 +335,13 @@ impl Log {
         {
             self.sync_dir()?;
         }
+        self.flush_owed_epochs();
         self.remove_mark();
         self.close_files();
-        Ok(())
+        // Index entries that came after the last flush.
+        let segments = self.segments.load_full();
+        let mut segments = segments.as_slice().iter();
+        self.on_writeback(segments.try_for_each(|segment| segment.finish_writeback()))
     }
 
     /// Ends the log without a word to the disk: its directory is about to go.

@@ -33,6 +33,9 @@ pub(crate) struct FutureLog {
     /// How often the log had been truncated at the last [`Self::sync`].
     truncations: u64,
     starts_writeback: bool,
+    /// The files that were written and not written back, which must stay open so that no error is forgotten. Of the
+    /// segments there is at most one.
+    unsynced: BTreeMap<PathBuf, Arc<File>>,
 }
 
 #[derive(Debug)]
@@ -53,6 +56,7 @@ impl FutureLog {
             other_files: BTreeMap::new(),
             truncations: 0,
             starts_writeback,
+            unsynced: BTreeMap::new(),
         }
     }
 
@@ -92,7 +96,9 @@ impl FutureLog {
             .iter()
             .filter(|(_, copy)| !copy.is_in(segments));
         for base_offset in Vec::from_iter(outdated.map(|(base_offset, _)| *base_offset)) {
-            remove(&segment_path(&self.dir, base_offset))?;
+            let path = segment_path(&self.dir, base_offset);
+            remove(&path)?;
+            self.unsynced.remove(&path);
             self.segments.remove(&base_offset);
         }
         let mut copied = 0;
@@ -109,7 +115,8 @@ impl FutureLog {
             {
                 let bytes = u64::from(segment.size() - copy.size).min(max_bytes - copied);
                 let path = segment_path(&self.dir, base_offset);
-                let file = segment.look_briefly(|| copy.extend(segment, &path, bytes as u32))?;
+                let file = open_only(&mut self.unsynced, &path)?;
+                segment.look_briefly(|| copy.extend(segment, &file, &path, bytes as u32))?;
                 let end = u64::from(copy.size);
                 // A copy that has not used up its step is synced next.
                 if self.starts_writeback
@@ -122,6 +129,11 @@ impl FutureLog {
             }
         }
         Ok(copied)
+    }
+
+    /// The descriptors that the log has to take over with these files.
+    pub(super) fn unsynced_files(&self) -> Vec<(PathBuf, Arc<File>)> {
+        Vec::from_iter(self.unsynced.clone())
     }
 
     fn begin(&mut self, segment: &Arc<Segment>) -> Result<(), StorageError> {
@@ -150,6 +162,7 @@ impl FutureLog {
         if std::mem::replace(&mut self.truncations, truncations) != truncations {
             self.other_files.values_mut().for_each(|len| *len = None);
         }
+        finish_writeback(&mut self.unsynced)?;
         for (base_offset, copy) in self.segments.iter_mut().filter(|(_, copy)| !copy.is_synced) {
             let path = segment_path(&self.dir, *base_offset);
             sync_segment(&segment_path(from, *base_offset), &path)
@@ -180,8 +193,10 @@ impl FutureLog {
             let (source, copy) = (from.join(&name), self.dir.join(&name));
             // Should the move go on, the next sync copies it anew.
             let known = self.other_files.insert(name, None).flatten();
-            append_rest(&source, &copy, known.unwrap_or(0))
+            let file = append_rest(&source, &copy, known.unwrap_or(0))
                 .map_err(|error| StorageError::io("copy to", &copy, error))?;
+            self.unsynced
+                .extend(file.map(|file| (copy, Arc::new(file))));
         }
         Ok(())
     }
@@ -219,13 +234,18 @@ impl SegmentCopy {
         self.of.upgrade().is_some_and(|of| segments.contains(&of))
     }
 
-    fn extend(&mut self, segment: &Segment, path: &Path, bytes: u32) -> Result<File, StorageError> {
+    fn extend(
+        &mut self,
+        segment: &Segment,
+        file: &File,
+        path: &Path,
+        bytes: u32,
+    ) -> Result<(), StorageError> {
         let source = segment.slice(0, self.size + bytes)?;
         let new = &source[self.size as usize..];
         segment.load(self.size, self.size + bytes)?;
         prefault(new).map_err(|error| StorageError::io("read", segment.path(), error))?;
-        let file = open_for_writing(path)
-            .and_then(|file| fs::write_all_at(&file, new, self.size.into()).map(|()| file))
+        fs::write_all_at(file, new, self.size.into())
             .map_err(|error| StorageError::io("write", path, error))?;
         // Only for the lag. Damaged bytes are copied as they are.
         while let rest = &source[self.next_batch.0 as usize..]
@@ -239,7 +259,7 @@ impl SegmentCopy {
         }
         self.size += bytes;
         self.is_synced = false;
-        segment.check_readable().map(|()| file)
+        segment.check_readable()
     }
 }
 
@@ -249,6 +269,28 @@ fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
 
 fn open_for_writing(path: &Path) -> io::Result<File> {
     fs::open_with(path, File::options().write(true))
+}
+
+/// Makes `path` the only one of the `unsynced` files, and returns its descriptor.
+fn open_only(
+    unsynced: &mut BTreeMap<PathBuf, Arc<File>>,
+    path: &Path,
+) -> Result<Arc<File>, StorageError> {
+    if let Some(file) = unsynced.get(path) {
+        return Ok(Arc::clone(file));
+    }
+    finish_writeback(unsynced)?;
+    let file = open_for_writing(path).map_err(|error| StorageError::io("open", path, error))?;
+    let file = unsynced.entry(path.to_owned()).or_insert(Arc::new(file));
+    Ok(Arc::clone(file))
+}
+
+/// Closes the files once the disk has taken their bytes.
+fn finish_writeback(unsynced: &mut BTreeMap<PathBuf, Arc<File>>) -> Result<(), StorageError> {
+    for (path, file) in std::mem::take(unsynced) {
+        fs::finish_writeback(&file).map_err(|error| StorageError::io("write back", path, error))?;
+    }
+    Ok(())
 }
 
 /// Retention or compaction may remove a file of the log at any time.
@@ -268,9 +310,10 @@ fn sync_segment(source: &Path, copy: &Path) -> io::Result<()> {
     fs::sync_all(&file)
 }
 
-fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<()> {
+/// Returns the copy's descriptor; `None` if there is no such file.
+fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<Option<File>> {
     let Some(mut from) = unless_gone(fs::open(source))? else {
-        return Ok(());
+        return Ok(None);
     };
     let mut to = fs::open_with(
         copy,
@@ -278,7 +321,7 @@ fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<()> {
     )?;
     from.seek(SeekFrom::Start(position))?;
     to.seek(SeekFrom::Start(position))?;
-    fs::copy(&from, &to, u64::MAX).map(drop)
+    fs::copy(&from, &to, u64::MAX).map(|_| Some(to))
 }
 
 /// The length of the copy; `None` if there is no such file.

@@ -1,17 +1,96 @@
-//! Holes: offsets that are in no segment though segments lie before and behind them, as when a file was lost.
+//! Holes: offsets that a log should have and lacks though it has later ones, as when a file was lost or an older copy
+//! was laid over its directory.
+//!
+//! | hole | known by |
+//! |---|---|
+//! | between two segments | the gap; where compaction may have left it, by a time index without its batches |
+//! | before the first segment | `leader-epoch-checkpoint`, which retention trims before it deletes |
+//! | all that follows the recovery point of a clean shutdown | its being there: it is from another time, and may be of another history |
+//!
+//! A log with holes can be read and appended to. They stay known, also over a restart, until it is truncated there or
+//! they are [accepted](Log::accept_holes_below).
 
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::listing::Listing;
+use highwater_host::fs;
+
+use super::Log;
+use super::listing::{Listing, remove};
+use crate::checkpoint::{Durability, read_leader_epochs, read_text, write_atomically};
 use crate::errors::{ReadError, StorageError};
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
 
-/// Fails unless the segments of a log that is not open reach `recovery_point` without a hole. Changes no file.
+/// Has a line for each hole, with its first offset and the one behind it. Opening a log removes the other evidence.
+pub(super) const HOLES: &str = "holes";
+
+/// What tells, besides its segments, which offsets a log should have.
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    /// Up to here a gap between two segments may be the work of compaction.
+    pub(super) compacted_below: i64,
+    /// From the checkpoint, or 0.
+    pub(super) log_start_offset: i64,
+    /// Where `leader-epoch-checkpoint` begins: at the log start, or at the last deleted record.
+    pub(super) first_epoch_offset: Option<i64>,
+    /// See [`Listing::removed_logs`].
+    pub(super) removed_logs: Vec<i64>,
+}
+
+impl Evidence {
+    /// The holes of a log whose segments have these `extents`.
+    pub(super) fn holes(&self, extents: &[Range<i64>]) -> Vec<Range<i64>> {
+        let was_removed = |gap: &Range<i64>| self.removed_logs.iter().any(|at| gap.contains(at));
+        let head = self.first_epoch_offset.zip(extents.first());
+        let head = head
+            .map(|(offset, first)| offset.max(self.log_start_offset)..first.start)
+            // A single offset may be that of the last deleted record.
+            .filter(|gap| gap.end - gap.start > 1 || was_removed(gap));
+        let between = extents.windows(2).filter_map(|pair| {
+            let gap = pair[0].end..pair[1].start;
+            let is_lost = pair[0].start >= self.compacted_below || was_removed(&gap);
+            (is_lost && gap.start.max(self.log_start_offset) < gap.end).then_some(gap)
+        });
+        head.into_iter().chain(between).collect()
+    }
+}
+
+/// The offsets of each segment. The last one is taken to end at `end_offset`. One whose last batches are damaged counts
+/// as empty, since its end is not known.
+pub(super) fn extents(segments: &[Segment], end_offset: i64) -> Vec<Range<i64>> {
+    let pairs = segments.iter().zip(segments.iter().skip(1));
+    let rolled = pairs.map(|(segment, next)| {
+        let end = segment.next_offset().unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot tell where a segment ends");
+            match error {
+                // A read error is reported to whoever reads the records.
+                ReadError::Storage(_) => next.base_offset(),
+                _ => segment.base_offset(),
+            }
+        });
+        segment.close();
+        segment.base_offset()..end
+    });
+    let last = segments.last().map(|last| last.base_offset()..end_offset);
+    rolled.chain(last).collect()
+}
+
+/// The index of the first segment that begins inside the one before it, so that the two are of different times.
+pub(super) fn first_overlap(extents: &[Range<i64>]) -> Option<usize> {
+    (1..extents.len()).find(|at| extents[*at].start < extents[at - 1].end)
+}
+
+/// Whether a log that ends at `end_offset` is not as a clean shutdown leaves it: at its recovery point, and with no
+/// producer snapshot beyond that.
+pub(super) fn has_changed(listing: &Listing, recovery_point: i64, end_offset: i64) -> bool {
+    end_offset != recovery_point || listing.snapshots.last() > Some(&end_offset)
+}
+
+/// Fails unless a log that is not open is as the clean shutdown left it, and without a hole. Changes no file.
 pub(crate) fn check_complete(
     log_dir: &LogDir,
     topic_partition: &TopicPartition,
@@ -19,63 +98,114 @@ pub(crate) fn check_complete(
 ) -> Result<(), ReadError> {
     let dir: Arc<Path> = Arc::from(log_dir.path().join(topic_partition.to_string()));
     // For reading, the settings only size the maps.
-    let config = LogConfig::default();
+    let (config, listing) = (LogConfig::default(), Listing::of(&dir)?);
     let mut segments = Vec::new();
-    for base_offset in Listing::of(&dir)?.logs {
-        segments.push(Segment::open(&dir, base_offset, &config)?);
+    for base_offset in &listing.logs {
+        segments.push(Segment::open(&dir, *base_offset, &config)?);
     }
     let end_offset = segments.last().map_or(Ok(0), Segment::next_offset)?;
-    let start_offset = log_dir.log_start_offsets.get(topic_partition).unwrap_or(0);
-    // A shutdown may have interrupted compaction beyond its checkpoint.
-    let compacted_below = log_dir
-        .cleaner_offsets
-        .get(topic_partition)
-        .map_or(0, |_| i64::MAX);
-    let hole = find_holes(&segments, compacted_below).pop();
-    let missing = hole.unwrap_or(end_offset..recovery_point.max(start_offset));
-    if missing.is_empty() {
+    let extents = extents(&segments, end_offset);
+    let is_compacted = log_dir.cleaner_offsets.get(topic_partition).is_some();
+    let evidence = Evidence {
+        // A shutdown may have interrupted compaction beyond its checkpoint.
+        compacted_below: if is_compacted { i64::MAX } else { 0 },
+        log_start_offset: log_dir.log_start_offsets.get(topic_partition).unwrap_or(0),
+        first_epoch_offset: match extents.first() {
+            Some(first) if first.start > 0 => first_epoch_offset(&dir)?,
+            _ => None,
+        },
+        removed_logs: listing.removed_logs.clone(),
+    };
+    let hole = evidence.holes(&extents).pop();
+    let missing = hole.unwrap_or(end_offset..recovery_point.max(evidence.log_start_offset));
+    let reason = if !missing.is_empty() {
+        format!(
+            "offsets {} to {} are missing",
+            missing.start,
+            missing.end - 1
+        )
+    } else if listing.has_holes {
+        "it still has a hole".to_owned()
+    } else if has_changed(&listing, recovery_point, end_offset) || first_overlap(&extents).is_some()
+    {
+        "it has files of different times".to_owned()
+    } else {
         return Ok(());
-    }
-    let reason = format!(
-        "offsets {} to {} are missing",
-        missing.start,
-        missing.end - 1
-    );
+    };
     Err(StorageError::corrupt(&dir, reason).into())
 }
 
-/// Tells of the offsets between `segments` that are gone. Up to `compacted_below` compaction may have taken them.
-/// Returns whether there are any.
-pub(super) fn report_holes(
-    topic_partition: &TopicPartition,
-    segments: &[Segment],
-    compacted_below: i64,
-) -> bool {
-    let holes = find_holes(segments, compacted_below);
-    for hole in &holes {
-        tracing::warn!(
-            %topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
-            "a hole between two segments: the records in it are gone, readers go on behind it"
-        );
+fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
+    match read_leader_epochs(dir) {
+        Err(StorageError::Corrupt { .. }) => Ok(None),
+        epochs => Ok(epochs?.first().map(|(_, offset)| *offset)),
     }
-    !holes.is_empty()
 }
 
-fn find_holes(segments: &[Segment], compacted_below: i64) -> Vec<Range<i64>> {
-    let mut holes = Vec::new();
-    for (segment, next) in segments.iter().zip(segments.iter().skip(1)) {
-        if segment.base_offset() < compacted_below {
-            continue;
-        }
-        match segment.next_offset() {
-            Ok(end_offset) if end_offset < next.base_offset() => {
-                holes.push(end_offset..next.base_offset());
-            }
-            Ok(_) => {}
-            // Bad bytes are reported to whoever reads them.
-            Err(error) => tracing::debug!(%error, "cannot tell where a segment ends"),
-        }
-        segment.close();
+/// Adds the holes that an earlier run knew to those that were `found`, tells of all, and stores them. `end_offset` is the
+/// log's.
+pub(super) fn remember_holes(
+    topic_partition: &TopicPartition,
+    dir: &Path,
+    listing: &Listing,
+    mut found: Vec<Range<i64>>,
+    end_offset: i64,
+) -> Result<Vec<Range<i64>>, StorageError> {
+    if listing.has_holes {
+        let parse = |line: &str| {
+            let (start, end) = line.split_once(' ')?;
+            Some(start.parse().ok()?..end.parse().ok()?)
+        };
+        let text = read_text(&dir.join(HOLES))?.unwrap_or_default();
+        found.extend(text.lines().filter_map(parse));
+        found.retain(|hole| (0..end_offset).contains(&hole.start));
     }
-    holes
+    found.sort_by_key(|hole| (hole.start, hole.end));
+    found.dedup();
+    let mut text = String::new();
+    for hole in &found {
+        tracing::warn!(
+            %topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
+            "a hole in the log: a follower copies these records if its leader has them, otherwise readers go on behind it"
+        );
+        text += &format!("{} {}\n", hole.start, hole.end);
+    }
+    if found.is_empty() {
+        if listing.has_holes {
+            remove(&dir.join(HOLES))?;
+        }
+    } else if let Err(error) = write_atomically(dir, HOLES, text.as_bytes(), Durability::Synced) {
+        // The log can be read, also on a full disk.
+        tracing::warn!(%error, "the next start may not know of the hole");
+    }
+    Ok(found)
+}
+
+impl Log {
+    /// The lowest of the holes with which the log was opened, of those that are neither truncated nor accepted.
+    #[doc(hidden)]
+    pub fn first_hole(&self) -> Option<Range<i64>> {
+        self.holes.read().first().cloned()
+    }
+
+    /// Does without the records of the holes that end at `offset` or before.
+    #[doc(hidden)]
+    pub fn accept_holes_below(&self, offset: i64) {
+        self.forget_holes(|hole| hole.end <= offset);
+    }
+
+    pub(super) fn forget_holes(&self, is_gone: impl Fn(&Range<i64>) -> bool) {
+        let was_last = {
+            let mut holes = self.holes.write();
+            holes.extract_if(.., |hole| is_gone(hole)).count() > 0 && holes.is_empty()
+        };
+        let dir = &self.location().dir;
+        let failed = |error| StorageError::io("flush", &**dir, error);
+        if was_last
+            && let Err(error) =
+                remove(&dir.join(HOLES)).and_then(|()| fs::sync_dir(dir).map_err(failed))
+        {
+            tracing::warn!(%error, "the next start may take the log for one with a hole");
+        }
+    }
 }

@@ -5,8 +5,10 @@ use std::path::Path;
 
 use highwater_host::fs;
 
+use super::holes::HOLES;
 use super::old_format::refuse_old_format;
 use super::recovery_mark::RECOVERY_MARK;
+use super::truncated::TruncatedFile;
 use crate::checkpoint::PARTITION_METADATA;
 use crate::errors::StorageError;
 use crate::producer_state::snapshot_file;
@@ -28,6 +30,10 @@ pub(super) struct Listing {
     pub(super) snapshots: BTreeSet<i64>,
     pub(super) has_metadata: bool,
     pub(super) has_mark: bool,
+    pub(super) has_holes: bool,
+    pub(super) truncated: Vec<TruncatedFile>,
+    /// The base offsets of segments whose batches were removed from outside, as their time indexes tell.
+    pub(super) removed_logs: Vec<i64>,
     swapped_logs: BTreeSet<i64>,
     swapped_txn_indexes: BTreeSet<i64>,
     leftovers: Vec<String>,
@@ -38,7 +44,8 @@ impl Listing {
         let failed = |error| StorageError::io("list", dir, error);
         let mut listing = Self::default();
         for file in fs::read_dir(dir).map_err(failed)? {
-            let name = file.map_err(failed)?.file_name();
+            let file = file.map_err(failed)?;
+            let name = file.file_name();
             let Some(name) = name.to_str() else { continue };
             if let Some(base_offset) = base_offset_of(name, LOG_SUFFIX) {
                 listing.logs.insert(base_offset);
@@ -54,6 +61,11 @@ impl Listing {
                 listing.has_metadata = true;
             } else if name == RECOVERY_MARK {
                 listing.has_mark = true;
+            } else if name == HOLES {
+                listing.has_holes = true;
+            } else if let Some(mut truncated) = TruncatedFile::parse(name) {
+                truncated.bytes = file.metadata().map_err(failed)?.len();
+                listing.truncated.push(truncated);
             } else if let Some(base_offset) = base_offset_of(name, LOG_SWAP_SUFFIX) {
                 listing.swapped_logs.insert(base_offset);
             } else if let Some(base_offset) = base_offset_of(name, ".txnindex.swap") {
@@ -61,6 +73,15 @@ impl Listing {
             } else if is_temporary(name) {
                 listing.leftovers.push(name.to_owned());
             }
+        }
+        // An interrupted swap leaves indexes without their batches too, and a failed roll empty ones.
+        if listing.swapped_logs.is_empty() {
+            let has_entries = |base_offset: &i64| {
+                let index = dir.join(file_name(*base_offset, TIME_INDEX_SUFFIX));
+                index.metadata().is_ok_and(|index| index.len() > 0)
+            };
+            let orphans = listing.time_indexes.difference(&listing.logs).copied();
+            listing.removed_logs = orphans.filter(has_entries).collect();
         }
         Ok(listing)
     }

@@ -11,6 +11,7 @@ mod checkpoints;
 mod compaction;
 mod compaction_types;
 mod damage;
+mod doubt;
 mod epoch_check;
 mod flush;
 mod future;
@@ -32,9 +33,11 @@ mod status;
 mod swap;
 mod throttle;
 mod truncate;
+mod truncated;
 mod types;
 mod upkeep;
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -49,6 +52,8 @@ pub(crate) use recovery_mark::RECOVERY_MARK;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
+use truncated::TruncatedFile;
+pub(crate) use truncated::limit_truncated_files;
 pub use types::{AppendInfo, LogRead, ProducerStateView, TimestampedOffset};
 
 use crate::checkpoint::{Durability, write_partition_metadata};
@@ -89,6 +94,12 @@ pub struct Log {
     appended_bytes: AtomicU64,
     /// Whether there may be a recovery mark to remove.
     has_mark: AtomicBool,
+    /// Whether `leader-epoch-checkpoint` could not be written when the log start moved.
+    owes_epochs: AtomicBool,
+    /// In order; see [`holes`].
+    holes: RwLock<Vec<Range<i64>>>,
+    /// What truncations have set aside.
+    truncated: Mutex<Vec<TruncatedFile>>,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// Held, before the writer lock, by whoever replaces or removes files of segments. Appends do not need it.

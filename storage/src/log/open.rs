@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
-use super::holes::report_holes;
+use super::holes::{extents, remember_holes};
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
@@ -74,30 +74,40 @@ impl OpenLog {
             remove(&dir.join(RECOVERY_MARK))?;
         }
         let was_clean = self.was_clean;
-        let is_recovery_point_unknown = tail.next_offset < self.recovery_point
-            || self
-                .log_dir
-                .recovery_points
-                .get(&self.topic_partition)
-                .is_none();
-        if tail.next_offset < self.recovery_point {
-            tracing::warn!(
-                topic_partition = %self.topic_partition, log_end_offset = tail.next_offset,
-                recovery_point = self.recovery_point,
-                "the log ends before its recovery point: records that were on disk are gone, or the checkpoint is \
-                 wrong; checking the whole log"
-            );
-            self.log_dir.note_lost_records(&self.topic_partition);
+        let checkpointed = self.log_dir.recovery_points.get(&self.topic_partition);
+        let is_recovery_point_unknown =
+            tail.next_offset < self.recovery_point || checkpointed.is_none();
+        let mut extents = extents(&segments, tail.next_offset);
+        let evidence = self.evidence(&listing, &epochs);
+        let is_of_later_time = was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
+        let later_time = self.recovery_point;
+        if let Some(offset) = self.doubt(&listing, &mut segments, &extents)? {
             drop(segments);
+            mark = None;
+            remove(&dir.join(RECOVERY_MARK))?;
             listing = Listing::of(&dir)?;
             let all = self.open_segments(&dir, &listing)?;
-            (segments, tail) = self.recover_segments(&dir, &listing, all, Trust::NothingFrom(0))?;
+            (segments, tail) =
+                self.recover_segments(&dir, &listing, all, Trust::NothingFrom(offset))?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
-            (self.was_clean, self.recovery_point) = (false, 0);
+            (self.was_clean, self.recovery_point) = (false, offset);
+            extents = super::holes::extents(&segments, tail.next_offset);
         }
-        if report_holes(&self.topic_partition, &segments, self.compacted_below()) {
+        let mut holes = evidence.holes(&extents);
+        let is_mixed = is_of_later_time && later_time < tail.next_offset && !self.is_metadata();
+        if is_mixed && !holes.iter().any(|hole| hole.start == later_time) {
+            holes.push(later_time..tail.next_offset);
+        }
+        let holes = remember_holes(
+            &self.topic_partition,
+            &dir,
+            &listing,
+            holes,
+            tail.next_offset,
+        )?;
+        if !holes.is_empty() {
             self.log_dir.note_lost_records(&self.topic_partition);
         }
         let topic_id = if listing.has_metadata {
@@ -123,10 +133,16 @@ impl OpenLog {
         }
         let now_ms = self.now_ms;
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
-        // A checkpoint of 0 would make the next recovery take old gaps for new ones. Below a mark there are none.
-        let flushed = match is_recovery_point_unknown && mark.is_none() {
-            true => log.flush_below(log.active_segment()?.base_offset()),
-            false => Ok(()),
+        let has_holes = !holes.is_empty();
+        *log.holes.write() = holes;
+        let flushed = if has_holes {
+            // Or the next crash would cost all that follows them.
+            log.checkpoint_flushed_below(log.log_end_offset())
+        } else if is_recovery_point_unknown && mark.is_none() {
+            // A checkpoint of 0 would make the next recovery take old gaps for new ones. Below a mark there are none.
+            log.flush_below(log.active_segment()?.base_offset())
+        } else {
+            Ok(())
         };
         if let Err(error) = flushed.and_then(|()| log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
@@ -134,15 +150,8 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Below this offset a gap between two segments may be the work of compaction.
-    fn compacted_below(&self) -> i64 {
-        if self.config.cleanup_policy.compact {
-            return i64::MAX;
-        }
-        self.log_dir
-            .cleaner_offsets
-            .get(&self.topic_partition)
-            .unwrap_or(0)
+    pub(super) fn is_metadata(&self) -> bool {
+        *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC
     }
 
     fn read_topic_id(&self) -> Result<Option<crate::types::TopicId>, StorageError> {
@@ -181,7 +190,7 @@ impl OpenLog {
                 segment.txn_index.assume_empty();
             }
             // The first sweep gives it back. What the metadata log has is promised to the quorum.
-            if !self.was_clean && *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC {
+            if !self.was_clean && !self.is_metadata() {
                 segment.find_reserved_space();
             }
         }
@@ -211,7 +220,7 @@ impl OpenLog {
             if !has_indexes {
                 tracing::warn!(segment = %segment.path().display(), "an index is missing or cut, building it again");
                 segment.rebuild_indexes(interval, false)?;
-                segment.close();
+                segment.finish_and_close()?;
             }
         }
         let mut later = VecDeque::from(segments.split_off(index));
@@ -221,10 +230,9 @@ impl OpenLog {
                 self.truncate_at(segment, damage, &mut later)
             };
             let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
-            if later
-                .front()
-                .is_some_and(|next| self.is_lost_in_crash(&segment, tail.next_offset, next))
-            {
+            if later.front().is_some_and(|next| {
+                self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
+            }) {
                 keep_segments(
                     dir,
                     later.drain(..),
@@ -235,7 +243,7 @@ impl OpenLog {
                 segments.push(segment);
                 return Ok((segments, tail));
             }
-            segment.close();
+            segment.finish_and_close()?;
             segments.push(segment);
         }
         Err(StorageError::corrupt(dir, "no segment"))
@@ -261,19 +269,29 @@ impl OpenLog {
 
     /// Whether the offsets from `end_offset` up to `next` were written but never flushed. The log must end before them,
     /// or a follower would never fetch them again. Without a checkpoint the gap may be an old one.
-    fn is_lost_in_crash(&self, segment: &Segment, end_offset: i64, next: &Segment) -> bool {
+    fn is_lost_in_crash(
+        &self,
+        listing: &Listing,
+        segment: &Segment,
+        end_offset: i64,
+        next: &Segment,
+    ) -> bool {
         let gap = end_offset..next.base_offset();
         let checkpoint = &self.log_dir.recovery_points;
         // A log that a checkpoint lacks is younger than it. Without any checkpoint, only compaction explains an empty
         // segment beside a gap, and nothing a gap in the metadata.
         let is_new = checkpoint.exists()
             || (segment.size().min(next.size()) == 0 && !self.config.cleanup_policy.compact)
-            || *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC;
+            || self.is_metadata();
         let recovery_point = checkpoint
             .get(&self.topic_partition)
             .or(is_new.then_some(0));
         let compacted_below = self.log_dir.cleaner_offsets.get(&self.topic_partition);
+        // Otherwise it is a hole, which only the metadata log cannot have.
+        let was_removed = listing.removed_logs.iter().any(|at| gap.contains(at));
+        let may_be_unflushed = !(self.was_clean || was_removed) || self.is_metadata();
         !gap.is_empty()
+            && may_be_unflushed
             && recovery_point.is_some_and(|offset| offset <= gap.start)
             && compacted_below.is_none_or(|offset| offset <= segment.base_offset())
     }
@@ -374,6 +392,9 @@ impl OpenLog {
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
             has_mark: AtomicBool::new(mark.is_some()),
+            owes_epochs: AtomicBool::new(false),
+            holes: RwLock::default(),
+            truncated: Mutex::new(listing.truncated.clone()),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

@@ -92,7 +92,7 @@ pub(super) fn recover_producers(
         }
     }
     for segment in segments.as_slice() {
-        segment.close();
+        segment.finish_and_close()?;
     }
     Ok(())
 }

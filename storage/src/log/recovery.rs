@@ -3,7 +3,8 @@
 //! After a clean stop only the batches behind the last index entry of the active segment are looked at, and only
 //! their headers. After a crash everything from the recovery point on is read, checksums included, up to the
 //! first byte that is wrong; what precedes the recovery point was on disk for sure. A
-//! [recovery mark](super::recovery_mark) that fits takes the place of the recovery point.
+//! [recovery mark](super::recovery_mark) that fits takes the place of the recovery point. What is checked is read from
+//! the disk, since the page cache may show bytes whose writeback has failed.
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
@@ -125,6 +126,9 @@ pub(super) fn recover_segment(
     index_interval_bytes: u32,
     is_active: bool,
 ) -> Result<Tail, StorageError> {
+    if let Trust::NothingFrom(offset) = trust {
+        segment.read_from_disk_again(offset.saturating_sub(1))?;
+    }
     let start = match trust {
         Trust::Headers => Start::at_index_entry(segment, i64::MAX),
         Trust::NothingFrom(offset) if offset > segment.base_offset() => {

@@ -1,7 +1,9 @@
-//! `recovery-mark` in a partition's directory: how far the log and its indexes are whole in the page cache.
+//! `recovery-mark` in a partition's directory: how far the log and its indexes have been written back.
 //!
-//! A process that is killed loses no finished write, so the next start checks only what follows the mark. The file is
-//! never synced. It counts only with the [`cache_id`](fs::cache_id) of its segment, which a reboot, a new mount, a copy,
+//! Only a power cut can take what the disk has accepted without an error, so after a kill the next start checks only
+//! what follows the mark. Bytes that are only in the page cache do not count: their writeback may yet fail, unseen.
+//!
+//! The file is never synced. It counts only with the [`cache_id`](fs::cache_id) of its segment, which a reboot, a new mount, a copy,
 //! a truncation and a compaction all change. Otherwise recovery begins at the recovery point.
 //!
 //! Layout, big-endian: CRC-32C (4) and length (4) of the rest, version (1), the fields in their order, with the length (4)
@@ -19,7 +21,8 @@ use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 
 pub(crate) const RECOVERY_MARK: &str = "recovery-mark";
-const VERSION: u8 = 0;
+/// Marks of version 0 did not wait for writeback, and are not believed.
+const VERSION: u8 = 1;
 
 /// Tells the last batch before a mark from one that has taken its place, as after a run of a broker that knows no marks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -106,6 +106,7 @@ impl Log {
             self.sync_copy(future, target, &now)?;
             synced = now;
         }
+        self.check_writeback()?;
 
         let to = Location {
             log_dir: Arc::clone(target),
@@ -121,7 +122,7 @@ impl Log {
             self.forget_mark(&mut rewrites, &mut writer);
         }
         // Also if it stays: the old segments are retired.
-        self.reopen_segments(&writer);
+        self.reopen_segments(&writer, renamed.is_ok().then_some(&*future));
         renamed.map(|()| true)
     }
 
@@ -176,9 +177,18 @@ impl Log {
         to.log_dir.sync_names().inspect_err(fail)
     }
 
-    fn reopen_segments(&self, writer: &Writer) {
+    /// The new segments take over the unsynced writes: those of the copy that the log has `moved_to`, or else their own.
+    fn reopen_segments(&self, writer: &Writer, moved_to: Option<&FutureLog>) {
         let (location, config) = (self.location(), self.config());
-        let reopen = |old: &Arc<Segment>| Arc::new(old.reopen_in(&location.dir, &config));
+        let reopen = |old: &Arc<Segment>| {
+            let new = old.reopen_in(&location.dir, &config);
+            let unsynced =
+                moved_to.map_or_else(|| old.unsynced_files().collect(), FutureLog::unsynced_files);
+            for (path, file) in &unsynced {
+                new.adopt(path, file);
+            }
+            Arc::new(new)
+        };
         let segments =
             SegmentList::new(self.segments.load().as_slice().iter().map(reopen).collect());
         if let Some(active) = segments.active().filter(|_| self.failure().is_none()) {

@@ -184,11 +184,20 @@ impl Log {
         }
     }
 
-    /// The file may keep entries that are too old; the next start drops them.
+    /// Tries again what [`Self::flush_epochs_or_warn`] could not do.
+    pub(super) fn flush_owed_epochs(&self) {
+        if self.owes_epochs.load(Ordering::Acquire) {
+            self.flush_epochs_or_warn();
+        }
+    }
+
+    /// While the file keeps entries that are too old, a start would take the deleted records for [lost](super::holes).
     fn flush_epochs_or_warn(&self) {
         if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
         }
+        let is_owed = self.epochs.read().is_flush_due();
+        self.owes_epochs.store(is_owed, Ordering::Release);
     }
 
     /// Renames the files of segments, in this order and up to the first error, to be unlinked after `delay_ms`.

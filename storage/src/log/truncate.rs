@@ -11,9 +11,11 @@ use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 
+use super::listing::remove;
 use super::producers::Replay;
 use super::roll_clock::RollClock;
 use super::{Log, Writer};
+use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{ReadError, StorageError};
 use crate::file_mode::options_in;
 use crate::segment::list::SegmentList;
@@ -29,13 +31,36 @@ impl Log {
     /// # Errors
     /// When a file cannot be written; the log has all its records, or is truncated, or is offline.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
+        self.cut(offset, None)
+    }
+
+    /// As [`Log::truncate_to`], but the batches are kept for a while in `.truncated` files.
+    ///
+    /// # Errors
+    /// Those of [`Log::truncate_to`].
+    #[doc(hidden)]
+    pub fn set_aside_from(&self, offset: i64, now_ms: i64) -> Result<(), StorageError> {
+        self.cut(offset, Some(now_ms))
+    }
+
+    /// As [`Log::truncate_fully_and_start_at`], but the batches are kept for a while in `.truncated` files.
+    ///
+    /// # Errors
+    /// Those of [`Log::truncate_to`].
+    #[doc(hidden)]
+    pub fn set_aside_all_and_start_at(&self, offset: i64, now_ms: i64) -> Result<(), StorageError> {
+        self.begin_anew(offset, Some(now_ms))
+    }
+
+    /// With `kept_at_ms`, here and below, what is cut off is [kept](super::truncated) under that time.
+    fn cut(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         let log_end_offset = self.log_end_offset();
         if offset < self.log_start_offset() {
             drop((writer, rewrites));
-            return self.truncate_fully_and_start_at(offset);
+            return self.begin_anew(offset, kept_at_ms);
         }
         if offset < log_end_offset {
             if offset < self.high_watermark() {
@@ -48,7 +73,7 @@ impl Log {
             }
             rewrites.truncations += 1;
             self.forget_mark(&mut rewrites, &mut writer);
-            self.truncate_segments(&mut writer, offset)
+            self.truncate_segments(&mut writer, offset, kept_at_ms)
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
         let mut epochs = self.epochs.write();
@@ -57,7 +82,12 @@ impl Log {
         epochs.flush()
     }
 
-    fn truncate_segments(&self, writer: &mut Writer, offset: i64) -> Result<(), StorageError> {
+    fn truncate_segments(
+        &self,
+        writer: &mut Writer,
+        offset: i64,
+        kept_at_ms: Option<i64>,
+    ) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         let (last, end, new_end) = self.find_cut(&segments, offset)?;
         let size = last.size();
@@ -68,12 +98,17 @@ impl Log {
             .log_dir
             .cleaner_offsets
             .lower(&self.topic_partition, last.base_offset())?;
+        if let Some(now_ms) = kept_at_ms.filter(|_| end < size) {
+            self.keep_tail(last, end, new_end, now_ms)?;
+        }
         let copy = (end < size)
             .then(|| self.copy_prefix(last, end))
             .transpose()?;
+        self.check_writeback()?;
         let old_start = self.log_start_offset();
-        self.replace_tail(writer, last, copy, new_end)
+        self.replace_tail(writer, last, copy, new_end, kept_at_ms)
             .inspect_err(|error| self.set_failed(error.clone()))?;
+        self.forget_holes(|hole| hole.start >= new_end);
         if new_end < old_start {
             self.checkpoint_log_start_offset()?;
         }
@@ -142,12 +177,13 @@ impl Log {
         last: &Arc<Segment>,
         copy: Option<PathBuf>,
         new_end: i64,
+        kept_at_ms: Option<i64>,
     ) -> Result<(), StorageError> {
         let config = self.config.load_full();
         let mut list = self.segments.load().as_slice().to_vec();
         let dropped =
             list.split_off(list.partition_point(|kept| kept.base_offset() <= last.base_offset()));
-        self.discard(dropped.iter().rev(), config.file_delete_delay_ms)?;
+        self.cut_off(&dropped, kept_at_ms)?;
         let active = match copy {
             Some(copy) => {
                 if !dropped.is_empty() {
@@ -176,6 +212,22 @@ impl Log {
         self.sync_dir()
     }
 
+    /// Takes the files of the last `segments` out of the log, the newest first.
+    fn cut_off(
+        &self,
+        segments: &[Arc<Segment>],
+        kept_at_ms: Option<i64>,
+    ) -> Result<(), StorageError> {
+        let delay_ms = self.config.load().file_delete_delay_ms;
+        for segment in segments.iter().rev() {
+            if let Some(now_ms) = kept_at_ms {
+                self.keep_segment(segment, now_ms)?;
+            }
+            self.discard([segment], delay_ms)?;
+        }
+        Ok(())
+    }
+
     /// Gives `copy`, which ends at `end_offset`, the name of `old`.
     fn replace_segment(
         &self,
@@ -188,6 +240,7 @@ impl Log {
             .entries()
             .map_err(|error| StorageError::io("read", old.txn_index.path(), error))?
             .to_vec();
+        old.check_writeback()?;
         txns.retain(|txn| txn.last_offset < end_offset);
         old.retire()?;
         fs::rename(copy, old.path())
@@ -223,17 +276,22 @@ impl Log {
     /// # Errors
     /// As [`Log::truncate_to`].
     pub fn truncate_fully_and_start_at(&self, offset: i64) -> Result<(), StorageError> {
+        self.begin_anew(offset, None)
+    }
+
+    fn begin_anew(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
         let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         tracing::info!(topic_partition = %self.topic_partition, offset, "dropping all segments");
         rewrites.truncations += 1;
         self.forget_mark(&mut rewrites, &mut writer);
-        let new = if offset == self.log_end_offset() {
+        let new = if offset == self.log_end_offset() && kept_at_ms.is_none() {
             self.discard_all_before_end(&mut writer)?
         } else {
-            self.replace_all_segments(offset)?
+            self.replace_all_segments(offset, kept_at_ms)?
         };
+        self.forget_holes(|_| true);
         self.segments.store(Arc::new(SegmentList::new(vec![new])));
         self.log_end_offset.store(offset, Ordering::Release);
         self.log_start_offset.store(offset, Ordering::Release);
@@ -260,6 +318,7 @@ impl Log {
         self.settle_tail(writer, &active)?;
         let discard = || {
             self.remove_snapshots(|_| true);
+            self.remove_epoch_checkpoint()?;
             self.sync_dir()?;
             let segments = self.segments.load_full();
             let old = segments.as_slice().iter();
@@ -271,8 +330,18 @@ impl Log {
         Ok(active)
     }
 
+    /// Before the log start moves up: after a crash the old file would make it look as if segments had been
+    /// [lost](super::holes). A start finds the epochs of the batches that are left.
+    fn remove_epoch_checkpoint(&self) -> Result<(), StorageError> {
+        remove(&self.location().dir.join(LEADER_EPOCH_CHECKPOINT))
+    }
+
     /// Puts an empty segment that begins at `offset` in the place of all files.
-    fn replace_all_segments(&self, offset: i64) -> Result<Arc<Segment>, StorageError> {
+    fn replace_all_segments(
+        &self,
+        offset: i64,
+        kept_at_ms: Option<i64>,
+    ) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
         Segment::create_with_suffix(&self.location().dir, offset, TEMPORARY_SUFFIX, &config)?;
         self.location()
@@ -282,9 +351,9 @@ impl Log {
         // Whichever old segments a crash leaves, they do not end before the recovery point.
         self.lower_checkpoints(offset.min(self.log_start_offset()))?;
         let replace = || {
-            let old = self.segments.load_full();
-            self.discard(old.as_slice().iter().rev(), config.file_delete_delay_ms)?;
+            self.cut_off(self.segments.load_full().as_slice(), kept_at_ms)?;
             self.remove_snapshots(|_| true);
+            self.remove_epoch_checkpoint()?;
             self.sync_dir()?;
             Segment::rename_files(
                 &self.location().dir,

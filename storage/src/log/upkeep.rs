@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
+use parking_lot::MutexGuard;
 
 use super::listing::remove;
 use super::recovery_mark::{LastBatch, RECOVERY_MARK, RecoveryMark};
@@ -25,6 +26,8 @@ const MARKS_PER_FLUSH: u64 = 64;
 const PRODUCERS_PER_STEP: u64 = 256;
 /// A log gives back its space when that is this many times what it has lately appended.
 const IDLE_FACTOR: u64 = 32;
+
+type PreparedMark = (RecoveryMark, Vec<Arc<Segment>>);
 
 impl Log {
     /// None for the metadata log: what is [reserved](Log::reserve_space) there is promised and must stay.
@@ -161,27 +164,61 @@ impl Log {
         }
     }
 
-    /// Writes a recovery mark if the last one is `distance` bytes back; never if that is 0.
-    fn mark_if_due(&self, rewrites: &mut Rewrites, distance: u32) {
-        let appended = self.appended_bytes();
+    /// Asks for a recovery mark if the last one is `distance` bytes back; never if that is 0.
+    fn mark_if_due(&self, rewrites: &Rewrites, distance: u32) {
         let steps = 1 + rewrites.marked_producers / PRODUCERS_PER_STEP;
-        let unmarked = rewrites.unmarked_bytes + (appended - rewrites.appended_at_mark);
-        if distance == 0 || unmarked < u64::from(distance) * steps {
-            return;
+        let appended = self.appended_bytes() - rewrites.appended_at_mark;
+        if distance > 0 && rewrites.unmarked_bytes + appended >= u64::from(distance) * steps {
+            let upkeep = &self.location().log_dir.upkeep;
+            upkeep.marks.push(&self.topic_partition);
         }
-        (rewrites.unmarked_bytes, rewrites.appended_at_mark) = (0, appended);
+    }
+
+    /// Writes a recovery mark at the log's present end, once the disk has taken all that is before it.
+    pub(crate) fn mark(&self) {
         // After a crash, thousands of idle logs may be due at once.
         let written = self
             .active_segment()
-            .and_then(|active| active.look_briefly(|| self.write_mark(rewrites)));
+            .and_then(|active| active.look_briefly(|| self.write_mark()));
         if let Err(error) = written {
             tracing::warn!(%error, "cannot write the recovery mark; a start after a crash will check more");
         }
     }
 
-    fn write_mark(&self, rewrites: &mut Rewrites) -> Result<(), StorageError> {
-        if self.active_segment()?.cache_id().is_none() {
+    fn write_mark(&self) -> Result<(), StorageError> {
+        let mut rewrites = self.rewriting.lock();
+        let Some((mark, segments)) = self.prepare_mark(&mut rewrites)? else {
             return Ok(());
+        };
+        let truncations = rewrites.truncations;
+        MutexGuard::unlocked(&mut rewrites, || {
+            self.on_writeback(
+                segments
+                    .iter()
+                    .try_for_each(|segment| segment.finish_writeback()),
+            )
+        })?;
+        let current = self.segments.load_full();
+        if self.check_open().is_err()
+            || rewrites.truncations != truncations
+            || !segments.iter().all(|segment| current.contains(segment))
+        {
+            return Ok(());
+        }
+        let dir = &self.location().dir;
+        let written = mark.write(dir);
+        self.has_mark.store(true, Ordering::SeqCst);
+        if self.failure().is_some() {
+            self.remove_mark();
+        }
+        written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
+    }
+
+    /// A mark for the log's end, and the segments that it vouches for beyond the recovery point.
+    fn prepare_mark(&self, rewrites: &mut Rewrites) -> Result<Option<PreparedMark>, StorageError> {
+        (rewrites.unmarked_bytes, rewrites.appended_at_mark) = (0, self.appended_bytes());
+        if self.check_open().is_err() || self.active_segment()?.cache_id().is_none() {
+            return Ok(None);
         }
         let writer = self.writer.lock();
         let (producers, end_offset) = (writer.producers.snapshot(), self.log_end_offset());
@@ -192,27 +229,19 @@ impl Log {
         let last_batch =
             last_batch.or_else(|| Some(LastBatch::of(&marked.last_before(end_offset).ok()??)));
         let Some(last_batch) = last_batch.filter(|last| last.next_offset == end_offset) else {
-            return Ok(());
+            return Ok(None);
         };
-        for segment in
-            &segments.as_slice()[segments.floor(self.recovery_point().min(end_offset - 1))..]
-        {
+        let unflushed =
+            &segments.as_slice()[segments.floor(self.recovery_point().min(end_offset - 1))..];
+        for segment in unflushed {
             // Unlike a flush, a mark cannot do without entries that find no space.
             (segment.offset_index.write_pending())
                 .and_then(|()| segment.time_index.write_pending())
                 .and_then(|()| segment.txn_index.write_pending())
                 .map_err(|error| StorageError::io("write the indexes of", segment.path(), error))?;
         }
-        let Some(mark) = RecoveryMark::new(marked, last_batch, producers) else {
-            return Ok(());
-        };
-        let dir = &self.location().dir;
-        let written = mark.write(dir);
-        self.has_mark.store(true, Ordering::SeqCst);
-        if self.failure().is_some() {
-            self.remove_mark();
-        }
-        written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
+        let mark = RecoveryMark::new(marked, last_batch, producers);
+        Ok(mark.map(|mark| (mark, unflushed.to_vec())))
     }
 
     /// For a log whose end is about to change, or has changed its place. The next upkeep writes a new mark.

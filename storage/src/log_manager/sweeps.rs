@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::checkpoint::{CleanShutdownMark, OffsetCheckpoint};
 use crate::errors::StorageError;
-use crate::log::Log;
+use crate::log::{Log, limit_truncated_files};
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 use super::{LogDir, LogManager};
@@ -48,6 +48,7 @@ impl LogManager {
         let logs = self.logs();
         // For all logs before the first flush, which may take long.
         logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
+        logs.iter().for_each(|log| log.start_idle_writeback());
         for log in logs {
             if let Err(error) = log.sweep(now_ms) {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
@@ -155,10 +156,14 @@ impl LogManager {
         }
     }
 
-    /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full.
+    /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full. Also
+    /// the records that followers have set aside, where they are too old or too many.
     pub fn delete_renamed(&self, now_ms: i64) {
         for log_dir in &self.dirs {
             log_dir.unlink_deleted(now_ms);
+            let mut logs = self.logs();
+            logs.retain(|log| Arc::ptr_eq(&log.location().log_dir, log_dir));
+            limit_truncated_files(log_dir, &logs, now_ms);
         }
     }
 

@@ -15,7 +15,7 @@ impl LogManager {
         for log_dir in self.data_dirs() {
             let upkeep = &log_dir.upkeep;
             upkeep.settings.get_or_init(|| settings);
-            queues.extend([&upkeep.steps, &upkeep.writeback].map(Arc::clone));
+            queues.extend([&upkeep.steps, &upkeep.writeback, &upkeep.marks].map(Arc::clone));
         }
         queues
     }
@@ -34,6 +34,8 @@ impl LogManager {
             } else if Arc::ptr_eq(queue, &log_dir.upkeep.steps) {
                 self.release_space_if_short(log_dir);
                 due().for_each(|log| log.keep_up());
+            } else if Arc::ptr_eq(queue, &log_dir.upkeep.marks) {
+                due().for_each(|log| log.mark());
             }
         }
     }

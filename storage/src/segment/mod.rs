@@ -8,6 +8,7 @@ mod read_ahead;
 mod reopen;
 pub(crate) mod scan;
 mod space;
+mod writeback;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -329,12 +330,14 @@ impl Segment {
     pub(crate) fn abandon(&self) {
         self.release_space();
         self.close();
-        self.mapped_files()
-            .into_iter()
-            .for_each(MappedFile::forget_path);
+        for file in self.mapped_files() {
+            file.forget_path();
+            file.forget_writes();
+        }
     }
 
-    /// Closes descriptors and maps. Slices in flight stay good.
+    /// Closes maps and descriptors, but for those that wait for [`Self::finish_writeback`] or a sync. Slices in flight
+    /// stay good.
     pub(crate) fn close(&self) {
         self.log.close();
         for result in [self.offset_index.close(), self.time_index.close()] {

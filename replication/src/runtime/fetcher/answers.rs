@@ -62,7 +62,7 @@ impl Fetcher {
         answered: Answered,
         answer: Result<FetchedRecords, LeaderError>,
     ) -> usize {
-        let log = Arc::clone(answered.partition.log());
+        let log = answered.partition.followed_log();
         let told = match &answer {
             Err(error) => FetchAnswer::Error(*error),
             Ok(FetchedRecords {
@@ -76,13 +76,13 @@ impl Fetcher {
         };
         let now_ms = self.context.now_ms();
         let state = &answered.state;
-        match state.on_fetch_answer(answered.sent, told, &*log, now_ms) {
+        match state.on_fetch_answer(answered.sent, told, &log, now_ms) {
             FollowerStep::Drop => {}
-            FollowerStep::Append { .. } => {
-                if let Ok(fetched) = answer {
-                    return self.append(&answered, &fetched);
-                }
-            }
+            FollowerStep::Append { .. } => match answer {
+                Ok(fetched) if log.hole.is_some() => self.resolve_hole(&answered, fetched).await,
+                Ok(fetched) => return self.append(&answered, &fetched),
+                Err(_) => {}
+            },
             FollowerStep::Truncate(cut) => self.truncate(&answered, cut.offset).await,
             FollowerStep::FindOffset => {
                 if let Err(error) = self.find_offset(&answered).await {
@@ -128,6 +128,17 @@ impl Fetcher {
         }
     }
 
+    async fn resolve_hole(&self, answered: &Answered, fetched: FetchedRecords) {
+        let sent = answered.sent;
+        let resolved = blocking(&answered.partition, move |partition| {
+            partition.on_answer_at_hole(sent, &fetched)
+        });
+        match resolved.await {
+            Ok(()) => self.go_on_at_log_end(answered),
+            Err(error) => self.on_follow_error(answered, error),
+        }
+    }
+
     /// Cuts the log. If there is nothing to cut, the leader would answer the same again.
     async fn truncate(&self, answered: &Answered, offset: i64) {
         let leader_epoch = answered.sent.leader_epoch;
@@ -142,11 +153,11 @@ impl Fetcher {
 
     /// The log may have changed: goes on where it ends, but not at once if that is where it was.
     fn go_on_at_log_end(&self, answered: &Answered) {
-        let log = answered.partition.log();
+        let log = answered.partition.followed_log();
         let mut has_moved = false;
         self.update(answered, |state| {
             let before = state.position();
-            state.on_log_changed(&**log);
+            state.on_log_changed(&log);
             has_moved = state.position() != before;
         });
         if !has_moved {
@@ -159,10 +170,10 @@ impl Fetcher {
     async fn find_offset(&self, answered: &Answered) -> Result<(), LookUpError> {
         let partition = &answered.partition;
         let leader_epoch = answered.sent.leader_epoch;
-        let log = partition.log();
+        let log = partition.followed_log();
         let leader_end = self.list_offset(answered, ReplicaOffset::LogEnd).await?;
         let topic_partition = partition.topic_partition();
-        let step = answered.state.on_leader_log_end_offset(leader_end, &**log);
+        let step = answered.state.on_leader_log_end_offset(leader_end, &log);
         tracing::warn!(%topic_partition, %leader_epoch, fetch_offset = answered.sent.fetch_offset, leader_end, ?step, "the leader does not have the offset");
         if let LogEndStep::TruncateTo(offset) = step {
             self.truncate(answered, offset).await;
@@ -171,7 +182,7 @@ impl Fetcher {
         let leader_start = self.list_offset(answered, ReplicaOffset::LogStart).await?;
         let step = answered
             .state
-            .on_leader_log_start_offset(leader_start, &**log);
+            .on_leader_log_start_offset(leader_start, &log);
         match step {
             LogStartStep::RestartAt(offset) => {
                 let restarted = blocking(partition, move |partition| {
@@ -189,7 +200,7 @@ impl Fetcher {
                     epoch,
                 );
                 let end = asked.await??;
-                let cut = truncation(end, &**log);
+                let cut = truncation(end, &log);
                 self.truncate(answered, cut.offset).await;
             }
             LogStartStep::FetchAgain => self.back_off(answered),

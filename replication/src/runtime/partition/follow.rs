@@ -2,20 +2,24 @@
 //!
 //! Everything here names the leader epoch in which it was decided, and does nothing in another.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use highwater_host::clock;
 use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{AppendError, LeaderEpoch, Log, StorageError};
 use parking_lot::MutexGuard;
 use thiserror::Error;
 
 use super::role::{Partition, Role};
+use crate::runtime::leader_endpoint::FetchedRecords;
 use crate::state::follower::{
     FetchPosition, FollowerState, follower_high_watermark, follower_log_start_offset,
     has_unverifiable_tail,
 };
+use crate::state::holes::{HoleStep, UpToHole, hole_step};
 use crate::state::leadership::LogOffsets;
 use crate::state::truncation::FollowerLog;
 
@@ -66,11 +70,66 @@ impl Partition {
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
     pub fn start_following(&self, leader_epoch: LeaderEpoch) -> Result<FollowerState, FollowError> {
         let _role = self.follow_in(leader_epoch)?;
-        let (state, truncate_to) = FollowerState::on_become_follower(leader_epoch, &*self.log);
+        let (state, truncate_to) =
+            FollowerState::on_become_follower(leader_epoch, &self.followed_log());
         if let Some(offset) = truncate_to {
-            self.log.truncate_to(offset)?;
+            self.log.set_aside_from(offset, clock::now_ms())?;
         }
         Ok(state)
+    }
+
+    /// The log as far as this replica may claim to have it.
+    pub(in crate::runtime) fn followed_log(&self) -> UpToHole<'_, Log> {
+        let hole = self.log.first_hole();
+        UpToHole {
+            log: &self.log,
+            hole: hole.map(|hole| (hole.start, self.log.epoch_for_offset(hole.start - 1))),
+        }
+    }
+
+    /// Acts on the answer to a fetch at the start of the log's first hole. Its records are not appended. May wait for the
+    /// disk.
+    pub(in crate::runtime) fn on_answer_at_hole(
+        &self,
+        sent: FetchPosition,
+        answer: &FetchedRecords,
+    ) -> Result<(), FollowError> {
+        let _role = self.follow_in(sent.leader_epoch)?;
+        let hole = self.log.first_hole();
+        let hole = &hole
+            .filter(|hole| hole.start == sent.fetch_offset)
+            .ok_or(FollowError::Stale)?;
+        let first = BatchHeader::parse(&answer.records).ok();
+        let step = hole_step(
+            hole,
+            first.map(|first| first.base_offset),
+            answer.high_watermark,
+        );
+        let topic_partition = &self.topic_partition;
+        match step {
+            HoleStep::FetchAgain => {}
+            HoleStep::Accept => self.accept_hole(hole),
+            HoleStep::Cut => {
+                tracing::warn!(%topic_partition, offset = hole.start, "copying the log from the leader again, from its hole on");
+                self.context.metrics().truncations.add(1);
+                // Where its head is lost, the log does not know for certain where it began.
+                let is_head = hole.start < self.log.log_start_offset();
+                let offset = if is_head {
+                    answer.log_start_offset
+                } else {
+                    hole.start
+                };
+                self.log
+                    .set_aside_from(offset.min(hole.start), clock::now_ms())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn accept_hole(&self, hole: &Range<i64>) {
+        let topic_partition = &self.topic_partition;
+        tracing::warn!(%topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "the leader does not have the records of the hole either");
+        self.log.accept_holes_below(hole.end);
     }
 
     /// Appends what the leader answered to a fetch at `sent`, takes over its high watermark and
@@ -176,7 +235,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Cuts the log as the leader's answer says. May wait for the disk.
+    /// Cuts the log as the leader's answer says, and sets aside what it cuts off. May wait for the disk.
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
@@ -200,10 +259,11 @@ impl Partition {
         };
         crate::log_at!(level, %topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
         self.context.metrics().truncations.add(1);
-        Ok(self.log.truncate_to(offset)?)
+        Ok(self.log.set_aside_from(offset, clock::now_ms())?)
     }
 
     /// Drops the whole log and begins anew at `offset`: the leader no longer has what follows.
+    /// A log with a hole keeps what it has from `offset` on, if that is behind the hole.
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
@@ -213,7 +273,14 @@ impl Partition {
         offset: i64,
     ) -> Result<(), FollowError> {
         let _role = self.follow_in(leader_epoch)?;
-        Ok(self.log.truncate_fully_and_start_at(offset)?)
+        match self.log.first_hole() {
+            Some(hole) if hole.end <= offset => self.accept_hole(&hole),
+            Some(_) => self
+                .log
+                .set_aside_all_and_start_at(offset, clock::now_ms())?,
+            None => self.log.truncate_fully_and_start_at(offset)?,
+        }
+        Ok(())
     }
 
     fn follow_in(&self, leader_epoch: LeaderEpoch) -> Result<MutexGuard<'_, Role>, FollowError> {

@@ -221,6 +221,11 @@ impl Partition {
                     let log_end_offset = offsets.log_end_offset;
                     tracing::debug!(%topic_partition, %leader_epoch, log_end_offset, high_watermark = offsets.high_watermark, ?isr, was_leader, "leading");
                 }
+                if let Some(hole) = self.log.first_hole() {
+                    tracing::warn!(topic_partition = %self.topic_partition, first_missing_offset = hole.start, next_offset = hole.end, "leading with a hole: readers go on behind it");
+                    // From now on it is in sync, and must not cut its log there.
+                    self.log.accept_holes_below(i64::MAX);
+                }
                 if let Some((epoch, offset)) = effects.epoch_start
                     && let Err(error) = self.log.assign_epoch_start(epoch, offset)
                 {
@@ -335,7 +340,8 @@ impl Partition {
         check_leader_epoch(view.leader_epoch, requested_epoch)?;
         match view.role {
             RoleView::Leader { .. } => Ok(view),
-            RoleView::Follower if !leader_only => Ok(view),
+            // A reader would skip records that the leader may have.
+            RoleView::Follower if !leader_only && self.log.first_hole().is_none() => Ok(view),
             RoleView::Follower | RoleView::None => Err(view.not_leader()),
         }
     }

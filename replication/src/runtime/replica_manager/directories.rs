@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
-use highwater_storage::{BrokerId, StorageError, TopicId, TopicPartition};
+use highwater_storage::{StorageError, TopicId, TopicPartition};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -22,6 +22,7 @@ use crate::cluster::directories::{
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::GROUP_METADATA_TOPIC;
 use crate::runtime::partition::Partition;
+use crate::state::missing_log::{Fate, Standing, Verdict, decide};
 
 /// A disk that was full has space again when this share of it is free, or so many bytes.
 const FREE_SHARE: u64 = 20;
@@ -116,17 +117,65 @@ impl ReplicaManager {
     /// Whether a replica that has no log here may begin with an empty one.
     ///
     /// # Errors
-    /// When its log may be in a directory that could not be used at start, or when the log is lost and the empty one
-    /// could be elected in its place. An empty directory may be a disk that is not mounted.
+    /// When [`decide`] has it wait.
     pub(super) fn check_may_create(
         &self,
         topic_id: TopicId,
         topic_partition: &TopicPartition,
         partition: &PartitionImage,
     ) -> Result<(), StorageError> {
-        let own = self.local_broker();
         let key = (topic_id, topic_partition.partition);
-        let known = partition.directory_of(own);
+        let offline = |reason: &str| StorageError::Offline {
+            topic_partition: topic_partition.clone(),
+            reason: reason.to_owned(),
+        };
+        let known = partition.directory_of(self.local_broker());
+        let fate = self.fate_of(topic_id, topic_partition, known);
+        match decide(fate, self.standing_in(topic_partition, partition)) {
+            Verdict::Create => {}
+            Verdict::Copy => {
+                tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
+            }
+            Verdict::BeginAnew => {
+                tracing::warn!(%topic_partition, "the partition begins anew, empty: the records that it had are lost");
+            }
+            Verdict::WaitForDirectory => {
+                let has_moved = self.moved_away.lock().contains(&key);
+                let unusable = self.logs.may_be_unusable(topic_partition);
+                return Err(unusable.filter(|_| !has_moved).unwrap_or_else(|| {
+                    offline("it has moved to a log directory that is not there")
+                }));
+            }
+            Verdict::WaitForLeader => {
+                return Err(offline(
+                    "it is missing, and no other replica has all records for certain so far; it will be copied once one leads",
+                ));
+            }
+            Verdict::WaitForOperator => {
+                let cause = match known {
+                    _ if fate == Fate::Removed => "its directory was removed".to_owned(),
+                    LOST_DIRECTORY => "it was lost or in a log directory that failed".to_owned(),
+                    id => format!(
+                        "it was in the log directory with the id {}, which is not there",
+                        TopicId(id)
+                    ),
+                };
+                let TopicPartition { topic, partition } = topic_partition;
+                return Err(offline(&format!(
+                    "{cause}, and no other replica has all records for certain. Put it back and restart, or go on \
+                     without it: highwater leader-election --bootstrap-server HOST:PORT --election-type unclean \
+                     --topic {topic} --partition {partition}"
+                )));
+            }
+        }
+        self.missing.lock().remove(&key);
+        Ok(())
+    }
+
+    /// What has become of a log that is not here, and whose directory in the metadata is `known`. The answer is noted,
+    /// since the metadata may soon name another directory.
+    fn fate_of(&self, topic_id: TopicId, topic_partition: &TopicPartition, known: Uuid) -> Fate {
+        let key = (topic_id, topic_partition.partition);
         let ids = self.directory_ids.get();
         let is_directory_gone =
             !is_unassigned(known) && ids.is_some_and(|ids| ids.values().all(|id| *id != known));
@@ -135,61 +184,47 @@ impl ReplicaManager {
             && self.logs.has_moved(topic_partition, topic_id)
         {
             self.moved_away.lock().insert(key);
-            return Err(StorageError::Offline {
-                topic_partition: topic_partition.clone(),
-                reason: "it has moved to a log directory that is not there".to_owned(),
-            });
+            return Fate::MayBeElsewhere;
         }
         self.moved_away.lock().remove(&key);
         if is_directory_gone {
             self.missing.lock().insert(key);
-            if let Some(error) = self.logs.may_be_unusable(topic_partition) {
-                return Err(error);
+            match self.logs.may_be_unusable(topic_partition) {
+                Some(_) => Fate::MayBeElsewhere,
+                None => Fate::DirectoryGone,
             }
-        } else if !self.missing.lock().contains(&key) {
-            return Ok(());
+        } else if self.missing.lock().contains(&key) {
+            Fate::Removed
+        } else {
+            Fate::New
         }
-        let is_only_replica = partition.replicas.len() == 1;
-        let is_given_up = if is_directory_gone {
-            // The groups of a cluster go on without their offsets, as in Kafka, rather than stand still.
+    }
+
+    fn standing_in(
+        &self,
+        topic_partition: &TopicPartition,
+        partition: &PartitionImage,
+    ) -> Standing {
+        let own = self.local_broker();
+        if partition.replicas.len() == 1 {
             let is_cluster = self.context.image().brokers().len() > 1;
-            is_only_replica && is_cluster && *topic_partition.topic == *GROUP_METADATA_TOPIC
-        } else {
-            // Nothing can bring the records back, or an unclean election has done without them.
-            is_only_replica || partition.leader == Some(own)
-        };
-        if !counts_as_complete(partition, own) && !is_only_replica {
-            if partition.leader.is_none() {
-                // An unclean election could take the empty log, and the other replicas would truncate to it.
-                return Err(StorageError::Offline {
-                    topic_partition: topic_partition.clone(),
-                    reason: "it is missing, and no other replica has all records for certain so far; it will be copied once one leads".to_owned(),
-                });
-            }
-            tracing::info!(%topic_partition, "the log is missing, copying it from the leader");
-        } else if is_given_up {
-            tracing::warn!(%topic_partition, "the partition begins anew, empty: the records that it had are lost");
-        } else {
-            let cause = match known {
-                _ if !is_directory_gone => "its directory was removed".to_owned(),
-                LOST_DIRECTORY => "it was lost or in a log directory that failed".to_owned(),
-                id => format!(
-                    "it was in the log directory with the id {}, which is not there",
-                    TopicId(id)
-                ),
+            return if is_cluster && *topic_partition.topic == *GROUP_METADATA_TOPIC {
+                Standing::OnlyOfGroups
+            } else {
+                Standing::Only
             };
-            let TopicPartition { topic, partition } = topic_partition;
-            return Err(StorageError::Offline {
-                topic_partition: topic_partition.clone(),
-                reason: format!(
-                    "{cause}, and no other replica has all records for certain. Put it back and restart, or go on \
-                     without it: highwater leader-election --bootstrap-server HOST:PORT --election-type unclean \
-                     --topic {topic} --partition {partition}"
-                ),
-            });
         }
-        self.missing.lock().remove(&key);
-        Ok(())
+        let electable = [
+            &partition.isr,
+            &partition.eligible_leader_replicas,
+            &partition.last_known_elr,
+        ];
+        match partition.leader {
+            Some(leader) if leader == own => Standing::Leader,
+            Some(_) => Standing::Follower,
+            None if electable.iter().any(|ids| ids.contains(&own)) => Standing::Electable,
+            None => Standing::Behind,
+        }
     }
 
     /// Takes notice of disks that were full and have space again. To be called from time to time.
@@ -263,18 +298,5 @@ impl ReplicaManager {
         self.failed
             .add(partition.topic_id(), partition.topic_partition().partition);
         self.context.on_places_changed();
-    }
-}
-
-/// Whether the replica on `broker` leads, or can be elected as it is, without catching up with another one first.
-fn counts_as_complete(partition: &PartitionImage, broker: BrokerId) -> bool {
-    let electable = [
-        &partition.isr,
-        &partition.eligible_leader_replicas,
-        &partition.last_known_elr,
-    ];
-    match partition.leader {
-        Some(leader) => leader == broker,
-        None => electable.iter().any(|ids| ids.contains(&broker)),
     }
 }

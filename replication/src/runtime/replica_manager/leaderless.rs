@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 use super::hosted::Hosted;
 use crate::cluster::image::TopicImage;
 use crate::cluster::log_ends::{LogEnd, LogEndReport, MAX_EPOCHS, MAX_REPORTS};
+use crate::state::holes::end_offset_in_election;
 
 #[derive(Debug, Default)]
 pub(super) struct Leaderless {
@@ -96,7 +97,10 @@ impl Leaderless {
 }
 
 fn log_end(log: &Log) -> LogEnd {
-    let (log_start, offset) = (log.log_start_offset(), log.log_end_offset());
+    let log_start = log.log_start_offset();
+    let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
+        end_offset_in_election(hole.start, log.high_watermark())
+    });
     if log_start == offset
         && let Some(epoch) = log.last_deleted_epoch()
     {

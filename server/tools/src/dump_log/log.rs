@@ -73,7 +73,7 @@ pub(super) fn dump(
 
 /// What the file's name says.
 fn title(name: &str) -> Result<String, ToolError> {
-    if name.ends_with(".log") {
+    if name.ends_with(".log") || name.ends_with(".truncated") {
         return Ok(format!("Log starting offset: {}", base_offset(name)?));
     }
     if name == "bootstrap.checkpoint" {

@@ -110,7 +110,7 @@ fn dump(
         is_verify_only: arguments.verify_index_only,
     };
     match name.rsplit_once('.').map(|(_, suffix)| suffix) {
-        Some("log" | "checkpoint") => {
+        Some("log" | "truncated" | "checkpoint") => {
             let verbosity = log::Verbosity {
                 is_deep: arguments.deep_iteration || arguments.prints_contents(),
                 prints_contents: arguments.prints_contents(),

@@ -15,7 +15,10 @@ pub use memory::{
     ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
 };
 pub use page_cache::disable_read_ahead;
-pub(crate) use page_cache::{cache_id, reserve_ahead, reserved_bytes, start_writeback};
+pub(crate) use page_cache::{
+    cache_id, check_writeback, drop_cache, finish_writeback, reserve_ahead, reserved_bytes,
+    start_writeback,
+};
 #[cfg(feature = "tokio")]
 pub(crate) use process::set_socket_buffer;
 pub use process::{continue_when_parent_ends, raise_open_file_limit};

@@ -32,6 +32,34 @@ pub(crate) fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> 
     Ok(())
 }
 
+pub(crate) fn finish_writeback(file: &File) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() && linux::reports_writeback(file) {
+        return linux::finish_writeback(file);
+    }
+    super::sync(file, File::sync_data)
+}
+
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn check_writeback(file: &File) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() && linux::reports_writeback(file) {
+        return linux::check_writeback(file);
+    }
+    Ok(())
+}
+
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn drop_cache(file: &File, from: u64) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        // Pages are cached in runs of up to this size, and a run that begins before the range stays.
+        let from = from - from % (2 << 20);
+        rustix::fs::fadvise(file, from, None, rustix::fs::Advice::DontNeed)?;
+    }
+    Ok(())
+}
+
 #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
 pub(crate) fn cache_id(file: &File) -> Option<String> {
     #[cfg(target_os = "linux")]
@@ -88,11 +116,34 @@ mod linux {
         )?)
     }
 
-    #[expect(unsafe_code)]
     pub(super) fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()> {
         let (start, len) = (range.start as i64, (range.end - range.start) as i64);
         // A flag that waits would take a write error away from the next fsync.
-        let flags = libc::SYNC_FILE_RANGE_WRITE;
+        sync_file_range(file, start, len, libc::SYNC_FILE_RANGE_WRITE)
+    }
+
+    /// Whether `sync_file_range` waits for this file's writes and reports their errors. On overlayfs it does nothing, and
+    /// btrfs may still fail after it.
+    pub(super) fn reports_writeback(file: &File) -> bool {
+        matches!(file_system(file), Ok(EXT4 | XFS))
+    }
+
+    /// Unlike an fsync, it neither commits the journal, for which appends would wait, nor flushes the disk's cache.
+    pub(super) fn finish_writeback(file: &File) -> io::Result<()> {
+        let flags = libc::SYNC_FILE_RANGE_WAIT_BEFORE
+            | libc::SYNC_FILE_RANGE_WRITE
+            | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+        sync_file_range(file, 0, 0, flags)
+    }
+
+    /// Waits for a range that no file reaches. The error that a wait reports is that of the whole file.
+    pub(super) fn check_writeback(file: &File) -> io::Result<()> {
+        sync_file_range(file, 1 << 40, 1, libc::SYNC_FILE_RANGE_WAIT_BEFORE)
+    }
+
+    /// A length of 0 means up to the end.
+    #[expect(unsafe_code)]
+    fn sync_file_range(file: &File, start: i64, len: i64, flags: libc::c_uint) -> io::Result<()> {
         // SAFETY: the descriptor is open, and the call touches no memory of this process.
         match unsafe { libc::sync_file_range(file.as_raw_fd(), start, len, flags) } {
             0 => Ok(()),
@@ -151,6 +202,9 @@ mod tests {
         let (file, path) = (named.as_file(), named.path());
         std::fs::write(path, [7; 8192]).expect("written");
         start_writeback(file, 0..4096).expect("started");
+        check_writeback(file).expect("no error");
+        finish_writeback(file).expect("written");
+        drop_cache(file, 4096).expect("dropped");
         match reserve_ahead(file, 8192..1 << 20) {
             Ok(()) => assert!(reserved_bytes(path).expect("known") > 1 << 19),
             Err(error) => assert_eq!(error.kind(), io::ErrorKind::Unsupported),

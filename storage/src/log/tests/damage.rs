@@ -172,7 +172,9 @@ fn a_hole_between_two_segments_is_told() {
 fn what_compaction_took_is_no_hole() {
     let mut fixture = crashed(many_segments());
     let gone = files(&fixture.dir(), ".log").remove(1);
-    std::fs::remove_file(gone).expect("removed");
+    for extension in ["log", "index", "timeindex"] {
+        std::fs::remove_file(gone.with_extension(extension)).expect("removed");
+    }
     let tp = TopicPartition::new("t", 0);
     fixture
         .log_dir

@@ -9,6 +9,7 @@ mod disk_full;
 mod epochs;
 mod failed_flush;
 mod full_index;
+mod holes;
 mod kept;
 mod model;
 mod mutation;
@@ -19,6 +20,7 @@ mod retention;
 mod slow_disk;
 mod synced_names;
 mod transactions;
+mod truncated;
 mod upkeep;
 mod verbs;
 

@@ -119,6 +119,7 @@ fn a_truncated_log_is_marked_again_without_appends() {
     let node = marked();
     node.log.truncate_to(30).expect("truncated");
     node.logs.run_flush(NOW_MS);
+    node.run_upkeep();
     let node = node.kill_and_start(|segment| change(segment, 10, VALUE));
     assert_eq!(node.log.active_producers()[0].last_sequence, 29);
 }

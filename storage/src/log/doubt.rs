@@ -1,0 +1,69 @@
+//! Noticing, when a log is opened, that its files were changed from outside.
+
+use std::ops::Range;
+
+use super::damage::keep_segments;
+use super::holes::{Evidence, first_overlap, has_changed};
+use super::listing::Listing;
+use super::open::OpenLog;
+use crate::errors::StorageError;
+use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::segment::Segment;
+
+impl OpenLog {
+    /// `epochs` must be as they were read.
+    pub(super) fn evidence(&self, listing: &Listing, epochs: &LeaderEpochCache) -> Evidence {
+        let cleaner_offset = self.log_dir.cleaner_offsets.get(&self.topic_partition);
+        let first_epoch = epochs.entries().first().filter(|_| !self.is_metadata());
+        Evidence {
+            compacted_below: if self.config.cleanup_policy.compact {
+                i64::MAX
+            } else {
+                cleaner_offset.unwrap_or(0)
+            },
+            log_start_offset: self.log_start_offset.unwrap_or(0),
+            first_epoch_offset: first_epoch.map(|first| first.start_offset),
+            removed_logs: listing.removed_logs.clone(),
+        }
+    }
+
+    /// The offset from which the log has to be checked again, if the recovered `segments` with their `extents` refute the
+    /// recovery point or the clean shutdown. Segments that overlap earlier ones are set aside.
+    pub(super) fn doubt(
+        &self,
+        listing: &Listing,
+        segments: &mut Vec<Segment>,
+        extents: &[Range<i64>],
+    ) -> Result<Option<i64>, StorageError> {
+        let (topic_partition, recovery_point) = (&self.topic_partition, self.recovery_point);
+        let log_end_offset = extents.last().map_or(0, |last| last.end);
+        if let Some(index) = first_overlap(extents) {
+            self.log_dir.note_lost_records(topic_partition);
+            let reason = "this segment or an earlier one begins inside the one before it";
+            keep_segments(&self.dir, segments.drain(index..), reason)?;
+            return Ok(Some(0));
+        }
+        if log_end_offset < recovery_point {
+            tracing::warn!(
+                %topic_partition, log_end_offset, recovery_point,
+                "the log ends before its recovery point: records that were on disk are gone, or the checkpoint is \
+                 wrong; checking the whole log"
+            );
+            self.log_dir.note_lost_records(topic_partition);
+            return Ok(Some(0));
+        }
+        // The shutdown that the mark tells of may be an earlier one, and the last run have ended in a power cut.
+        let is_refuted = self.was_clean
+            && self.log_dir.recovery_points.exists()
+            && has_changed(listing, recovery_point, log_end_offset);
+        // A start that ends early appends to the metadata log, and leaves the checkpoints alone.
+        if is_refuted && !self.is_metadata() {
+            tracing::warn!(
+                %topic_partition, log_end_offset, recovery_point,
+                "the log is not as the clean shutdown left it, checking it as after a crash"
+            );
+            self.log_dir.note_lost_records(topic_partition);
+        }
+        Ok(is_refuted.then_some(recovery_point))
+    }
+}

@@ -1,0 +1,216 @@
+//! The batches that a follower has cut off, kept as `<first offset>.log.<time in ms>.truncated` in the partition's
+//! directory.
+//!
+//! A follower cannot tell whether they were committed: it is not told how its leader was elected, and after a crash its
+//! high watermark lags. So it keeps all that it cuts. The broker never reads these files, and removes them when they
+//! are too old or too many.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::io::{Seek as _, SeekFrom};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use highwater_host::fs;
+
+use super::Log;
+use super::listing::remove;
+use crate::errors::StorageError;
+use crate::file_mode::options_in;
+use crate::log_dir::LogDir;
+use crate::segment::{LOG_SUFFIX, Segment, base_offset_of, file_name};
+
+const SUFFIX: &str = ".truncated";
+const MAX_AGE_MS: i64 = 7 * 24 * 3600 * 1000;
+/// The files of a log directory take at most this part of its disk, and no more than is free there.
+const DISK_DIVISOR: u64 = 10;
+const MAX_FILES_PER_LOG: usize = 1000;
+
+/// One such file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct TruncatedFile {
+    offset: i64,
+    time_ms: i64,
+    pub(super) bytes: u64,
+}
+
+impl TruncatedFile {
+    /// Without its size. `None` for any other file.
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        let (segment, time_ms) = name.strip_suffix(SUFFIX)?.rsplit_once('.')?;
+        Some(Self {
+            offset: base_offset_of(segment, LOG_SUFFIX)?,
+            time_ms: time_ms.parse().ok()?,
+            bytes: 0,
+        })
+    }
+
+    fn name(&self) -> String {
+        let segment = file_name(self.offset, LOG_SUFFIX);
+        format!("{segment}.{}{SUFFIX}", self.time_ms)
+    }
+}
+
+impl Log {
+    /// Keeps a copy of the batches of `segment` from `position` on, of which none is before `offset`. On a full disk the
+    /// truncation goes on without it. Needs the rewriting lock.
+    pub(super) fn keep_tail(
+        &self,
+        segment: &Segment,
+        position: u32,
+        offset: i64,
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
+        let (file, path) = self.unused_truncated_file(offset, segment.size() - position, now_ms);
+        let dir = &self.location().dir;
+        let copied = fs::open_with(&path, options_in(dir).create_new(true)).and_then(|to| {
+            let mut from = fs::open(segment.path())?;
+            from.seek(SeekFrom::Start(position.into()))?;
+            fs::copy(&from, &to, file.bytes)?;
+            fs::sync_data(&to)
+        });
+        let Err(error) = copied else {
+            self.on_kept(file);
+            return self.sync_dir();
+        };
+        remove(&path)?;
+        let error = StorageError::io("keep truncated records in", &path, error);
+        if !error.is_storage_full() {
+            return Err(error);
+        }
+        tracing::error!(topic_partition = %self.topic_partition, offset, %error, "truncating without a copy");
+        Ok(())
+    }
+
+    /// Renames the batches of a segment that leaves the log, which takes no space. Needs the rewriting lock.
+    pub(super) fn keep_segment(&self, segment: &Segment, now_ms: i64) -> Result<(), StorageError> {
+        if segment.size() == 0 {
+            return Ok(());
+        }
+        let (file, path) =
+            self.unused_truncated_file(segment.base_offset(), segment.size(), now_ms);
+        segment.look_briefly(|| self.sync(segment))?;
+        segment.retire()?;
+        fs::rename(segment.path(), &path)
+            .map_err(|error| StorageError::io("rename", segment.path(), error))?;
+        self.on_kept(file);
+        Ok(())
+    }
+
+    fn unused_truncated_file(
+        &self,
+        offset: i64,
+        bytes: u32,
+        now_ms: i64,
+    ) -> (TruncatedFile, PathBuf) {
+        let mut file = TruncatedFile {
+            offset,
+            time_ms: now_ms,
+            bytes: bytes.into(),
+        };
+        loop {
+            let path = self.location().dir.join(file.name());
+            if !path.exists() {
+                return (file, path);
+            }
+            file.time_ms += 1;
+        }
+    }
+
+    fn on_kept(&self, file: TruncatedFile) {
+        tracing::warn!(
+            topic_partition = %self.topic_partition, first_offset = file.offset, bytes = file.bytes,
+            kept_in = %self.location().dir.join(file.name()).display(),
+            "records that are cut off are set aside"
+        );
+        self.truncated.lock().push(file);
+    }
+
+    fn remove_truncated_file(&self, file: TruncatedFile) {
+        // Not during a move. The next sweep comes soon.
+        let Some(_rewriting) = self.rewriting.try_lock() else {
+            return;
+        };
+        let path = self.location().dir.join(file.name());
+        match self.check_open().and_then(|()| remove(&path)) {
+            Ok(()) => {
+                tracing::info!(file = %path.display(), "removed records that were set aside");
+                self.truncated.lock().retain(|other| *other != file);
+            }
+            Err(error) => tracing::debug!(%error, "cannot remove records that were set aside"),
+        }
+    }
+}
+
+/// Removes the files that exceed the bounds. `logs` are all those of `log_dir`.
+pub(crate) fn limit_truncated_files(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
+    let mut files = Vec::new();
+    for (index, log) in logs.iter().enumerate() {
+        files.extend(log.truncated.lock().iter().map(|file| (index, *file)));
+    }
+    if files.is_empty() {
+        return;
+    }
+    files.sort_by_key(|(index, _)| logs[*index].topic_partition());
+    for (index, file) in excess(files, log_dir.space(), now_ms) {
+        logs[index].remove_truncated_file(file);
+    }
+}
+
+/// Those of `files`, each with the number of its log, that have to go from a disk with so many total and usable bytes.
+/// The latest truncations stay, and of each the lowest offsets, which are the most likely to have been committed.
+fn excess(
+    mut files: Vec<(usize, TruncatedFile)>,
+    (total_bytes, usable_bytes): (u64, u64),
+    now_ms: i64,
+) -> Vec<(usize, TruncatedFile)> {
+    let taken: u64 = files.iter().map(|(_, file)| file.bytes).sum();
+    let mut room = match total_bytes {
+        // The file system does not say.
+        0 => u64::MAX,
+        _ => (total_bytes / DISK_DIVISOR).min(usable_bytes.midpoint(taken)),
+    };
+    let mut counts = BTreeMap::<usize, usize>::new();
+    files.sort_by_key(|(_, file)| (Reverse(file.time_ms), file.offset));
+    files.retain(|(log, file)| {
+        let count = counts.entry(*log).or_default();
+        let stays = now_ms.saturating_sub(file.time_ms) <= MAX_AGE_MS
+            && file.bytes <= room
+            && *count < MAX_FILES_PER_LOG;
+        if stays {
+            room -= file.bytes;
+            *count += 1;
+        }
+        !stays
+    });
+    files
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(offset: i64, time_ms: i64) -> (usize, TruncatedFile) {
+        let file = TruncatedFile {
+            offset,
+            time_ms,
+            bytes: 10,
+        };
+        (0, file)
+    }
+
+    #[test]
+    fn the_oldest_and_then_the_highest_offsets_go_first() {
+        let gone = |space, now_ms| {
+            let gone = excess(vec![file(1, 5), file(3, 9), file(2, 9)], space, now_ms);
+            Vec::from_iter(gone.iter().map(|(_, file)| file.offset))
+        };
+        assert_eq!(gone((300, 30), 5 + MAX_AGE_MS), [0; 0]);
+        assert_eq!(gone((300, 30), 6 + MAX_AGE_MS), [1]);
+        assert_eq!(gone((299, 30), 9), [1]);
+        assert_eq!(gone((300, 0), 9), [3, 1]);
+        assert_eq!(gone((0, 0), 9), [0; 0]);
+        let many = (0..=MAX_FILES_PER_LOG as i64).map(|time_ms| file(0, time_ms));
+        assert_eq!(excess(many.collect(), (0, 0), 0), [file(0, 0)]);
+    }
+}

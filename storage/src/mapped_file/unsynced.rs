@@ -1,0 +1,133 @@
+//! What was written to a file and may not have reached the disk.
+//!
+//! The system writes it later, and may fail then. Linux marks such pages as clean, so that they show the bytes only
+//! until they leave the cache. It reports the error once to each descriptor, and forgets it some time after the last
+//! one was closed. Two rules follow:
+//!
+//! 1. The descriptor that was written through stays open until all writes have ended and it was asked for the error.
+//! 2. One caller asks at a time, and an error is kept for all later ones, whom the system would tell that all is well.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use highwater_host::fs;
+use parking_lot::Mutex;
+
+use super::{MappedFile, SyncError};
+
+#[derive(Debug, Default)]
+pub(super) struct Unsynced {
+    /// Held for moments only.
+    writes: Mutex<Writes>,
+    /// Held while the system is asked.
+    failure: Mutex<Option<io::Error>>,
+}
+
+#[derive(Debug, Default, Clone)]
+struct Writes {
+    file: Option<Arc<File>>,
+    count: u64,
+}
+
+impl MappedFile {
+    /// Keeps `file` open. To be called after each write through it, also after one that has failed.
+    pub(crate) fn note_written(&self, file: Arc<File>) {
+        let mut writes = self.unsynced.writes.lock();
+        writes.file.get_or_insert(file);
+        writes.count += 1;
+    }
+
+    /// The descriptor that is kept open, if there are writes whose outcome is not known.
+    pub(crate) fn unsynced_file(&self) -> Option<Arc<File>> {
+        self.unsynced.writes.lock().file.clone()
+    }
+
+    /// For a file whose contents no longer matter.
+    pub(crate) fn forget_writes(&self) {
+        self.unsynced.writes.lock().file = None;
+    }
+
+    /// Puts a new file with `bytes` in the place of this one, which may be mapped. `before_rename` returns a guard that
+    /// keeps readers out, and gets it back with the result.
+    pub(crate) fn replace<G>(
+        &self,
+        temporary: &Path,
+        bytes: &[u8],
+        before_rename: impl FnOnce() -> G,
+    ) -> (G, io::Result<()>) {
+        let written =
+            fs::create(temporary).and_then(|file| fs::write_all(&file, bytes).map(|()| file));
+        let guard = before_rename();
+        let replaced = written.and_then(|file| {
+            fs::rename(temporary, self.path())?;
+            self.close();
+            let mut writes = self.unsynced.writes.lock();
+            writes.file = Some(Arc::new(file));
+            writes.count += 1;
+            Ok(())
+        });
+        (guard, replaced)
+    }
+
+    /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
+    pub(crate) fn sync(&self) -> Result<(), SyncError> {
+        let file = match self.unsynced_file().map_or_else(|| self.file(), Ok) {
+            Err(_) if self.is_retired() && self.is_open() => None,
+            file => Some(file?),
+        };
+        self.ask(file, fs::sync_data, true)
+            .map_err(SyncError::Failed)
+    }
+
+    /// Waits until the disk has taken all that was written, which a power cut may still undo.
+    pub(crate) fn finish_writeback(&self) -> io::Result<()> {
+        self.ask(None, fs::finish_writeback, true)
+    }
+
+    /// Fails if a writeback has failed by now.
+    pub(crate) fn check_writeback(&self) -> io::Result<()> {
+        self.ask(None, fs::check_writeback, false)
+    }
+
+    /// Calls `call` with the descriptor that is kept open, or else with `other`. If it `ends_writes`, that descriptor
+    /// is given up, unless more was written meanwhile.
+    fn ask(
+        &self,
+        other: Option<Arc<File>>,
+        call: fn(&File) -> io::Result<()>,
+        ends_writes: bool,
+    ) -> io::Result<()> {
+        let mut failure = self.unsynced.failure.lock();
+        let Writes { file, count } = self.unsynced.writes.lock().clone();
+        if let Some(error) = file.or(other).and_then(|file| call(&file).err()) {
+            failure.get_or_insert(error);
+        }
+        let mut writes = self.unsynced.writes.lock();
+        if ends_writes && writes.count == count {
+            writes.file = None;
+        }
+        match &*failure {
+            None => Ok(()),
+            Some(error) => Err(error.raw_os_error().map_or_else(
+                || io::Error::new(error.kind(), error.to_string()),
+                io::Error::from_raw_os_error,
+            )),
+        }
+    }
+
+    /// Makes reads from the position `from` on show what the disk has, rather than pages that it failed to take from an
+    /// earlier process. Only while nobody reads.
+    pub(crate) fn read_from_disk_again(&self, from: u64) -> io::Result<()> {
+        self.close();
+        let file = match self.file() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            file => file?,
+        };
+        if let Err(error) = fs::finish_writeback(&file) {
+            tracing::warn!(file = %self.path().display(), %error, "the disk has failed to take a write of the last run");
+        }
+        fs::drop_cache(&file, from)
+    }
+}

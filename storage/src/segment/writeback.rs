@@ -1,0 +1,88 @@
+//! Learning whether the disk has taken what was written to a segment's files. Until then
+//! [their descriptors stay open](crate::mapped_file).
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use highwater_host::fs;
+
+use super::{Segment, without_space};
+use crate::errors::StorageError;
+use crate::mapped_file::MappedFile;
+
+impl Segment {
+    fn ask_files(&self, ask: fn(&MappedFile) -> io::Result<()>) -> Result<(), StorageError> {
+        let [log, offsets, times, txns] = self.mapped_files();
+        let answers = [
+            (log, ask(log)),
+            (offsets, without_space(ask(offsets))),
+            (times, without_space(ask(times))),
+            (txns, ask(txns)),
+        ];
+        answers.into_iter().try_for_each(|(file, answer)| {
+            answer.map_err(|error| StorageError::io("write back", file.path(), error))
+        })
+    }
+
+    /// See [`MappedFile::finish_writeback`].
+    pub(crate) fn finish_writeback(&self) -> Result<(), StorageError> {
+        self.ask_files(MappedFile::finish_writeback)
+    }
+
+    /// See [`MappedFile::check_writeback`].
+    pub(crate) fn check_writeback(&self) -> Result<(), StorageError> {
+        self.ask_files(MappedFile::check_writeback)
+    }
+
+    /// Closes all descriptors, also those that were written through, for which it waits for the disk.
+    pub(crate) fn finish_and_close(&self) -> Result<(), StorageError> {
+        self.close();
+        self.finish_writeback()
+    }
+
+    /// The descriptors that are open for the sake of their writes, with the paths of their files.
+    pub(crate) fn unsynced_files(&self) -> impl Iterator<Item = (PathBuf, Arc<File>)> {
+        let files = self.mapped_files().into_iter();
+        files.filter_map(|file| file.unsynced_file().map(|open| (file.path(), open)))
+    }
+
+    /// Takes over a descriptor through which somebody else has written, if `path` names one of this segment's files.
+    pub(crate) fn adopt(&self, path: &Path, file: &Arc<File>) {
+        for own in self.mapped_files() {
+            if own.path().file_name() == path.file_name() {
+                own.note_written(Arc::clone(file));
+            }
+        }
+    }
+
+    /// Whether nobody has used the segment since the last sweep.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.was_used.load(Ordering::Relaxed)
+    }
+
+    /// Starts the writeback of all that was written, so that [`Self::finish_writeback`] has little to wait for.
+    pub(crate) fn start_all_writeback(&self) {
+        for (path, file) in self.unsynced_files() {
+            if let Err(error) = fs::start_writeback(&file, 0..u32::MAX.into()) {
+                tracing::debug!(file = %path.display(), %error, "cannot start writeback");
+            }
+        }
+    }
+
+    /// Makes reads of the indexes, and of the batches from `offset` on, show what the disk has. Only while nobody reads.
+    pub(crate) fn read_from_disk_again(&self, offset: i64) -> Result<(), StorageError> {
+        if self.size() == 0 {
+            return Ok(());
+        }
+        let position = self.indexed_position(offset, self.size());
+        let starts = [position.into(), 0, 0, 0];
+        for (file, from) in self.mapped_files().into_iter().zip(starts) {
+            file.read_from_disk_again(from)
+                .map_err(|error| StorageError::io("read", file.path(), error))?;
+        }
+        Ok(())
+    }
+}

@@ -1,11 +1,12 @@
-//! A crash, a power cut or an error at every disk call of a move between log directories, and of a deletion.
+//! A crash, a power cut or an error at every disk call of a move between log directories, and of a deletion;
+//! and writeback that fails when nobody looks.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, mpsc};
 
-use highwater_storage::log_manager::MoveStep;
+use highwater_storage::log_manager::{MoveStep, UpkeepSettings};
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{
     AppendOrigin, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, TopicId, TopicPartition,
@@ -242,4 +243,127 @@ fn a_flushed_transaction_index_survives_a_power_cut() {
         });
         assert!(survives, "seed {seed}");
     }
+}
+
+/// Appends a batch that fills a segment of its own.
+fn append_large(logs: &LogManager) {
+    let mut batch = RecordBatchBuilder::new();
+    batch.append(0, None, Some(&[7; 110]));
+    let (log, batch) = (logs.get(&name()).expect("online"), batch.build());
+    log.append_as_leader(
+        &batch.expect("a batch"),
+        LeaderEpoch(4),
+        AppendOrigin::Client,
+        0,
+    )
+    .expect("appended");
+}
+
+fn fail_writeback_of_segments(disk: &Disk, folder: &str) {
+    disk.fail_writeback(|path| {
+        path.starts_with(folder) && path.extension() == Some("log".as_ref())
+    });
+}
+
+/// Whether the log's last batch is the one that [`append_large`] wrote, or else is not in the log.
+fn is_whole_or_without_it(logs: &LogManager, disk: &Disk) -> bool {
+    disk.evict_closed_files();
+    let log = logs.get(&name()).expect("online");
+    let file = std::fs::read(log.dir().join(format!("{RECORDS:020}.log")));
+    log.log_end_offset() == RECORDS || file.is_ok_and(|bytes| bytes.ends_with(&[7, 7, 7, 0]))
+}
+
+#[test]
+fn a_move_to_a_disk_that_loses_writes_fails() {
+    let is_moved = |logs: &LogManager, disk: &Disk| {
+        logs.reconfigure(LogManagerSettings {
+            move_bytes_per_second: 1000.0,
+            ..LogManagerSettings::default()
+        });
+        logs.move_log(&name(), &disk.root().join("b"))
+            .expect("started");
+        while logs.run_move() != MoveStep::Idle {
+            fail_writeback_of_segments(disk, "b");
+            disk.evict_closed_files();
+        }
+        assert_whole(logs);
+        logs.get(&name()).expect("online").log_dir().ends_with("b")
+    };
+    assert!(on_disk(0, move |disk| with_logs(disk, is_moved) == Some(false)));
+}
+
+#[test]
+fn a_lost_write_takes_the_log_offline_whatever_happens_next() {
+    let next_steps: [fn(&LogManager, &Disk); 4] = [
+        |logs, _| logs.run_flush(0),
+        |logs, _| assert!(logs.get(&name()).expect("online").flush().is_err()),
+        // The copy that takes the segment's place may have the lost bytes.
+        |logs, _| assert!(logs.get(&name()).expect("online").truncate_to(4).is_err()),
+        |logs, disk| assert!(!move_to_b(logs, disk)),
+    ];
+    for (number, next_step) in next_steps.into_iter().enumerate() {
+        let is_offline = move |logs: &LogManager, disk: &Disk| {
+            append_large(logs);
+            fail_writeback_of_segments(disk, "a");
+            next_step(logs, disk);
+            logs.get(&name()).is_none()
+        };
+        assert!(
+            on_disk(0, move |disk| with_logs(disk, is_offline) == Some(true)),
+            "{number}"
+        );
+    }
+}
+
+#[test]
+fn an_idle_log_closes_its_files_but_not_before_the_disk_has_their_bytes() {
+    let is_whole = |logs: &LogManager, disk: &Disk| {
+        append_large(logs);
+        (0..3).for_each(|_| logs.run_flush(0));
+        let open = std::fs::read_dir("/proc/self/fd")
+            .expect("listed")
+            .flatten();
+        let mut open = open.filter_map(|entry| entry.path().read_link().ok());
+        assert_eq!(
+            open.find(|path| path.starts_with(disk.root().join("a/t-0"))),
+            None
+        );
+        fail_writeback_of_segments(disk, "a");
+        is_whole_or_without_it(logs, disk)
+    };
+    assert!(on_disk(0, move |disk| with_logs(disk, is_whole) == Some(true)));
+}
+
+#[test]
+fn a_recovery_mark_vouches_for_no_write_that_may_yet_fail() {
+    assert!(on_disk(0, |disk| {
+        with_logs(disk, |logs, _| {
+            let queues = logs.start_upkeep(UpkeepSettings {
+                reserve_ahead_bytes: 0,
+                writeback_bytes: 0,
+                recovery_mark_bytes: 50,
+            });
+            append_large(logs);
+            append_large(logs);
+            queues.iter().for_each(|queue| logs.run_upkeep(queue));
+        });
+        assert!(disk.root().join("a/t-0/recovery-mark").exists());
+        let read = || std::fs::read(disk.root().join(format!("a/t-0/{RECORDS:020}.log")));
+        let before = read().expect("read");
+        fail_writeback_of_segments(disk, "a");
+        disk.evict_closed_files();
+        read().expect("read") == before
+    }));
+}
+
+#[test]
+fn a_start_does_not_believe_the_page_cache_after_a_failed_fsync() {
+    assert!(on_disk(0, |disk| {
+        with_logs(disk, |logs, disk| {
+            append_large(logs);
+            fail_writeback_of_segments(disk, "a");
+            assert!(logs.get(&name()).expect("online").flush().is_err());
+        });
+        with_logs(disk, is_whole_or_without_it) == Some(true)
+    }));
 }

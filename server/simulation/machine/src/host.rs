@@ -115,6 +115,18 @@ impl Host for Machine {
         self.disk.start_writeback(file)
     }
 
+    fn finish_writeback(&self, file: &File) -> io::Result<()> {
+        self.disk.finish_writeback(file)
+    }
+
+    fn check_writeback(&self, file: &File) -> io::Result<()> {
+        self.disk.check_writeback(file)
+    }
+
+    fn drop_cache(&self, file: &File, _: u64) -> io::Result<()> {
+        self.disk.drop_cache(file)
+    }
+
     fn cache_id(&self, file: &File) -> Option<String> {
         self.disk.cache_id(file)
     }

@@ -81,7 +81,8 @@ impl Sampler {
         // Only leaders are judged by their metadata.
         let metadata = metadata_offset.filter(|_| view.is_leader());
         let fingerprint = Some((offsets, log.size_in_bytes(), metadata, Arc::clone(&view)));
-        if fingerprint == self.fingerprint {
+        // A log with a hole is judged once it leads or has got past the hole, without which it cannot be in sync.
+        if fingerprint == self.fingerprint || log.first_hole().is_some() {
             return Ok(None);
         }
         let Some(status) = log.try_status() else {

@@ -12,7 +12,7 @@ use rustix::io::Errno;
 
 use super::faults::{Fault, Operation};
 use super::handle::Disk;
-use super::model::Entry;
+use super::model::{Entry, FileInode};
 use super::state::{Descriptor, State};
 use crate::scheduler::{crash, preempt};
 
@@ -182,14 +182,47 @@ impl Disk {
     }
 
     pub(crate) fn sync(&self, file: &File) -> io::Result<()> {
+        self.write_back(file, true)
+    }
+
+    pub(crate) fn finish_writeback(&self, file: &File) -> io::Result<()> {
+        self.write_back(file, false)
+    }
+
+    pub(crate) fn check_writeback(&self, file: &File) -> io::Result<()> {
+        preempt();
+        self.state().take_error(file)
+    }
+
+    pub(crate) fn drop_cache(&self, file: &File) -> io::Result<()> {
+        let Some(open) = self.descriptor(file) else {
+            return Ok(());
+        };
+        if self.state().evict_pages(&open.path, open.id)? {
+            tracing::info!("disk: {} shows what it has lost", open.path.display());
+        }
+        Ok(())
+    }
+
+    fn write_back(&self, file: &File, durable: bool) -> io::Result<()> {
         let Some(open) = self.descriptor(file) else {
             return file.sync_all();
         };
         let version = self.state().model.version(open.id);
+        let has_work = |inode: &mut FileInode| inode.contents.awaits_writeback();
+        if !durable && !self.state().model.file(open.id).is_some_and(has_work) {
+            return self.check_writeback(file);
+        }
         self.call(Operation::Sync, &open.path, |state, fault| match fault {
             // How far it came is for the power cut to say.
             Some(Fault::CrashBefore | Fault::CrashDuring) => Ok(()),
-            _ => state.sync(file, open.id, version, fault == Some(Fault::IoError)),
+            _ => state.sync(
+                file,
+                open.id,
+                version,
+                durable,
+                fault == Some(Fault::IoError),
+            ),
         })
     }
 

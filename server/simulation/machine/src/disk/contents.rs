@@ -41,7 +41,7 @@ impl Data {
 enum Change {
     Write(usize, Vec<u8>),
     SetLen(usize),
-    /// What is left of a write whose fsync failed.
+    /// What is left of a write whose writeback failed.
     Extend(usize),
 }
 
@@ -67,6 +67,8 @@ pub(super) struct Contents {
     unsynced: Vec<Change>,
     /// How many changes came before `unsynced`.
     synced_version: usize,
+    /// The disk has taken the changes before this one, so only a power cut can lose them.
+    written_version: usize,
     /// The page cache has bytes that count as clean but are not on disk.
     has_dropped_writes: bool,
 }
@@ -122,14 +124,40 @@ impl Contents {
         self.synced_version += count;
     }
 
-    /// Linux marks the pages as clean when their fsync fails: they stay readable, and no later fsync writes them.
-    pub(super) fn fail_sync(&mut self, version: usize) {
-        for change in &mut self.unsynced[..version.saturating_sub(self.synced_version)] {
+    pub(super) fn awaits_writeback(&self) -> bool {
+        self.written_version.max(self.synced_version) < self.version()
+    }
+
+    /// The changes before `version` reach the disk's own cache.
+    pub(super) fn write_back(&mut self, version: usize) {
+        self.written_version = self.written_version.max(version);
+    }
+
+    /// Fails the writeback of the changes before `version`, and returns whether any were waiting for it. Linux marks the
+    /// pages as clean then: they stay readable until they are evicted, and no later fsync writes them.
+    pub(super) fn fail_sync(&mut self, version: usize) -> bool {
+        let [written, count] =
+            [self.written_version, version].map(|at| at.saturating_sub(self.synced_version));
+        let mut has_failed = false;
+        for change in self.unsynced[..count].iter_mut().skip(written) {
             if let Change::Write(position, bytes) = change {
                 *change = Change::Extend(*position + bytes.len());
-                self.has_dropped_writes = true;
+                has_failed = true;
             }
         }
+        self.has_dropped_writes |= has_failed;
+        has_failed
+    }
+
+    /// The clean pages leave the cache. Returns whether a reader may see other bytes now.
+    pub(super) fn evict(&mut self) -> bool {
+        if !std::mem::take(&mut self.has_dropped_writes) {
+            return false;
+        }
+        let mut data = Data::clone(&self.durable);
+        self.unsynced.iter().for_each(|change| data.apply(change));
+        self.cached = Arc::new(data);
+        true
     }
 
     pub(super) fn cut_power(&mut self, outcome: Outcome, rng: &mut Rng) {

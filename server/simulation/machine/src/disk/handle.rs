@@ -117,6 +117,23 @@ impl Disk {
         self.state().model.sync_everything();
     }
 
+    /// The kernel's writeback fails for the files that it `hits`. No call fails until one asks for the outcome.
+    pub fn fail_writeback(&self, hits: impl FnMut(&Path) -> bool) {
+        let failed = self.state().fail_writeback(hits);
+        for path in failed {
+            tracing::info!("disk: the writeback of ./{} fails", path.display());
+        }
+    }
+
+    /// Memory is short: the files that nobody has open leave the cache, with their errors and the pages that the disk
+    /// failed to take.
+    pub fn evict_closed_files(&self) {
+        let changed = self.state().evict_closed_files();
+        for path in changed.expect("the real files are as in the model") {
+            tracing::info!("disk: ./{} shows what it has lost", path.display());
+        }
+    }
+
     /// Takes a copy, also of what is detached.
     pub fn backup(&self) -> Backup {
         Backup(self.state().model.list(Path::new("")))
@@ -170,6 +187,13 @@ impl Disk {
             path.as_ref().display()
         );
         self.rewrite(|state| state.model.replace(path.as_ref(), &backup.0));
+    }
+
+    /// Copies the backup's files below `path` over those that are there, of which none is removed.
+    pub fn overlay(&self, backup: &Backup, path: impl AsRef<Path>) {
+        let path = path.as_ref();
+        tracing::info!("disk: a backup is laid over ./{}", path.display());
+        self.rewrite(|state| state.model.overlay(path, &backup.0));
     }
 
     /// Takes a directory away like a dead mount: opening or creating anything there fails with EIO.

@@ -14,6 +14,7 @@ mod model;
 mod state;
 #[cfg(test)]
 mod tests;
+mod writeback;
 
 pub use faults::Operation;
 pub use handle::{Backup, Disk};

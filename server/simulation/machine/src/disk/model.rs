@@ -31,6 +31,8 @@ pub(super) struct FileInode {
     pub(super) modified: SystemTime,
     /// Written or reserved.
     pub(super) allocated_bytes: usize,
+    /// A writeback has failed and no descriptor has reported it, so the next one that is opened will.
+    pub(super) has_unseen_error: bool,
 }
 
 #[derive(Debug)]
@@ -83,6 +85,7 @@ impl Model {
                 allocated_bytes: data.len,
                 contents: Contents::durable(data),
                 modified,
+                has_unseen_error: false,
             };
             self.files.insert(id, file);
         } else {
@@ -193,6 +196,15 @@ impl Model {
         }
     }
 
+    /// Durably puts the files that `source` has below `path` in place, and leaves all others.
+    pub(super) fn overlay(&mut self, path: &Path, source: &Listing) {
+        for (other, entry) in source {
+            if other.starts_with(path) && *entry != Entry::Directory {
+                self.replace(other, source);
+            }
+        }
+    }
+
     /// Loses some or all of what is not durable, and describes each loss.
     pub(super) fn cut_power(&mut self, loses_all: bool, rng: &mut Rng) -> Vec<(PathBuf, String)> {
         let mut losses = Vec::new();
@@ -211,9 +223,11 @@ impl Model {
                 if !lost.is_empty() {
                     losses.push((path, format!("undone: {}", lost.join(", "))));
                 }
-            } else if let Some(file) = self.files.get_mut(&id)
-                && !file.contents.is_durable()
-            {
+            } else if let Some(file) = self.files.get_mut(&id) {
+                file.has_unseen_error = false;
+                if file.contents.is_durable() {
+                    continue;
+                }
                 let outcome = rng
                     .choice(Outcome::ALL)
                     .filter(|_| !loses_all)

@@ -24,13 +24,13 @@ pub(super) struct Descriptor {
     /// By which it was opened.
     pub(super) path: Arc<Path>,
     /// Linux reports a failed writeback once to every descriptor that was open.
-    has_sync_error: bool,
+    pub(super) has_sync_error: bool,
 }
 
 /// Paths are relative to the root.
 #[derive(Debug)]
 pub(super) struct State {
-    root: Arc<Path>,
+    pub(super) root: Arc<Path>,
     pub(super) model: Model,
     pub(super) faults: Faults,
     pub(super) rng: Rng,
@@ -101,7 +101,10 @@ impl State {
             Descriptor {
                 id,
                 path: path.into(),
-                has_sync_error: false,
+                has_sync_error: self
+                    .model
+                    .file(id)
+                    .is_some_and(|inode| inode.has_unseen_error),
             },
         );
         Ok(file)
@@ -167,31 +170,6 @@ impl State {
         Ok(())
     }
 
-    /// Ends an fsync that began at `version`.
-    pub(super) fn sync(
-        &mut self,
-        file: &File,
-        id: InodeId,
-        version: usize,
-        fails: bool,
-    ) -> io::Result<()> {
-        if !fails {
-            self.model.sync(id, version);
-        } else if let Some(inode) = self.model.file(id) {
-            inode.contents.fail_sync(version);
-            for descriptor in self.descriptors.values_mut() {
-                descriptor.has_sync_error |= descriptor.id == id;
-            }
-        }
-        let descriptor = self.descriptors.get_mut(&file.as_raw_fd());
-        if descriptor.is_some_and(|descriptor| std::mem::take(&mut descriptor.has_sync_error))
-            || fails
-        {
-            return Err(Errno::IO.into());
-        }
-        Ok(())
-    }
-
     pub(super) fn create_dir(&mut self, path: &Path, recursive: bool) -> io::Result<()> {
         let real = self.real_path(path)?;
         match (self.model.find(path), path.parent()) {
@@ -228,7 +206,7 @@ impl State {
         }
     }
 
-    fn list_attached(&self) -> Listing {
+    pub(super) fn list_attached(&self) -> Listing {
         let mut listing = self.model.list(Path::new(""));
         listing.retain(|path, _| !self.is_detached(path));
         listing

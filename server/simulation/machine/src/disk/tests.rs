@@ -219,3 +219,45 @@ fn emptying_restoring_and_detaching_are_durable_and_touch_nothing_else() {
         Ok(())
     });
 }
+
+#[test]
+fn a_failed_writeback_is_reported_once_a_descriptor_and_forgotten_with_the_inode() {
+    let test = |disk: &Disk| {
+        let open = |name| disk.open(&at(disk, name), File::options().write(true));
+        let (first, second) = (put(disk, "open", "1")?, open("open")?);
+        disk.finish_writeback(&put(disk, "written", "2")?)?;
+        put(disk, "cached", "3")?;
+        disk.fail_writeback(|_| true);
+        let mut fails = vec![disk.sync(&open("cached")?).is_err()];
+        put(disk, "evicted", "4")?;
+        disk.fail_writeback(|_| true);
+        let names = ["open", "written", "cached", "evicted"];
+        let before = texts(disk, &names);
+        disk.evict_closed_files();
+        fails.push(disk.check_writeback(&first).is_err());
+        for file in [&first, &second, &open("open")?, &open("evicted")?] {
+            fails.push(disk.sync(file).is_err());
+        }
+        let after = texts(disk, &names);
+        disk.drop_cache(&first)?;
+        Ok((fails, [before, after, texts(disk, &names)]))
+    };
+    let fails = vec![true, true, false, true, false, false];
+    let texts = ["1234", "12\0\0", "\x002\0\0"].map(str::to_owned);
+    assert_eq!(outcomes(test), [(fails, texts)]);
+}
+
+#[test]
+fn a_backup_that_is_laid_over_a_directory_removes_nothing() {
+    let test = |disk: &Disk| {
+        put(disk, "d/changed", "1")?;
+        put(disk, "d/removed", "2")?;
+        let backup = disk.backup();
+        put(disk, "d/changed", "3")?;
+        put(disk, "d/new", "4")?;
+        disk.remove_file(&at(disk, "d/removed"))?;
+        disk.overlay(&backup, "d");
+        Ok(texts(disk, &["d/changed", "d/removed", "d/new"]))
+    };
+    assert_eq!(outcomes(test), ["124"]);
+}

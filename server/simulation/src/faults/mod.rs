@@ -3,6 +3,7 @@
 
 mod aimed;
 mod disk;
+mod files;
 mod late;
 mod minority;
 mod network;
@@ -44,6 +45,9 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::older_copy, 3),
     (disk::older_metadata, 3),
     (disk::lost_files, 2),
+    (files::failed_writeback, 4),
+    (files::lost_segments, 3),
+    (files::overlaid_copy, 2),
     (aimed::crash_at_file, 8),
     (aimed::crash_in_election, 6),
     (aimed::long_absence, 3),

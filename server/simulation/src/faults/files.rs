@@ -1,0 +1,128 @@
+//! Faults that change the files of logs without a word to the broker.
+
+use std::path::{Path, PathBuf};
+
+use fastrand::Rng;
+
+use super::disk::{METADATA_LOG, sorted_entries};
+use super::process::stop_or_kill;
+use super::stage::{Claim, Stage, announce, duration_ms, wait};
+use crate::exposure::Loss;
+use crate::plan::one_of;
+
+/// For a while the kernel fails to write some files, and memory is short. The node is restarted later, but its machine
+/// is not.
+pub(super) fn failed_writeback(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
+    let (part, percent) = (
+        one_of(rng, &["", ".log", "-future"]),
+        one_of(rng, &[20, 100]),
+    );
+    announce(
+        "failed writeback",
+        format_args!("node {}, {percent} % of *{part}*", node.plan.id),
+    );
+    stage.damage(node.plan, Loss::Unsynced);
+    node.allow_failure();
+    let fail = |rng: &mut Rng| {
+        node.disk.fail_writeback(|path| {
+            !path.starts_with(METADATA_LOG)
+                && path.to_string_lossy().contains(part)
+                && rng.u8(..100) < percent
+        });
+    };
+    for _ in 0..rng.u8(..12) {
+        fail(rng);
+        wait(rng.u64(..600));
+        node.disk.evict_closed_files();
+    }
+    wait(one_of(rng, &[0, 2000, 12_000]));
+    stop_or_kill(&node, rng);
+    fail(rng);
+    if rng.bool() {
+        node.disk.evict_closed_files();
+    }
+    stage.cluster.observer.on_data_loss(node.plan.id);
+    wait(duration_ms(rng));
+    node.start();
+    // Whatever the start has read from the cache alone is lost now.
+    wait(rng.u64(..3000));
+    stop_or_kill(&node, rng);
+    node.disk.evict_closed_files();
+    node.start();
+    Some(())
+}
+
+/// Some partitions lose any of their segments.
+pub(super) fn lost_segments(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
+    announce("holes", format_args!("node {}", node.plan.id));
+    stage.damage(node.plan, Loss::Synced);
+    stop_or_kill(&node, rng);
+    let percent = one_of(rng, &[10, 40]);
+    let mut folders = log_dir_entries(&node);
+    folders.retain(|path| is_partition_folder(path));
+    for folder in folders {
+        let mut segments = sorted_entries(&node.disk.root().join(&folder));
+        // Their indexes tell of compacted segments that are gone, but only once they have been written.
+        segments.retain(|path| {
+            let times = path.with_extension("timeindex").metadata();
+            path.extension().is_some_and(|extension| extension == "log")
+                && times.is_ok_and(|times| times.len() > 0)
+        });
+        for segment in segments {
+            if rng.u8(..100) < percent {
+                node.disk.erase(&relative(&node, &segment));
+            }
+        }
+    }
+    stage.cluster.observer.on_disk_replaced(node.plan.id);
+    wait(duration_ms(rng));
+    node.start();
+    Some(())
+}
+
+/// A backup of the stopped node is later copied over its logs and checkpoints, which are not removed first.
+pub(super) fn overlaid_copy(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
+    announce("overlaid copy", format_args!("node {}", node.plan.id));
+    node.stop();
+    let backup = node.disk.backup();
+    let mut copied = log_dir_entries(&node);
+    let is_clean = |dir: PathBuf| dir.join(".kafka_cleanshutdown").exists();
+    let was_clean = node.log_dirs().all(is_clean);
+    node.start();
+    wait(rng.u64(3000..12_000));
+    (was_clean && stage.may_damage(node.plan)).then_some(())?;
+    stage.damage(node.plan, Loss::Synced);
+    stop_or_kill(&node, rng);
+    // A folder that has since moved to another log directory would come back as a stray, which no other fault may cause.
+    copied.retain(|path| !is_partition_folder(path) || node.disk.root().join(path).exists());
+    for path in copied {
+        node.disk.overlay(&backup, path);
+    }
+    stage.cluster.observer.on_disk_replaced(node.plan.id);
+    wait(duration_ms(rng));
+    node.start();
+    Some(())
+}
+
+/// All that is in the node's log directories but the metadata log.
+fn log_dir_entries(node: &Claim<'_>) -> Vec<PathBuf> {
+    let entries = node.log_dirs().flat_map(|dir| sorted_entries(&dir));
+    let entries = entries.map(|path| relative(node, &path));
+    entries
+        .filter(|path| path != Path::new(METADATA_LOG))
+        .collect()
+}
+
+/// Not one that is being moved or deleted.
+fn is_partition_folder(path: &Path) -> bool {
+    let name = path.to_string_lossy();
+    name.ends_with(|last: char| last.is_ascii_digit())
+}
+
+fn relative(node: &Claim<'_>, path: &Path) -> PathBuf {
+    let relative = path.strip_prefix(node.disk.root());
+    relative.expect("a path of this disk").to_owned()
+}

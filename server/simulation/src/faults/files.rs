@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
 
-use super::disk::{METADATA_LOG, sorted_entries};
+use super::disk::sorted_entries;
 use super::process::stop_or_kill;
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::exposure::Loss;
-use crate::plan::one_of;
+use crate::plan::{METADATA_LOG, one_of};
 
 /// For a while the kernel fails to write some files, and memory is short. The node is restarted later, but its machine
 /// is not.

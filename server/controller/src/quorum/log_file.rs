@@ -85,6 +85,11 @@ impl LogFile {
             log.write_header()?;
             return Ok(log);
         }
+        // After a failed fsync the page cache shows bytes that the disk lacks, and the next fsync succeeds.
+        if let Err(error) = fs::finish_writeback(&log.file) {
+            tracing::warn!(path = %path.display(), %error, "a write of the last run did not reach the disk");
+        }
+        fs::drop_cache(&log.file, 0).map_err(failed)?;
         log.check_header()?;
         while log.end < len {
             match log.read_frame(log.end, len)? {

@@ -50,6 +50,8 @@ struct Session {
     survives_disconnects: bool,
     /// Last metadata offset that it said to have applied, -1 before the first heartbeat.
     metadata_offset: i64,
+    /// Since when its heartbeats have named that same offset, although the metadata has more.
+    behind_since_ms: Option<i64>,
     /// Offset at which its leaderships have moved, once it is in controlled shutdown.
     controlled_shutdown_offset: Option<i64>,
 }
@@ -131,6 +133,10 @@ impl BrokerLiveness {
             let was_gone = std::mem::take(&mut session.is_process_gone);
             session.survives_disconnects |= was_gone || disconnected.is_some_and(is_late);
             session.last_contact_ms = session.last_contact_ms.max(now_ms);
+            let stands_still =
+                metadata_offset == session.metadata_offset && metadata_offset < image.offset();
+            session.behind_since_ms =
+                stands_still.then(|| session.behind_since_ms.unwrap_or(now_ms));
             session.metadata_offset = metadata_offset;
         }
     }
@@ -263,6 +269,20 @@ impl BrokerLiveness {
         (session.metadata_offset >= 0).then_some(session.metadata_offset)
     }
 
+    /// Whether a broker has sent heartbeats for a whole session without applying any of the metadata that it lacks.
+    pub(super) fn is_stalled(&self, id: BrokerId, epoch: BrokerEpoch) -> bool {
+        let session = self
+            .sessions
+            .get(&id)
+            .filter(|session| session.epoch == epoch);
+        session.is_some_and(|session| {
+            let behind_ms = session
+                .behind_since_ms
+                .map(|since| session.last_contact_ms.saturating_sub(since));
+            behind_ms > Some(self.config.session_timeout_ms)
+        })
+    }
+
     fn begin_session(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) {
         let session = Session {
             epoch,
@@ -272,6 +292,7 @@ impl BrokerLiveness {
             is_process_gone: false,
             survives_disconnects: false,
             metadata_offset: -1,
+            behind_since_ms: None,
             controlled_shutdown_offset: None,
         };
         self.sessions.insert(id, session);

@@ -45,6 +45,8 @@ pub mod replay;
 #[doc(hidden)]
 pub mod risky_elections;
 pub mod scram;
+#[doc(hidden)]
+pub mod stalled_leaders;
 mod to_records;
 pub mod topic_name;
 pub mod topic_rules;

@@ -13,6 +13,7 @@ use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::delegation_tokens::sweep_tokens;
 use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
 use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
+use highwater_replication::cluster::stalled_leaders::{replace_stalled_leaders, stalled_brokers};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
@@ -123,6 +124,7 @@ impl Work {
                 self.look_for_suspects().await;
             }
             self.fence_silent_brokers().await;
+            self.replace_stalled_leaders().await;
         }
     }
 
@@ -188,6 +190,41 @@ impl Work {
                 Ok(Err(error)) => return tracing::error!(%error, "a broker cannot be fenced"),
                 Err(error) => return log_failure("fencing", &error),
             }
+        }
+    }
+
+    /// Lets others lead in place of brokers that apply no metadata. What is left waits for the next check of the sessions.
+    async fn replace_stalled_leaders(&self) {
+        let Some(epoch) = self.active_epoch() else {
+            return;
+        };
+        let image = self.controller.image();
+        let liveness = self
+            .sessions
+            .with(epoch, &image, |liveness, _| liveness.clone());
+        let brokers: Vec<i32> = stalled_brokers(&image, &liveness)
+            .iter()
+            .map(|id| id.0)
+            .collect();
+        if brokers.is_empty() {
+            return;
+        }
+        let defaults = self.defaults();
+        let replaced = self.controller.submit(move |image, _| {
+            let records = replace_stalled_leaders(image, &defaults, &liveness, MAX_ELECTIONS);
+            Decision {
+                response: records.len(),
+                records,
+            }
+        });
+        match replaced.await {
+            Ok(0) => {}
+            Ok(partitions) => tracing::warn!(
+                ?brokers,
+                partitions,
+                "brokers send heartbeats but apply no metadata, others lead in their place: check their disks"
+            ),
+            Err(error) => log_failure("replacing stalled leaders", &error),
         }
     }
 

@@ -6,6 +6,7 @@ use super::super::heartbeat::{
     BrokerControlState, BrokerHeartbeat, HeartbeatReply, broker_heartbeat,
 };
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
+use super::super::stalled_leaders::replace_stalled_leaders;
 use super::*;
 
 const SESSION_MS: i64 = 9000;
@@ -356,4 +357,37 @@ fn an_old_report_of_a_gone_controller_does_not_count_against_a_broker_heard_sinc
     liveness.on_controllers_gone(&image, &[].into(), 50);
     liveness.on_controllers_gone(&image, &[2].into(), 60);
     assert_eq!(liveness.suspects(&image), [(id, epoch)]);
+}
+
+#[test]
+fn a_broker_that_applies_no_metadata_stops_leading_where_enough_others_do_apply_it() {
+    let configs = [("min.insync.replicas", "2")];
+    let image = with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 2, 3]], &configs);
+    // The ISR after two heartbeats of each broker that are `ms` apart. `behind` says how many records it lacks in each.
+    let isr_after = |ms: i64, behind: [[i64; 2]; 3]| {
+        let mut liveness = fresh(&image);
+        for (id, [first, last]) in (1..).zip(behind) {
+            for (now_ms, behind) in [(0, first), (0, first), (ms, last)] {
+                let offset = image.offset() - behind;
+                liveness.on_heartbeat(&image, BrokerId(id), epoch(&image, id), offset, now_ms);
+            }
+        }
+        let after = apply(
+            &image,
+            &replace_stalled_leaders(&image, &RULES, &liveness, 10),
+        );
+        assert_invariants(&after);
+        state(&after).0
+    };
+    let (stalled, slow, current) = ([2, 2], [2, 1], [0, 0]);
+    assert_eq!(isr_after(SESSION_MS + 1, [stalled, current, slow]), [2, 3]);
+    for (ms, behind) in [
+        (SESSION_MS, [stalled, current, current]),
+        (SESSION_MS + 1, [slow, current, current]),
+        (SESSION_MS + 1, [current, current, current]),
+        (SESSION_MS + 1, [stalled, stalled, current]),
+        (SESSION_MS + 1, [stalled, [3, 2], current]),
+    ] {
+        assert_eq!(isr_after(ms, behind), [1, 2, 3], "{ms} {behind:?}");
+    }
 }

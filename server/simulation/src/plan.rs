@@ -136,6 +136,10 @@ impl<T: Clone> Weights<T> {
         Self(weights)
     }
 
+    pub(crate) fn of(weights: &[(T, u32)]) -> Self {
+        Self(weights.to_vec())
+    }
+
     pub(crate) fn pick(&self, rng: &mut Rng) -> T {
         let mut point = rng.u32(..self.0.iter().map(|(_, weight)| weight).sum::<u32>());
         for (choice, weight) in &self.0 {

@@ -59,17 +59,23 @@ const FAULTS: &[(Fault, u32)] = &[
     (late::overtaken_proposal, 3),
 ];
 
-/// With their usual weights, which some seeds multiply.
+/// With their usual weights. In some seeds every other fault is one of these.
 const QUORUM_FAULTS: &[(Fault, u32)] = &[
     (quorum::lost_disk, 3),
     (quorum::undetected_restore, 1),
     (quorum::copied_disks, 1),
     (quorum::restored_majority, 1),
     (quorum::new_controller, 1),
-    (quorum::deposed_leader, 2),
+    (quorum::deposed_leader, 4),
     (quorum::second_machine, 2),
     (quorum::change_voters, 4),
 ];
+
+/// Most faults of the quorum are possible only now and then, so several are tried.
+fn any_of_quorum(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let weights = Weights::of(QUORUM_FAULTS);
+    (0..6).find_map(|_| weights.pick(rng)(stage, rng))
+}
 
 /// One round of faults.
 pub(crate) struct Faults<'a> {
@@ -80,11 +86,7 @@ pub(crate) struct Faults<'a> {
 
 impl<'a> Faults<'a> {
     pub(crate) fn draw(cluster: &'a Cluster, rng: &mut Rng) -> Self {
-        let factor = if cluster.plan.aims_at_quorum() { 10 } else { 1 };
-        let of_quorum = QUORUM_FAULTS
-            .iter()
-            .map(|&(fault, weight)| (fault, weight * factor));
-        let faults = Vec::from_iter(FAULTS.iter().copied().chain(of_quorum));
+        let faults = [FAULTS, QUORUM_FAULTS].concat();
         Self {
             stage: Stage::new(cluster, rng),
             weights: Weights::draw(rng, &faults),
@@ -102,7 +104,13 @@ impl<'a> Faults<'a> {
             while now_ms() < end_ms {
                 wait(rng.u64(..self.max_interval_ms));
                 stage.between_faults(rng);
-                let (fault, mut rng) = (self.weights.pick(rng), rng.fork());
+                let aims_at_quorum = stage.cluster.plan.aims_at_quorum() && rng.bool();
+                let fault = if aims_at_quorum {
+                    any_of_quorum
+                } else {
+                    self.weights.pick(rng)
+                };
+                let mut rng = rng.fork();
                 scope.spawn(move || stage.run(|| fault(stage, &mut rng)));
             }
         });

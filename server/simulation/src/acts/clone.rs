@@ -17,15 +17,19 @@ use crate::story::{self, announce};
 
 /// Longer than a broker's session, and than the silence after which a voter is replaced.
 const RUN_TIME: Duration = Duration::from_secs(12);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Begins and ends with a cluster that is whole.
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
-    let original = &cluster.nodes[rng.usize(..cluster.nodes.len())];
-    let id = original.plan.id;
+    let mut nodes = Vec::from_iter(&cluster.nodes);
     // The copy of the only voter cannot tell itself from that voter on a new machine.
-    if cluster.voters() == [id] {
-        return;
+    nodes.retain(|node| cluster.voters() != [node.plan.id]);
+    rng.shuffle(&mut nodes);
+    // Few plans have a node that is only a broker.
+    if rng.bool() {
+        nodes.sort_by_key(|node| node.roles().is_controller);
     }
+    let (original, id) = (nodes[0], nodes[0].plan.id);
     let copy = Arc::new(original.second_machine(original.plan.is_broker));
     let machine = copy.plan.machine;
     copy.disk.restore(&original.disk.backup(), "");
@@ -56,18 +60,20 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     let before = cluster.observer.image().map(registrations);
     copy.start();
     copy.allow_failure();
-    sleep(RUN_TIME);
+    for _ in 0..RUN_TIME.as_millis() / LOOK_EVERY.as_millis() {
+        sleep(LOOK_EVERY);
+        let after = cluster.observer.image().map(registrations);
+        if after != before {
+            story::fail(
+                "a copy displaces no node",
+                format_args!("the registrations of node {id} went from {before:?} to {after:?}"),
+            );
+        }
+    }
     if change_metadata(&cluster.network, machine, 1) > 0 {
         story::fail(
             ONE_HISTORY,
             format_args!("the copy of node {id} changes the metadata"),
-        );
-    }
-    let after = cluster.observer.image().map(registrations);
-    if after != before {
-        story::fail(
-            "a copy displaces no node",
-            format_args!("the registrations of node {id} went from {before:?} to {after:?}"),
         );
     }
     // The original has to follow the quorum, and the quorum to go on, also while the copy runs.

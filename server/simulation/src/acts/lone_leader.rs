@@ -23,13 +23,12 @@ pub(crate) fn play(cluster: &Cluster) {
         return;
     };
     announce("lone leader", format_args!("node {active}"));
-    // Its heartbeats still arrive, so the others have no reason to elect another.
     let others = voters.iter().filter(|id| **id != active);
     let links = Vec::from_iter(others.map(|id| (ip(*id), ip(active))));
     cluster.network.with_link_fault(&links, LinkFault::Cut, || {
         sleep(STEP_DOWN_TIMEOUT);
         let has_successor = voters.len() == 2 || cluster.observer.active_controller().is_some();
-        if cluster.observer.acts_as_controller(active) || !has_successor {
+        if cluster.observer.leads_quorum(active) || !has_successor {
             story::fail(
                 "a leader without a majority steps down",
                 format_args!("node {active} has not made way after {STEP_DOWN_TIMEOUT:?}"),

@@ -51,12 +51,9 @@ impl Observer {
         sample.is_some_and(|sample| sample.is_voter && sample.metadata_offset >= offset)
     }
 
-    /// Whether a running node takes itself for the active controller.
-    pub(crate) fn acts_as_controller(&self, id: i32) -> bool {
-        let sample = self.cluster.lock().sample(id);
-        sample
-            .and_then(|sample| sample.controller)
-            .is_some_and(|(leader, _)| leader == id)
+    /// Whether a controller takes itself for the leader of the quorum, even if it refuses changes.
+    pub(crate) fn leads_quorum(&self, id: i32) -> bool {
+        self.cluster.lock().quorum.has_elected_itself(id)
     }
 
     /// The node's process has ended or was killed.

@@ -51,6 +51,12 @@ impl QuorumHistory {
         }
     }
 
+    /// Whether the last vote that the voter has saved makes it the leader.
+    pub(crate) fn has_elected_itself(&self, voter: i32) -> bool {
+        let vote = self.votes.get(&voter);
+        vote.is_some_and(|vote| vote.is_elected && vote.voted_id == Some(voter))
+    }
+
     pub(crate) fn forget_vote(&mut self, voter: i32) {
         self.votes.remove(&voter);
     }

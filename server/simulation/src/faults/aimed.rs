@@ -40,7 +40,7 @@ pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;
 pub(super) const AMBUSH_TIMEOUT: Duration = Duration::from_secs(6);
 /// The clients do not reassign it, so they expect no order of its replicas.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// Crashes a node, often with a power cut, a few disk calls after it next changes such a file.
 fn ambush(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng, file: &'static str) {

@@ -3,6 +3,7 @@
 
 mod aimed;
 mod disk;
+mod elections;
 mod files;
 mod late;
 mod minority;
@@ -53,6 +54,8 @@ const FAULTS: &[(Fault, u32)] = &[
     (aimed::long_absence, 3),
     (aimed::leader_flaps, 4),
     (aimed::rolling_outage, 6),
+    (elections::unclean_recovery, 6),
+    (elections::cancelled_reassignment, 4),
     (late::any_message, 16),
     (late::isr_expansion, 4),
     (late::fetch_of_earlier_run, 3),

@@ -48,6 +48,8 @@ struct GivenUp {
 struct Standing {
     epoch: BrokerEpoch,
     is_active: bool,
+    /// Whether this run has been in service. Otherwise it is still starting.
+    has_served: bool,
     /// When an image last showed it in service, or with a new registration.
     alive_ms: u64,
 }
@@ -222,7 +224,7 @@ impl Copies {
             let election = Election {
                 leader_epoch: state.leader_epoch.0,
                 winner,
-                candidates: self.candidates(image, before, state, is_allowed),
+                candidates: self.candidates(image, before, state, is_requested),
                 damages: self.damages.clone(),
                 promised_copies: self.promised_copies,
                 is_unclean_allowed: is_allowed && !is_clean(winner, before, state),
@@ -244,6 +246,8 @@ impl Copies {
                 Standing {
                     epoch,
                     is_active,
+                    has_served: is_active
+                        || old.is_none_or(|old| old.epoch == epoch && old.has_served),
                     alive_ms,
                 },
             ))
@@ -289,6 +293,7 @@ impl Copies {
             let old = self.brokers.get(&node).copied();
             let is_fenced = !image.is_active(id) || !old.is_some_and(|old| old.is_active);
             let is_stopping = image.broker(id).is_some_and(|it| it.in_controlled_shutdown);
+            let has_served = old.is_none_or(|old| old.has_served);
             let away_ms = now_ms() - old.map_or(0, |old| old.alive_ms);
             let copy = self.copies.get(&node);
             let is_absent = if state.leader == Some(id) {
@@ -309,7 +314,7 @@ impl Copies {
                 log,
                 is_absent,
                 is_waited_out: away_ms + LATE_IMAGE_MS >= Timing::of_seed().unclean_recovery_ms,
-                is_fenced: is_stopping || (is_fenced && is_requested),
+                is_fenced: is_stopping || (is_fenced && (is_requested || has_served)),
                 is_last_leader: before.leader == Some(id) || before.last_known_elr.contains(&id),
             }
         };

@@ -47,7 +47,7 @@ pub(crate) struct Candidate {
     pub(crate) is_absent: bool,
     /// Its broker has been out of service, and has not registered, for `unclean.recovery.timeout.ms`.
     pub(crate) is_waited_out: bool,
-    /// Its broker is shutting down, or is fenced and the operator does not wait for it.
+    /// Its broker is shutting down, was fenced after it had served, or is starting and the operator does not wait.
     pub(crate) is_fenced: bool,
     pub(crate) is_last_leader: bool,
 }

@@ -215,7 +215,10 @@ impl Log {
     fn sweep_writeback(&self) -> Result<(), StorageError> {
         let mut result = Ok(());
         for segment in self.segments.load_full().as_slice() {
-            result = result.and(if segment.is_idle() {
+            // Closing writes the pending index entries, whose descriptors would otherwise stay for another sweep.
+            result = result.and(if segment.is_idle() && segment.has_open_files() {
+                segment.finish_and_close()
+            } else if segment.is_idle() {
                 segment.finish_writeback()
             } else {
                 segment.check_writeback()

@@ -150,3 +150,12 @@ fn whatever_opens_the_files_of_an_idle_log_they_are_closed_again() {
         assert_eq!(open_files(), 0, "use {number}");
     }
 }
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+fn a_log_that_falls_idle_keeps_no_descriptor_for_its_last_index_entries() {
+    let fixture = Fixture::new(config(1 << 20));
+    let log = filled(&fixture, 1);
+    (0..2).for_each(|_| log.sweep(NOW_MS).expect("swept"));
+    assert_eq!(descriptors_in(&fixture.dir()), 0);
+}

@@ -98,12 +98,13 @@ impl Log {
             .log_dir
             .cleaner_offsets
             .lower(&self.topic_partition, last.base_offset())?;
-        if let Some(now_ms) = kept_at_ms.filter(|_| end < size) {
-            self.keep_tail(last, end, new_end, now_ms)?;
-        }
         let copy = (end < size)
             .then(|| self.copy_prefix(last, end))
             .transpose()?;
+        // After the copy that the truncation cannot do without, since space may be short.
+        if let Some(now_ms) = kept_at_ms.filter(|_| end < size) {
+            self.keep_tail(last, end, new_end, now_ms)?;
+        }
         self.check_writeback()?;
         let old_start = self.log_start_offset();
         self.replace_tail(writer, last, copy, new_end, kept_at_ms)

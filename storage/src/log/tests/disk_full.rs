@@ -219,3 +219,24 @@ fn the_rest_of_a_refused_append_is_off_the_disk_before_its_segment_ends() {
         assert!(highwater_host::testing::Syncs::during(|| end(&log)).contains(&segment));
     }
 }
+
+#[test]
+fn a_truncation_goes_on_where_only_what_stays_can_be_copied() {
+    let Some(disk) = SmallDisk::mount() else {
+        return;
+    };
+    let (logs, name) = (disk.logs(), TopicPartition::new("t", 0));
+    let log = logs.get_or_create(&name, None, LogConfig::default(), NOW_MS);
+    let log = log.expect("created");
+    let mut cut = 0;
+    for number in (0..).step_by(50) {
+        match log.size_in_bytes() {
+            0..750_000 => cut = log.log_end_offset(),
+            750_000..1_100_000 => {}
+            _ => break,
+        }
+        append(&log, &batch(number, 50)).expect("there is space");
+    }
+    log.set_aside_from(cut, NOW_MS).expect("truncated");
+    assert_eq!(log.log_end_offset(), cut);
+}

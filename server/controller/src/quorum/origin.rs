@@ -204,9 +204,11 @@ fn begin(
         true => quorum_state::read_leader_epoch(replica.dir())?,
         false => None,
     };
-    let was_broker = in_state.is_none()
-        && !image.controllers().is_empty()
-        && !image.controllers().contains_key(&node_id(id));
+    // A controller that is alone does not register.
+    let has_other_nodes = !image.controllers().is_empty()
+        || image.brokers().keys().any(|broker| broker.0 != node_id(id));
+    let was_broker =
+        in_state.is_none() && has_other_nodes && !image.controllers().contains_key(&node_id(id));
     if is_seated && !is_rebuilt && was_broker {
         return Err(ControllerError::Incompatible(format!(
             "{dir} is a broker's copy of the metadata, and as the only voter this node would begin a second history: \

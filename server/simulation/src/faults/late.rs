@@ -166,6 +166,27 @@ pub(super) fn fetch_of_earlier_run(stage: &Stage<'_>, rng: &mut Rng) -> Option<(
     })
 }
 
+/// The heartbeat by which a broker asks to shut down arrives when its next run is in service.
+pub(super) fn shutdown_of_earlier_run(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let active = stage.cluster.observer.active_controller()?;
+    let node = stage.claim(rng, |node| node.is_broker && node.id != active)?;
+    let id = node.plan.id;
+    announce(
+        "late message",
+        format_args!("BrokerHeartbeat from node {id}, past a restart"),
+    );
+    let heartbeat = trap(HEARTBEAT, false, &[id], &[active]);
+    stage.cluster.network.with_trap(heartbeat, |caught| {
+        thread::scope(|scope| {
+            scope.spawn(|| node.stop());
+            wait_for(|| caught().is_some());
+            node.kill();
+        });
+        restart_with_loss(stage, &node, rng);
+    });
+    Some(())
+}
+
 /// A request for another ISR arrives after its leader has given up on it, and the ISR has changed several times.
 pub(super) fn overtaken_proposal(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |node| node.is_broker)?;

@@ -95,8 +95,7 @@ pub(super) fn stays_broken(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         }
         Break::FailedDisk => {
             node.allow_failure();
-            node.disk
-                .fail_next(simulation_machine::disk::Operation::Write, 0);
+            node.disk.set_failed(true);
             serve();
             node.kill();
             node.disk.clear_faults();

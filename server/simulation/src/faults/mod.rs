@@ -59,6 +59,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (late::any_message, 16),
     (late::isr_expansion, 4),
     (late::fetch_of_earlier_run, 3),
+    (late::shutdown_of_earlier_run, 2),
     (late::overtaken_proposal, 3),
 ];
 

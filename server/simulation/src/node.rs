@@ -147,6 +147,7 @@ impl Node {
         let name = format!("node {}", self.plan.machine);
         tracing::info!("{name} starts");
         self.exposure.on_start(self.plan.machine, now_ms());
+        self.observer.before_start(self.plan.machine);
         let (stop, stopped) = oneshot::channel();
         let node = Arc::clone(self);
         let setup = self.setup();

@@ -15,7 +15,7 @@ use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::exposure::Loss;
 use crate::plan::{CLIENT_PORT, CONTROLLER_PORT, ip, one_of};
-use crate::settings::Timing;
+use crate::settings::{Timing, runs_defaults};
 
 const POLL_MS: u64 = 20;
 /// How long a fault waits for its message, or for a broker to come back.
@@ -189,18 +189,26 @@ pub(super) fn shutdown_of_earlier_run(stage: &Stage<'_>, rng: &mut Rng) -> Optio
 
 /// A request for another ISR arrives after its leader has given up on it, and the ISR has changed several times.
 pub(super) fn overtaken_proposal(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let timing = Timing::of_seed();
+    // With the shipped times it would take most of two minutes.
+    (!runs_defaults(stage.cluster.plan.seed)).then_some(())?;
     let node = stage.claim(rng, |node| node.is_broker)?;
     node.stop();
     node.start();
-    hold(stage, ALTER_PARTITION, false, |leader, _| {
-        let follower = one_of(rng, &others(stage, leader));
-        let timing = Timing::of_seed();
-        // The leader sends it again, and then drops a follower that it no longer hears.
-        wait(timing.session_ms + 3000);
-        let links = [(ip(follower), ip(leader))];
-        let ms = (timing.replica_lag_ms * 3 / 2).min(timing.session_ms) + 1000;
-        with_link_fault(stage, &links, LinkFault::Cut, || wait(ms));
-        Some(())
+    thread::scope(|scope| {
+        hold(stage, ALTER_PARTITION, false, |leader, _| {
+            let followers = stage.cluster.plan.brokers().filter(|id| *id != leader);
+            let follower = rng.choice(Vec::from_iter(followers))?;
+            // The leader sends it again, and then drops a follower that it no longer hears.
+            wait(timing.session_ms + 3000);
+            let ms = timing.replica_lag_ms * 3 / 2 + 1500;
+            scope.spawn(move || {
+                let links = [(ip(follower), ip(leader))];
+                with_link_fault(stage, &links, LinkFault::Cut, || wait(ms + 1000));
+            });
+            wait(ms);
+            Some(())
+        })
     })
 }
 

@@ -72,10 +72,6 @@ pub(super) fn stays_broken(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
             Break::CutOff,
         ],
     );
-    if matches!(how, Break::FullDisk | Break::FailedDisk) && std::env::var_os("MINORITY").is_none()
-    {
-        return None;
-    }
     let mut canary = Canary::new(cluster, id);
     canary.create();
     cluster.wait_until_whole();

@@ -96,6 +96,12 @@ impl Cluster {
         }
     }
 
+    pub(super) fn before_start(&mut self, id: i32) {
+        for partition in self.partitions.values_mut() {
+            partition.before_start(id);
+        }
+    }
+
     pub(super) fn on_data_loss(&mut self, id: i32) {
         self.disks.entry(id).or_default().has_unreported_loss = true;
         for partition in self.partitions.values_mut() {

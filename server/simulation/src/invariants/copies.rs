@@ -30,7 +30,7 @@ struct Copy {
     log_dirs: Vec<PathBuf>,
     /// As last sampled or read.
     log: Contents,
-    /// Whether the node has been down since, so that only a fault can have changed the files.
+    /// Whether the node is down, so that only a fault can have changed the files.
     is_closed: bool,
     /// The epoch in which the node takes itself for the leader.
     leads_in: Option<LeaderEpoch>,
@@ -160,6 +160,15 @@ impl Copies {
         self.copies.entry(node).or_default().is_closed = true;
     }
 
+    pub(super) fn before_start(&mut self, node: i32) {
+        if self.exposure.loss_of(node).is_some() {
+            self.read(node, false);
+        }
+        if let Some(copy) = self.copies.get_mut(&node) {
+            copy.is_closed = false;
+        }
+    }
+
     pub(super) fn on_data_loss(&mut self, node: i32) {
         if self.exposure.loss_of(node).is_some() {
             self.read(node, true);
@@ -189,9 +198,6 @@ impl Copies {
         let Some(loss) = self.exposure.loss_of(node) else {
             return;
         };
-        if copy.is_closed {
-            copy.log = left.clone();
-        }
         // Such a topic has to survive the loss of any page cache.
         if loss == Loss::Synced || !self.is_flushed {
             self.damages.push(Damage { node, before, left });

@@ -65,6 +65,11 @@ impl Observer {
         self.cluster.lock().on_down(id);
     }
 
+    /// Whatever has happened to the node's files since its last run, a fault has done.
+    pub(crate) fn before_start(&self, id: i32) {
+        self.cluster.lock().before_start(id);
+    }
+
     /// The node may lack records that it had.
     pub(crate) fn on_data_loss(&self, id: i32) {
         self.cluster.lock().on_data_loss(id);

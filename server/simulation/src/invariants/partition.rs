@@ -295,6 +295,10 @@ impl PartitionHistory {
         }
     }
 
+    pub(super) fn before_start(&mut self, node: i32) {
+        self.copies.before_start(node);
+    }
+
     pub(super) fn on_data_loss(&mut self, node: i32) {
         self.copies.on_data_loss(node);
         if let Some(replica) = self.replicas.get_mut(&node) {

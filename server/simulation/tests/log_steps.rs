@@ -260,7 +260,7 @@ fn append_large(logs: &LogManager) {
 }
 
 fn fail_writeback_of_segments(disk: &Disk, folder: &str) {
-    disk.fail_writeback(|path| {
+    disk.fail_writeback(|path, _| {
         path.starts_with(folder) && path.extension() == Some("log".as_ref())
     });
 }

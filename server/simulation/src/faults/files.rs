@@ -14,29 +14,27 @@ use crate::plan::{METADATA_LOG, one_of};
 /// is not.
 pub(super) fn failed_writeback(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let node = stage.claim(rng, |node| node.is_broker && stage.may_damage(node))?;
-    let (part, percent) = (
-        one_of(rng, &["", ".log", "-future"]),
-        one_of(rng, &[20, 100]),
-    );
+    // An error in an open file soon takes its log offline, after which nothing else can happen to it.
+    let (spares_open_files, percent) = (rng.bool(), one_of(rng, &[20, 100]));
+    let files = if spares_open_files { "closed" } else { "all" };
     announce(
         "failed writeback",
-        format_args!("node {}, {percent} % of *{part}*", node.plan.id),
+        format_args!("node {}, {percent} % of {files} files", node.plan.id),
     );
     stage.damage(node.plan, Loss::Unsynced);
     node.allow_failure();
     let fail = |rng: &mut Rng| {
-        node.disk.fail_writeback(|path| {
-            !path.starts_with(METADATA_LOG)
-                && path.to_string_lossy().contains(part)
-                && rng.u8(..100) < percent
+        node.disk.fail_writeback(|path, is_open| {
+            let is_spared = path.starts_with(METADATA_LOG) || (is_open && spares_open_files);
+            !is_spared && rng.u8(..100) < percent
         });
     };
-    for _ in 0..rng.u8(..12) {
+    for _ in 0..rng.u8(..if spares_open_files { 80 } else { 12 }) {
         fail(rng);
-        wait(rng.u64(..600));
+        wait(rng.u64(..400));
         node.disk.evict_closed_files();
     }
-    wait(one_of(rng, &[0, 2000, 12_000]));
+    wait(one_of(rng, &[0, 2000, 6000]));
     stop_or_kill(&node, rng);
     fail(rng);
     if rng.bool() {
@@ -45,10 +43,13 @@ pub(super) fn failed_writeback(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     stage.cluster.observer.on_data_loss(node.plan.id);
     wait(duration_ms(rng));
     node.start();
-    // Whatever the start has read from the cache alone is lost now.
+    // An error that nobody has seen yet is reported to this run.
+    node.allow_failure();
     wait(rng.u64(..3000));
     stop_or_kill(&node, rng);
+    // Whatever that start has read from the cache alone is lost now.
     node.disk.evict_closed_files();
+    stage.cluster.observer.on_data_loss(node.plan.id);
     node.start();
     Some(())
 }

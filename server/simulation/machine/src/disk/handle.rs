@@ -117,10 +117,11 @@ impl Disk {
         self.state().model.sync_everything();
     }
 
-    /// The kernel's writeback fails for the files that it `hits`. No call fails until one asks for the outcome.
-    pub fn fail_writeback(&self, hits: impl FnMut(&Path) -> bool) {
+    /// The kernel's writeback fails for the files that it `hits`, which is told their paths and whether they are open.
+    /// No call fails until one asks for the outcome.
+    pub fn fail_writeback(&self, hits: impl FnMut(&Path, bool) -> bool) {
         let failed = self.state().fail_writeback(hits);
-        for path in failed {
+        for path in failed.expect("the real files are as in the model") {
             tracing::info!("disk: the writeback of ./{} fails", path.display());
         }
     }

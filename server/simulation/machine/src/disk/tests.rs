@@ -227,10 +227,10 @@ fn a_failed_writeback_is_reported_once_a_descriptor_and_forgotten_with_the_inode
         let (first, second) = (put(disk, "open", "1")?, open("open")?);
         disk.finish_writeback(&put(disk, "written", "2")?)?;
         put(disk, "cached", "3")?;
-        disk.fail_writeback(|_| true);
+        disk.fail_writeback(|_, _| true);
         let mut fails = vec![disk.sync(&open("cached")?).is_err()];
         put(disk, "evicted", "4")?;
-        disk.fail_writeback(|_| true);
+        disk.fail_writeback(|_, _| true);
         let names = ["open", "written", "cached", "evicted"];
         let before = texts(disk, &names);
         disk.evict_closed_files();

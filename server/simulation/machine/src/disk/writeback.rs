@@ -70,19 +70,24 @@ impl State {
             .collect()
     }
 
-    /// Returns the files that have lost a write.
-    pub(super) fn fail_writeback(&mut self, mut hits: impl FnMut(&Path) -> bool) -> Vec<PathBuf> {
+    /// `hits` is told a file's path and whether anybody has it open. Returns the files that have lost a write.
+    pub(super) fn fail_writeback(
+        &mut self,
+        mut hits: impl FnMut(&Path, bool) -> bool,
+    ) -> io::Result<Vec<PathBuf>> {
         let mut failed = Vec::new();
         for (path, id) in self.files() {
-            if let Some(inode) = self.model.file(id)
-                && hits(&path)
+            let inode = self.model.file(id);
+            if inode.is_some_and(|inode| inode.contents.awaits_writeback())
+                && hits(&path, self.is_open(&path, id)?)
+                && let Some(inode) = self.model.file(id)
                 && inode.contents.fail_sync(inode.contents.version())
             {
                 self.set_error(id);
                 failed.push(path);
             }
         }
-        failed
+        Ok(failed)
     }
 
     /// Takes the files that nobody has open out of the cache, and returns those whose bytes may have changed.

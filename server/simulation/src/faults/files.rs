@@ -71,6 +71,10 @@ pub(super) fn lost_segments(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
             path.extension().is_some_and(|extension| extension == "log")
                 && times.is_ok_and(|times| times.len() > 0)
         });
+        // Such a log is judged to start at 0, and does not if it accepts the loss of its first segment.
+        if is_only_compacted(stage, &folder) {
+            segments.retain(|path| !path.ends_with("00000000000000000000.log"));
+        }
         for segment in segments {
             if rng.u8(..100) < percent {
                 node.disk.erase(&relative(&node, &segment));
@@ -115,6 +119,15 @@ fn log_dir_entries(node: &Claim<'_>) -> Vec<PathBuf> {
     entries
         .filter(|path| path != Path::new(METADATA_LOG))
         .collect()
+}
+
+fn is_only_compacted(stage: &Stage<'_>, folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let topic = name.rsplit_once('-').map_or("", |(topic, _)| topic);
+    let image = stage.cluster.observer.image();
+    let configs = image.as_ref().and_then(|image| image.topic_configs(topic));
+    let policy = configs.and_then(|configs| configs.get("cleanup.policy"));
+    policy.is_some_and(|policy| !policy.contains("delete"))
 }
 
 /// Not one that is being moved or deleted.

@@ -32,7 +32,12 @@ pub(super) fn recover_producers(
     let mut doubtful = Vec::new();
     for (index, segment) in all.iter().enumerate() {
         let known = segment.txn_index.entries();
-        if index >= suspect_from || known.is_err() {
+        // An older log may have been laid beside the index.
+        let is_in_log = |txn: &AbortedTxn| txn.last_offset < replay.end_offset;
+        let may_fit = known
+            .as_ref()
+            .is_ok_and(|it| it.last().is_none_or(is_in_log));
+        if index >= suspect_from || !may_fit {
             let is_marked = |txn: &AbortedTxn| Some(txn.last_offset) < marked_below;
             let kept = Vec::from_iter(known.unwrap_or_default().iter().copied().filter(is_marked));
             doubtful.push((Arc::clone(segment), kept));

@@ -76,3 +76,20 @@ fn compaction_leaves_a_batch_at_the_end_of_its_range() {
         (active_base(), 0)
     );
 }
+
+#[test]
+fn an_abort_that_only_the_index_has_is_dropped_after_a_clean_stop() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+    let path = log.active_segment().expect("open").path();
+    let older = std::fs::read(&path).expect("read");
+    end(&log, (7, 0), ABORT, 1).expect("ended");
+    log.close().expect("closed");
+    drop(log);
+    std::fs::write(&path, older).expect("laid over");
+    std::fs::remove_file(fixture.dir().join("00000000000000000002.snapshot")).expect("removed");
+
+    let segment = fixture.open_with(true, 1).active_segment().expect("open");
+    assert_eq!(*segment.txn_index.entries().expect("read"), []);
+}

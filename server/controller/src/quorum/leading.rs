@@ -1,8 +1,10 @@
 //! What the leader does by itself: it sends signs of life, and steps down when it should not lead.
 
+use highwater_replication::log_at;
 use openraft::ServerState;
 use openraft::raft::VoteRequest;
 use tokio::time::sleep;
+use tracing::Level;
 
 use super::election::Electorate;
 use super::member::{Ids, is_alone, is_majority};
@@ -35,22 +37,28 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
         // A round later, since a disk that all nodes share has filled for the others too.
         let has_room = electorate.disk_space.has_room();
         let may_have_room = std::mem::replace(&mut had_room, has_room) || has_room;
-        let reason = if now.state != ServerState::Leader {
+        let (level, reason) = if now.state != ServerState::Leader {
             continue;
         } else if unanswered >= HEARTBEATS_IN_LEASE {
-            "no majority follows it"
+            // Also when the whole cluster stops.
+            (Level::INFO, "no majority follows it")
         } else if is_handing_over(&now) && has_successor(&now, |_| true) {
-            "it is being removed"
+            (Level::INFO, "it is being removed")
         } else if may_have_room {
             continue;
         } else if others_have_room(&now, &electorate) {
-            "it cannot write to its disk"
+            (Level::WARN, "it cannot write to its disk")
         } else {
             electorate.disk_space.measure_room();
             continue;
         };
         if step_down(&raft, &now).await {
-            tracing::warn!(epoch = term, reason, "the active controller steps down");
+            log_at!(
+                level,
+                epoch = term,
+                reason,
+                "the active controller steps down"
+            );
             if unanswered == 0 {
                 // The others go first.
                 electorate.contact.touch();

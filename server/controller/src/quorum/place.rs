@@ -1,9 +1,11 @@
 //! Tells a controller's own files from a copy of them, which may be old or run beside the original.
 //!
-//! A small file holds its own birth, which no copy of it has, and the controller's address. Its name has the index of the
-//! last applied entry, and it is made anew whenever that moves on. A backup that is laid over the directory leaves it
-//! there, with a name that is ahead of the log. Without such a file the directory counts as the original: that is how
-//! earlier releases left it, and how an operator vouches for a copy.
+//! An empty file has in its name its own birth, which no copy of it has, the controller's address, and the index of the
+//! last applied entry. It is made anew whenever that moves on. A backup that is laid over the directory leaves it there,
+//! with an index that is ahead of the log. A name, unlike contents, survives a power cut whole without a sync.
+//!
+//! Without such a file the directory counts as the original: that is how earlier releases left it, and how an operator
+//! vouches for a copy.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -24,30 +26,53 @@ pub(super) enum Change {
     Copied,
 }
 
+/// What the name of the file says. Birth and address are checksums.
+#[derive(Debug, Clone, Copy)]
+struct Note {
+    index: u64,
+    birth: u32,
+    address: u32,
+}
+
+impl Note {
+    fn parse(name: &str) -> Option<Self> {
+        let mut parts = name.strip_prefix(PREFIX)?.split('.');
+        Some(Self {
+            index: parts.next()?.parse().ok()?,
+            birth: u32::from_str_radix(parts.next()?, 16).ok()?,
+            address: u32::from_str_radix(parts.next()?, 16).ok()?,
+        })
+    }
+
+    fn name(self) -> String {
+        format!("{PREFIX}{}.{:x}.{:x}", self.index, self.birth, self.address)
+    }
+}
+
 /// Where a controller's log is, and where the controller listens.
 pub(super) struct Place {
     dir: PathBuf,
-    address: Address,
-    /// The files that are there, with the indexes in their names. A crash or a backup leaves more than one.
-    files: Vec<(u64, PathBuf)>,
+    address: u32,
+    /// The files that are there. A crash or a backup leaves more than one.
+    files: Vec<(Note, PathBuf)>,
+    /// Whether this run has put one of them on disk for sure.
+    is_synced: bool,
 }
 
 impl Place {
-    pub(super) fn open(metadata_dir: &Path, address: Address) -> Result<Self, MetadataError> {
+    pub(super) fn open(metadata_dir: &Path, (host, port): Address) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("list", metadata_dir, error);
         let mut files = Vec::new();
         for entry in fs::read_dir(metadata_dir).map_err(failed)? {
             let entry = entry.map_err(failed)?;
-            let name = entry.file_name();
-            let index = name
-                .to_str()
-                .and_then(|name| name.strip_prefix(PREFIX)?.parse().ok());
-            files.extend(index.map(|index| (index, entry.path())));
+            let note = entry.file_name().to_str().and_then(Note::parse);
+            files.extend(note.map(|note| (note, entry.path())));
         }
         Ok(Self {
             dir: metadata_dir.to_owned(),
-            address,
+            address: crc32c::crc32c(format!("{host}:{port}").as_bytes()),
             files,
+            is_synced: false,
         })
     }
 
@@ -59,16 +84,11 @@ impl Place {
     /// For a log whose last entry is `last_index`.
     pub(super) fn change(&self, last_index: u64) -> Result<Option<Change>, MetadataError> {
         let mut change = None;
-        for (index, path) in &self.files {
-            let failed = |error| StorageError::io("read", path, error);
-            let stored = fs::read(path).map_err(failed)?;
-            let now = self.text(path).map_err(failed)?.into_bytes();
-            let birth = |text: &[u8]| text.split(|byte| *byte == b' ').next().map(<[u8]>::to_vec);
-            // The file is not synced, so a power cut can leave it incomplete or with zeros.
-            let is_whole = stored.ends_with(b"\n") && !stored.contains(&0);
-            if *index > last_index || (is_whole && birth(&stored) != birth(&now)) {
+        for (note, path) in &self.files {
+            let birth = birth(path).map_err(|error| StorageError::io("read", path, error))?;
+            if note.index > last_index || note.birth != birth {
                 change = Some(Change::Copied);
-            } else if is_whole && stored != now {
+            } else if note.address != self.address {
                 change = change.max(Some(Change::Readdressed));
             }
         }
@@ -78,25 +98,32 @@ impl Place {
     /// Notes that the log is used here, and has every entry up to `index` on disk for good. If that fails, as on a full
     /// disk, the note before it stays.
     pub(super) fn advance(&mut self, index: u64) {
-        if self.files.iter().any(|(noted, _)| *noted >= index) {
-            return;
+        if self.files.iter().all(|(note, _)| note.index < index)
+            && let Err(error) = self.replace(index)
+        {
+            tracing::debug!(dir = %self.dir.display(), %error, "the place of the quorum's log is not noted");
         }
-        let path = self.dir.join(format!("{PREFIX}{index}"));
-        let mut write = || {
-            let file = fs::create_private(&path)?;
-            if let Err(error) = self
-                .text(&path)
-                .and_then(|text| fs::write_all(&file, text.as_bytes()))
-            {
-                return fs::remove_file(&path).and(Err(error));
-            }
-            self.remove_all()?;
-            self.files.push((index, path.clone()));
-            Ok(())
+    }
+
+    fn replace(&mut self, index: u64) -> io::Result<()> {
+        let temporary = self.dir.join(format!("{PREFIX}tmp"));
+        drop(fs::create_private(&temporary)?);
+        let note = Note {
+            index,
+            birth: birth(&temporary)?,
+            address: self.address,
         };
-        if let Err(error) = write() {
-            tracing::debug!(path = %path.display(), %error, "the place of the quorum's log is not noted");
+        let path = self.dir.join(note.name());
+        fs::rename(&temporary, &path)?;
+        let removed = self.remove_all();
+        self.files.push((note, path));
+        removed?;
+        // A later power cut brings an older file back, but not none. The start of a single node does not wait for this.
+        if index > 0 && !self.is_synced {
+            fs::sync_dir(&self.dir)?;
+            self.is_synced = true;
         }
+        Ok(())
     }
 
     /// Makes a copy the original, for good.
@@ -117,11 +144,10 @@ impl Place {
         }
         Ok(())
     }
+}
 
-    fn text(&self, file: &Path) -> io::Result<String> {
-        let (host, port) = &self.address;
-        Ok(format!("{} {host}:{port}\n", fs::birth(file)?))
-    }
+fn birth(path: &Path) -> io::Result<u32> {
+    Ok(crc32c::crc32c(fs::birth(path)?.as_bytes()))
 }
 
 #[cfg(test)]
@@ -156,19 +182,10 @@ mod tests {
         // File times move in ticks of the kernel's clock.
         std::thread::sleep(Duration::from_millis(25));
         std::fs::create_dir(&copy).expect("made");
-        let name = "quorum-place.5";
-        std::fs::copy(renamed.join(name), copy.join(name)).expect("copied");
+        let name = place(&renamed, 1).files[0].0.name();
+        std::fs::copy(renamed.join(&name), copy.join(&name)).expect("copied");
         assert_eq!(change(&copy, 1, 5), Some(Change::Copied));
         place(&copy, 1).adopt().expect("adopted");
         assert_eq!(change(&copy, 1, 5), None);
-    }
-
-    #[test]
-    fn a_note_that_a_power_cut_has_torn_is_no_change() {
-        let dir = tempfile::tempdir().expect("a directory");
-        for torn in ["", "17 on", "\0\0\0e:1\n"] {
-            std::fs::write(dir.path().join("quorum-place.5"), torn).expect("written");
-            assert_eq!(place(dir.path(), 1).change(5).expect("read"), None);
-        }
     }
 }

@@ -343,7 +343,7 @@ impl Cluster {
     /// Makes the directory of a node that does not run count as the original, like a snapshot of its whole disk.
     pub(super) fn vouch_for(&self, id: i32) {
         for path in names(self.nodes[&id].dir.path()) {
-            if path.file_stem().is_some_and(|stem| stem == "quorum-place") {
+            if path.to_string_lossy().contains("quorum-place.") {
                 std::fs::remove_file(path).expect("removed");
             }
         }

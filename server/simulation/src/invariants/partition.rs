@@ -166,6 +166,7 @@ impl PartitionHistory {
             kept: replica.kept.take().filter(|_| !has_begun_anew),
             min_isr,
             is_compacted: self.committed.is_compacted || has_gap,
+            deleted_below: self.committed.offsets().start,
         })?;
         let (copies, epoch) = (&self.copies, self.committed.leader_epoch);
         let was_cut = sample.view.is_leader()

@@ -22,6 +22,7 @@ fn step<'a>(before: Option<&'a ReplicaSample>, now: &'a ReplicaSample) -> Step<'
         kept: None,
         min_isr: None,
         is_compacted: false,
+        deleted_below: 0,
     }
 }
 

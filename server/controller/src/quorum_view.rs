@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_config::QuorumVoter;
 use highwater_metadata::MetadataLog;
@@ -127,7 +126,8 @@ pub struct QuorumView {
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
-    is_seated_voter: AtomicBool,
+    /// `None` where no consensus runs behind this view.
+    is_seated_voter: Mutex<Option<bool>>,
 }
 
 impl QuorumView {
@@ -143,7 +143,7 @@ impl QuorumView {
             active: watch::Sender::new(None),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
-            is_seated_voter: AtomicBool::new(false),
+            is_seated_voter: Mutex::default(),
         }
     }
 
@@ -170,13 +170,19 @@ impl QuorumView {
     /// Whether this node votes with the directory that it runs on, by the newest membership that it knows to be committed.
     #[doc(hidden)]
     pub fn is_seated_voter(&self) -> bool {
-        self.is_seated_voter.load(Ordering::Relaxed)
+        *self.is_seated_voter.lock() == Some(true)
+    }
+
+    /// Whether the consensus does not count this node as a voter, even if one has its `node.id`.
+    #[doc(hidden)]
+    pub fn is_without_vote(&self) -> bool {
+        *self.is_seated_voter.lock() == Some(false)
     }
 
     /// Returns whether that is a change, of which [`Self::voter_set`] gives word.
     pub(super) fn set_seated_voter(&self, votes: bool) -> bool {
-        self.voters
-            .send_if_modified(|_| self.is_seated_voter.swap(votes, Ordering::Relaxed) != votes)
+        let has_changed = self.is_seated_voter.lock().replace(votes) != Some(votes);
+        self.voters.send_if_modified(|_| has_changed)
     }
 
     /// Notes the learners that have the `node.id` of a voter, with their directories.

@@ -37,7 +37,9 @@ pub async fn keep_registered(
         // Only voters are registered, and the only one knows itself.
         let is_one_of_several = {
             let set = voters.borrow_and_update();
-            set.voters.len() > 1 && controller.quorum().is_seated_voter()
+            set.voters.len() > 1
+                && set.contains(registration.id)
+                && !controller.quorum().is_without_vote()
         };
         let is_due = is_known && is_one_of_several && !is_registered(&controller, &registration);
         let failure = match is_due {

@@ -67,6 +67,7 @@ impl Roster {
             let end_point = controller.end_points.first()?;
             Some((*id, (end_point.host.clone(), end_point.port)))
         });
+        view.set_seated_voter(false);
         let state = State {
             id: seat.unwrap_or_else(|| new_raft_id(settings.node_id)),
             is_seated: seat.is_some(),

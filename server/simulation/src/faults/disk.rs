@@ -50,6 +50,10 @@ pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     }
     if rng.u8(..3) == 0 {
         stop_or_kill(&node, rng);
+        if loses_data {
+            // A start waits for what the last run has left unsynced, so that is what may be lost.
+            stage.cluster.observer.on_data_loss(node.plan.id);
+        }
         node.start();
     }
     node.allow_failure();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
+use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::cluster::{Cluster, ClusterOptions};
 use compat_tests::process::free_port;
 use compat_tests::raw::{Connection, list_offsets_request, s, topic_name};
@@ -16,13 +16,18 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 use rustix::process::Signal;
 
+use crate::floor::Floor;
 use crate::load::Topic;
 use crate::process::Used;
+use crate::product::Product;
 
 /// Heap of Apache Kafka, which its own start script also takes.
 const KAFKA_HEAP_MIB: u32 = 1024;
 /// How long brokers may take for anything but a load.
 const PATIENCE: Duration = Duration::from_secs(300);
+
+/// The topic setting that has each batch synced before it is acknowledged.
+pub(crate) const SYNC_EACH_BATCH: (&str, &str) = ("flush.messages", "1");
 
 /// Which brokers a workload wants to be given.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,15 +45,15 @@ pub(crate) enum Setup {
 }
 
 /// An idle JVM goes on compiling and collecting, so it is stopped while it is not its turn.
-fn is_paused_between_turns(kind: BrokerKind, setup: Setup) -> bool {
-    kind == BrokerKind::ApacheKafka
+fn is_paused_between_turns(product: Product, setup: Setup) -> bool {
+    product == Product::Kafka
         && matches!(
             setup,
             Setup::Shared | Setup::SharedTls | Setup::SharedCluster
         )
 }
 
-fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str)> {
+fn properties(product: Product, setup: Setup) -> Vec<(&'static str, &'static str)> {
     let mut properties = vec![
         ("auto.create.topics.enable", "false"),
         ("broker.heartbeat.interval.ms", "2000"),
@@ -58,7 +63,7 @@ fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str
         // With the default of 20 ms, back-to-back transactions would measure this pause.
         ("add.partitions.to.txn.retry.backoff.ms", "1"),
     ];
-    if kind == BrokerKind::ApacheKafka {
+    if product == Product::Kafka {
         // It looks for deleted logs at this interval: 0 would keep it busy.
         properties.push(("log.segment.delete.delay.ms", "200"));
         // Or it deletes nothing in its first 30 s.
@@ -67,7 +72,7 @@ fn properties(kind: BrokerKind, setup: Setup) -> Vec<(&'static str, &'static str
         // It looks only every 5 s, so the benchmark removes deleted logs itself.
         properties.push(("log.segment.delete.delay.ms", "3600000"));
     }
-    if is_paused_between_turns(kind, setup) {
+    if is_paused_between_turns(product, setup) {
         properties.push(("broker.session.timeout.ms", "3600000"));
         properties.push(("controller.quorum.fetch.timeout.ms", "3600000"));
     }
@@ -90,12 +95,13 @@ fn with_tls(options: BrokerOptions, address: SocketAddr) -> Result<BrokerOptions
 enum Nodes {
     One(Box<Broker>),
     Three(Box<Cluster>),
+    Floor(Floor),
 }
 
 /// The brokers of one product.
 pub(crate) struct Bench {
     nodes: Nodes,
-    kind: BrokerKind,
+    product: Product,
     setup: Setup,
     topics_made: u32,
     /// Of each broker.
@@ -114,11 +120,15 @@ pub(crate) struct Bench {
 
 impl Bench {
     /// Starts the brokers on empty directories.
-    pub(crate) fn start(kind: BrokerKind, setup: Setup) -> Result<Self> {
-        let properties = properties(kind, setup).into_iter();
+    pub(crate) fn start(product: Product, setup: Setup) -> Result<Self> {
+        let properties = properties(product, setup).into_iter();
         let mut tls_address = None;
-        let (addresses, nodes) = match setup {
-            Setup::Shared | Setup::SharedTls | Setup::Fresh => {
+        let (addresses, nodes) = match (product.broker_kind(), setup) {
+            (None, _) => {
+                let floor = Floor::start()?;
+                (vec![floor.address], Nodes::Floor(floor))
+            }
+            (Some(kind), Setup::Shared | Setup::SharedTls | Setup::Fresh) => {
                 let mut options = BrokerOptions::new().for_measurement(KAFKA_HEAP_MIB);
                 if setup == Setup::SharedTls {
                     let tls = tls_address.insert(([127, 0, 0, 1], free_port()?).into());
@@ -128,7 +138,7 @@ impl Bench {
                 let broker = Broker::start(kind, options)?;
                 (vec![broker.address()], Nodes::One(Box::new(broker)))
             }
-            Setup::SharedCluster | Setup::OwnCluster => {
+            (Some(kind), Setup::SharedCluster | Setup::OwnCluster) => {
                 let options = ClusterOptions::new().for_measurement(KAFKA_HEAP_MIB);
                 let options = properties.fold(options, |all, (key, value)| all.set(key, value));
                 let cluster = Cluster::start(kind, &options)?;
@@ -138,7 +148,7 @@ impl Bench {
         };
         Ok(Self {
             nodes,
-            kind,
+            product,
             setup,
             topics_made: 0,
             addresses,
@@ -150,8 +160,8 @@ impl Bench {
         })
     }
 
-    pub(crate) fn kind(&self) -> BrokerKind {
-        self.kind
+    pub(crate) fn product(&self) -> Product {
+        self.product
     }
 
     pub(crate) fn setup(&self) -> Setup {
@@ -161,13 +171,13 @@ impl Bench {
     pub(crate) fn broker(&mut self) -> Result<&mut Broker> {
         match &mut self.nodes {
             Nodes::One(broker) => Ok(broker),
-            Nodes::Three(_) => bail!("this workload needs a single broker"),
+            Nodes::Three(_) | Nodes::Floor(_) => bail!("this workload needs a single broker"),
         }
     }
 
     pub(crate) fn cluster(&mut self) -> Result<&mut Cluster> {
         match &mut self.nodes {
-            Nodes::One(_) => bail!("this workload needs a cluster"),
+            Nodes::One(_) | Nodes::Floor(_) => bail!("this workload needs a cluster"),
             Nodes::Three(cluster) => Ok(cluster),
         }
     }
@@ -180,6 +190,7 @@ impl Bench {
                 let pid = |id| cluster.node(id)?.id().context("a node is not running");
                 cluster.awake_brokers().into_iter().map(pid).collect()
             }
+            Nodes::Floor(floor) => Ok(vec![floor.id()]),
         }
     }
 
@@ -196,6 +207,8 @@ impl Bench {
                 lines[lines.len().saturating_sub(LINES)..].join("\n")
             }
             Nodes::Three(cluster) => cluster.ends_of_logs(LINES),
+            // It writes to this program's standard error.
+            Nodes::Floor(_) => String::new(),
         }
     }
 
@@ -211,7 +224,8 @@ impl Bench {
 
     fn signal_if_paused_between_turns(&self, signal: Signal) -> Result<()> {
         match &self.nodes {
-            _ if !is_paused_between_turns(self.kind, self.setup) => Ok(()),
+            _ if !is_paused_between_turns(self.product, self.setup) => Ok(()),
+            Nodes::Floor(_) => Ok(()),
             Nodes::One(broker) => broker.signal(signal),
             Nodes::Three(cluster) => (1..=3).try_for_each(|id| cluster.node(id)?.signal(signal)),
         }
@@ -256,6 +270,9 @@ impl Bench {
 
     /// The folder of a partition of a single broker.
     pub(crate) fn partition_dir(&mut self, topic: &Topic, partition: usize) -> Result<PathBuf> {
+        if let Nodes::Floor(floor) = &self.nodes {
+            return Ok(floor.partition_dir(topic, partition));
+        }
         Ok(self
             .broker()?
             .log_dir()
@@ -278,6 +295,10 @@ impl Bench {
                 .map_or_else(|| self.addresses.clone(), |tls| vec![tls]),
             is_by_tls: self.tls_address.is_some(),
         };
+        if let Nodes::Floor(floor) = &self.nodes {
+            floor.create_topic(&topic, config.contains(&SYNC_EACH_BATCH))?;
+            return Ok(topic);
+        }
         if let Nodes::Three(cluster) = &self.nodes {
             let in_turn: [&[i32]; 3] = [&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]];
             let assignment: Vec<&[i32]> = in_turn.into_iter().cycle().take(partitions).collect();
@@ -321,6 +342,11 @@ impl Bench {
 
     /// Deletes topics and waits until their folders are gone.
     pub(crate) fn delete_topics(&self, topics: &[Topic]) -> Result<()> {
+        let dirs: Vec<&Path> = match &self.nodes {
+            Nodes::One(broker) => vec![broker.log_dir()],
+            Nodes::Three(cluster) => (1..=3).map(|id| cluster.data(id)).collect::<Result<_>>()?,
+            Nodes::Floor(floor) => return topics.iter().try_for_each(|t| floor.delete_topic(t)),
+        };
         let request = DeleteTopicsRequest::default()
             .with_topic_names(topics.iter().map(|topic| topic_name(&topic.name)).collect())
             .with_timeout_ms(60_000);
@@ -330,10 +356,6 @@ impl Bench {
         {
             ensure!(deleted.error_code == 0, "delete: {deleted:?}");
         }
-        let dirs: Vec<&Path> = match &self.nodes {
-            Nodes::One(broker) => vec![broker.log_dir()],
-            Nodes::Three(cluster) => (1..=3).map(|id| cluster.data(id)).collect::<Result<_>>()?,
-        };
         let prefixes: Vec<String> = topics
             .iter()
             .map(|topic| format!("{}-", topic.name))
@@ -343,7 +365,7 @@ impl Bench {
             wait_until("the folders of deleted topics are gone", || {
                 for entry in fs::read_dir(dir)? {
                     let name = entry?.file_name().to_string_lossy().into_owned();
-                    if self.kind == BrokerKind::Highwater && name.ends_with("-delete") {
+                    if self.product == Product::Highwater && name.ends_with("-delete") {
                         // The broker closes a log before it renames the folder.
                         fs::remove_dir_all(dir.join(name))?;
                     } else if prefixes.iter().any(|prefix| name.starts_with(prefix)) {

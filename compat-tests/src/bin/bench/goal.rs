@@ -9,6 +9,8 @@ pub(crate) enum Base {
     Unit,
     /// The same figure of Apache Kafka.
     Kafka,
+    /// The same figure of the floor.
+    Floor,
     /// Another figure of Highwater in the same workload.
     Figure(&'static str),
     /// The same figure of Highwater in another workload.
@@ -48,7 +50,7 @@ impl Goal {
         }
     }
 
-    pub(crate) fn is_ratio(&self) -> bool {
+    pub(crate) fn needs_kafka(&self) -> bool {
         self.base == Base::Kafka
     }
 
@@ -67,6 +69,7 @@ impl fmt::Display for Goal {
         match self.base {
             Base::Unit => write!(f, "{sign} {factor}"),
             Base::Kafka => write!(f, "ratio {sign} {factor}"),
+            Base::Floor => write!(f, "{sign} {factor} × floor"),
             Base::Figure(name) | Base::Workload(name) => write!(f, "{sign} {factor} × {name}"),
         }
     }

@@ -1,4 +1,4 @@
-//! Drives Highwater and Apache Kafka alternately with the same raw load and prints ratios.
+//! Drives Highwater, Apache Kafka and a minimal server, the floor, in turn with the same raw load and prints ratios.
 //!
 //! `cargo run --release -p compat-tests --bin bench -- --help`
 //!
@@ -7,11 +7,13 @@
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
 mod broker;
+mod floor;
 mod goal;
 mod load;
 mod page_cache;
 mod plan;
 mod process;
+mod product;
 mod report;
 mod runner;
 mod settings;
@@ -20,31 +22,26 @@ mod warm_up;
 mod workloads;
 
 use std::num::{NonZeroU32, NonZeroUsize};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use clap::{Parser, ValueEnum};
-use compat_tests::broker::BrokerKind;
+use clap::Parser;
+use goal::Goal;
 use plan::Workload;
+use product::Product;
 use report::{Report, Section};
 use runner::Runner;
 use settings::Settings;
-
-/// Which broker.
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum Product {
-    Highwater,
-    Kafka,
-}
 
 /// Benchmark of Highwater against Apache Kafka.
 #[derive(Parser)]
 struct Arguments {
     /// Run only these workloads (a part of the name is enough); all without it.
-    #[arg(long)]
+    #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Leave out these workloads (a part of the name is enough).
-    #[arg(long)]
+    #[arg(long, value_delimiter = ',')]
     skip: Vec<String>,
     /// Take --only and --skip as whole names.
     #[arg(long)]
@@ -70,12 +67,15 @@ struct Arguments {
     /// Print Markdown tables, and one of everything at the end.
     #[arg(long)]
     markdown: bool,
-    /// Measure one broker alone.
-    #[arg(long)]
-    product: Option<Product>,
+    /// Measure only these. The floor takes part only in plain produce and fetch on one broker.
+    #[arg(long, value_delimiter = ',', default_value = "highwater,kafka,floor")]
+    product: Vec<Product>,
     /// List the workloads and stop.
     #[arg(long)]
     list: bool,
+    /// Be the floor's server, with its topics in this directory.
+    #[arg(long, hide = true)]
+    serve_floor: Option<PathBuf>,
 }
 
 fn positive(text: &str) -> Result<f64> {
@@ -108,19 +108,21 @@ impl Arguments {
         all.into_iter().filter(is_chosen).collect()
     }
 
-    fn products(&self, workload: &Workload) -> &'static [BrokerKind] {
-        let has_ratio = workload.goals.iter().any(|goal| goal.is_ratio());
-        match self.product {
-            Some(Product::Highwater) => &[BrokerKind::Highwater],
-            Some(Product::Kafka) => &[BrokerKind::ApacheKafka],
-            None if self.goals && !has_ratio => &[BrokerKind::Highwater],
-            None => &[BrokerKind::Highwater, BrokerKind::ApacheKafka],
-        }
+    fn products(&self, workload: &Workload) -> Vec<Product> {
+        let takes_part = |product: &Product| match product {
+            Product::Highwater => true,
+            Product::Kafka => !self.goals || workload.goals.iter().any(Goal::needs_kafka),
+            Product::Floor => workload.has_floor,
+        };
+        self.product.iter().copied().filter(takes_part).collect()
     }
 }
 
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
+    if let Some(dir) = arguments.serve_floor {
+        return floor::serve(dir);
+    }
     let chosen = arguments.chosen();
     if arguments.list {
         chosen
@@ -134,7 +136,7 @@ fn main() -> Result<()> {
     );
     let warm_up = Duration::try_from_secs_f64(arguments.warm_up_seconds)?;
     process::raise_open_file_limit()?;
-    let has_kafka = !matches!(arguments.product, Some(Product::Highwater));
+    let has_kafka = arguments.product.contains(&Product::Kafka);
     let mut runner = Runner::new(arguments.rate.is_none() && has_kafka);
     let mut report = Report::default();
     let mut failed = Vec::new();
@@ -161,7 +163,7 @@ fn main() -> Result<()> {
                 .push(format!("sizes are scaled by {}", arguments.scale));
         }
         let products = arguments.products(workload);
-        if let Err(error) = runner.run(workload, products, rounds, settings, &mut section) {
+        if let Err(error) = runner.run(workload, &products, rounds, settings, &mut section) {
             section.doubts.push(format!("failed: {error:#}"));
             failed.push(workload.name);
         }

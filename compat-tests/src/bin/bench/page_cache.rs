@@ -1,7 +1,7 @@
 //! Puts the page cache into a known state, without changing a setting of the machine.
 
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -36,6 +36,20 @@ pub(crate) fn evict(dir: &Path) -> Result<()> {
 /// Bytes that can still be written before the kernel begins to write back.
 pub(crate) fn room_until_writeback() -> Result<usize> {
     Ok(vmstat_bytes("nr_dirty_background_threshold")?.saturating_sub(vmstat_bytes("nr_dirty")?))
+}
+
+/// Uses so much free memory and gives it back.
+///
+/// A virtual machine may return free memory to its host within seconds, and then its first use costs several times as
+/// much. Without this, a short window would be fast or slow depending on what the turn before it has freed.
+pub(crate) fn touch_free_memory(bytes: usize) -> Result<()> {
+    let holes = tempfile::tempfile()?;
+    holes.set_len(bytes as u64)?;
+    io::copy(
+        &mut BufReader::with_capacity(1 << 20, holes),
+        &mut io::sink(),
+    )?;
+    Ok(())
 }
 
 /// Dirty pages, which go when the file is dropped.

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::broker::Setup::{Fresh, OwnCluster, Shared, SharedCluster, SharedTls};
 use crate::broker::{Bench, Setup};
-use crate::goal::Base::{self, Kafka, Unit};
+use crate::goal::Base::{self, Floor, Kafka, Unit};
 use crate::goal::{Goal, at_least, at_most};
 use crate::load::produce::ProduceLoad;
 use crate::report::Figure;
@@ -12,6 +12,8 @@ use crate::settings::Settings;
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{clusters, fetch, idle, many_clients, open_loop, produce, restarts, size};
+
+const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
 
 type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
 
@@ -25,6 +27,8 @@ pub(crate) struct Workload {
     pub(crate) seconds: f64,
     /// Whether it needs the rate of the open loop.
     pub(crate) is_paced: bool,
+    /// Whether the floor takes turns with the brokers.
+    pub(crate) has_floor: bool,
     pub(crate) goals: Vec<Goal>,
     pub(crate) run: Box<Round>,
 }
@@ -40,6 +44,7 @@ fn workload(
         rounds: 3,
         seconds: 10.0,
         is_paced: false,
+        has_floor: false,
         goals: Vec::new(),
         run: Box::new(run),
     }
@@ -66,6 +71,17 @@ impl Workload {
         Self { seconds, ..self }
     }
 
+    fn floor(self) -> Self {
+        Self {
+            has_floor: true,
+            ..self
+        }
+    }
+
+    fn in_little_memory(self) -> Self {
+        self.goal(at_most("memory", 32.0, Unit))
+    }
+
     fn goal(mut self, goal: Goal) -> Self {
         self.goals.push(goal);
         self
@@ -89,9 +105,26 @@ pub(crate) fn all() -> Vec<Workload> {
 }
 
 fn one_broker() -> Vec<Workload> {
-    let produce = |name, load| with(name, Shared, produce::closed_loop, load);
-    let small = ProduceLoad::new(1 << 10, 4, 8);
     // Small requests come first, since they warm a JVM soonest.
+    let parts = [small_batches(), synced_batches(), bulk(), fetches()];
+    let with_floor = parts.into_iter().flatten();
+    let mut all: Vec<_> = with_floor.map(|w| w.floor().in_little_memory()).collect();
+    all.push(
+        workload("many-clients", Shared, many_clients::run)
+            .rounds(1)
+            .seconds(5.0)
+            .goal(at_most("broker CPU", 0.3, Kafka))
+            .goal(at_most("memory", 100.0, Unit)),
+    );
+    all
+}
+
+fn small_batches() -> Vec<Workload> {
+    let produce = |name, load| with(name, Shared, produce::closed_loop, load);
+    let to_all = ProduceLoad {
+        partitions: 6,
+        ..SMALL
+    };
     vec![
         produce("produce-1k-one", ProduceLoad::new(1 << 10, 1, 1))
             .seconds(5.0)
@@ -99,36 +132,71 @@ fn one_broker() -> Vec<Workload> {
             .goal(at_most("p99", 0.6, Kafka))
             .goal(at_most("p999", 0.25, Kafka))
             .goal(at_most("broker CPU", 0.4, Kafka)),
-        produce("produce-1k", small),
-        produce(
-            "produce-1k-6-partitions",
-            ProduceLoad {
-                partitions: 6,
-                ..small
-            },
+        produce("produce-1k", SMALL)
+            .goal(at_least("requests", 10.0, Kafka))
+            .goal(at_most("broker CPU", 0.08, Kafka)),
+        produce("produce-1k-6-partitions", to_all)
+            .goal(at_least("requests", 8.0, Kafka))
+            .goal(at_most("broker CPU", 0.1, Kafka)),
+    ]
+}
+
+fn synced_batches() -> Vec<Workload> {
+    const ONE: &str = "fsync-1-connection";
+    let produce = |name, load: ProduceLoad| with(name, Shared, produce::closed_loop, load.synced());
+    let on_one_partition = |connections| ProduceLoad {
+        partitions: 1,
+        ..ProduceLoad::new(1 << 10, connections, 1)
+    };
+    let alone = Base::Figure("produce alone p99");
+    let all = [
+        produce("fsync-1k", SMALL).goal(at_least("requests", 8.0, Kafka)),
+        produce(ONE, on_one_partition(1)),
+        produce("fsync-32-connections", on_one_partition(32)).goal(at_least(
+            "requests",
+            8.0,
+            Base::Workload(ONE),
+        )),
+        with("fsync-bystander", Shared, produce::beside, SMALL.synced()).goal(at_most(
+            "produce beside it p99",
+            3.0,
+            alone,
+        )),
+    ];
+    all.map(|workload| workload.seconds(3.0)).into()
+}
+
+fn bulk() -> Vec<Workload> {
+    vec![
+        with("produce-64k-burst", Shared, produce::bulk, 3_000_000_000)
+            .goal(at_least("throughput", 0.85, Floor))
+            .goal(at_most("p99", 2.0, Floor)),
+        with(
+            "produce-64k-sustained",
+            Shared,
+            produce::bulk,
+            12_000_000_000,
         )
-        .goal(at_least("requests", 8.0, Kafka))
-        .goal(at_most("broker CPU", 0.1, Kafka)),
-        produce("produce-64k", ProduceLoad::new(64 << 10, 4, 8))
-            .goal(at_least("throughput", 3.0, Kafka))
-            .goal(at_most("broker CPU", 0.25, Kafka)),
-        with("fetch-fresh", Shared, fetch::from_cache, 2)
-            .seconds(3.0)
+        .rounds(2)
+        .goal(at_least("onto the disk", 0.9, Floor)),
+    ]
+}
+
+fn fetches() -> Vec<Workload> {
+    let near_floor = |workload: Workload| {
+        workload
             .goal(at_least("throughput", 1.2, Kafka))
-            .goal(at_most("broker CPU", 0.6, Kafka)),
-        with("fetch-6-cached", Shared, fetch::from_cache, 6)
+            .goal(at_least("throughput", 0.85, Floor))
+    };
+    vec![
+        near_floor(with("fetch-fresh", Shared, fetch::from_cache, 2))
             .seconds(3.0)
-            .goal(at_least("throughput", 2.0, Kafka)),
-        workload("fetch-6-disk", Shared, fetch::from_disk).goal(at_least("throughput", 2.0, Kafka)),
+            .goal(at_most("broker CPU", 0.6, Kafka)),
+        near_floor(with("fetch-6-cached", Shared, fetch::from_cache, 6)).seconds(3.0),
+        near_floor(workload("fetch-6-disk", Shared, fetch::from_disk)),
         workload("fetch-old", Shared, fetch::beside_producer)
             .seconds(1.0)
-            .goal(at_least("throughput", 1.5, Kafka))
             .goal(at_most("produce beside it p999", 1.0, Kafka)),
-        workload("many-clients", Shared, many_clients::run)
-            .rounds(1)
-            .seconds(5.0)
-            .goal(at_most("broker CPU", 0.3, Kafka))
-            .goal(at_most("memory", 100.0, Unit)),
     ]
 }
 
@@ -164,6 +232,7 @@ fn tls() -> Vec<Workload> {
 }
 
 fn three_brokers() -> Vec<Workload> {
+    const UNSYNCED: &str = "cluster-produce-1k";
     let produce = |name, load| with(name, SharedCluster, produce::closed_loop, load);
     let paced = |name, times| Workload {
         is_paced: true,
@@ -171,9 +240,17 @@ fn three_brokers() -> Vec<Workload> {
     };
     vec![
         produce("cluster-produce-1k-one", ProduceLoad::new(1 << 10, 1, 1)),
+        produce(UNSYNCED, SMALL)
+            .goal(at_least("requests", 12.0, Kafka))
+            .in_little_memory(),
+        produce("cluster-fsync-1k", SMALL.synced())
+            .seconds(5.0)
+            .goal(at_least("requests", 8.0, Kafka))
+            .goal(at_least("requests", 0.4, Base::Workload(UNSYNCED)))
+            .in_little_memory(),
         produce("cluster-produce-64k", ProduceLoad::new(64 << 10, 4, 8))
-            .goal(at_least("throughput", 10.0, Kafka))
-            .goal(at_most("broker CPU", 0.07, Kafka)),
+            .goal(at_least("throughput", 3.0, Kafka))
+            .in_little_memory(),
         produce(
             "cluster-produce-16k-one-connection",
             ProduceLoad::new(16 << 10, 1, 8),

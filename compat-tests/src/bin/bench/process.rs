@@ -14,6 +14,8 @@ pub(crate) struct Used {
     pub(crate) cpu_seconds: f64,
     /// Anonymous resident memory.
     pub(crate) memory_mib: f64,
+    /// That of the process which has the most.
+    pub(crate) most_memory_mib: f64,
     /// What was not in the page cache.
     pub(crate) disk_read_bytes: f64,
     /// Of the whole machine: writeback belongs to no process.
@@ -29,7 +31,9 @@ impl Used {
         };
         for pid in pids {
             all.cpu_seconds += cpu_seconds(&fs::read_to_string(format!("/proc/{pid}/stat"))?)?;
-            all.memory_mib += field(&format!("/proc/{pid}/status"), "RssAnon:")? as f64 / 1024.0;
+            let memory_mib = most_memory_mib(&[*pid])?;
+            all.memory_mib += memory_mib;
+            all.most_memory_mib = all.most_memory_mib.max(memory_mib);
             all.disk_read_bytes += field(&format!("/proc/{pid}/io"), "read_bytes:")? as f64;
         }
         Ok(all)
@@ -40,10 +44,18 @@ impl Used {
         Self {
             cpu_seconds: self.cpu_seconds - before.cpu_seconds,
             memory_mib: self.memory_mib,
+            most_memory_mib: self.most_memory_mib,
             disk_read_bytes: self.disk_read_bytes - before.disk_read_bytes,
             disk_written_bytes: self.disk_written_bytes - before.disk_written_bytes,
         }
     }
+}
+
+/// The anonymous resident memory of the process that has the most.
+pub(crate) fn most_memory_mib(pids: &[u32]) -> Result<f64> {
+    pids.iter().try_fold(0.0, |most: f64, pid| {
+        Ok(most.max(field(&format!("/proc/{pid}/status"), "RssAnon:")? as f64 / 1024.0))
+    })
 }
 
 fn cpu_seconds(stat: &str) -> Result<f64> {

@@ -1,15 +1,16 @@
 //! Medians and ranges over rounds, verdicts, and the table.
 
-use compat_tests::broker::BrokerKind;
-
 use crate::goal::{Base, Goal};
+use crate::product::Product;
 
-const HEADINGS: [&str; 7] = [
+const HEADINGS: [&str; 9] = [
     "work",
     "figure",
     "Highwater",
     "Apache Kafka",
     "ratio",
+    "floor",
+    "to floor",
     "goal",
     "result",
 ];
@@ -48,6 +49,11 @@ impl Rounds {
         Some((self.0[last / 2] + self.0[last.div_ceil(2)]) / 2.0)
     }
 
+    /// The median, if a figure can be divided by it.
+    fn as_base(&self) -> Option<f64> {
+        self.median().filter(|median| *median > 0.0)
+    }
+
     fn text(&self) -> String {
         let median = number(self.median());
         let [least, most] = [self.0.first(), self.0.last()].map(|v| number(v.copied()));
@@ -65,6 +71,7 @@ struct Row {
     unit: &'static str,
     highwater: Rounds,
     kafka: Rounds,
+    floor: Rounds,
 }
 
 /// The outcome of one workload.
@@ -88,7 +95,7 @@ impl Section {
     }
 
     /// Adds the figures of a round; a name that repeats counts as a further round.
-    pub(crate) fn add(&mut self, kind: BrokerKind, figures: Vec<Figure>) {
+    pub(crate) fn add(&mut self, product: Product, figures: Vec<Figure>) {
         for Figure { name, unit, value } in figures {
             let at = self.rows.iter().position(|row| row.name == name);
             let at = at.unwrap_or_else(|| {
@@ -99,9 +106,10 @@ impl Section {
                 });
                 self.rows.len() - 1
             });
-            match kind {
-                BrokerKind::Highwater => self.rows[at].highwater.add(value),
-                BrokerKind::ApacheKafka => self.rows[at].kafka.add(value),
+            match product {
+                Product::Highwater => self.rows[at].highwater.add(value),
+                Product::Kafka => self.rows[at].kafka.add(value),
+                Product::Floor => self.rows[at].floor.add(value),
             }
         }
     }
@@ -154,10 +162,10 @@ impl Report {
     }
 
     fn line(&self, work: &str, section: &Section, row: &Row) -> Line {
-        let both = row
-            .highwater
-            .median()
-            .zip(row.kafka.median().filter(|theirs| *theirs > 0.0));
+        let ratio_to = |other: &Rounds| {
+            let both = row.highwater.median().zip(other.as_base());
+            number(both.map(|(ours, theirs)| ours / theirs))
+        };
         let goals = section.goals.iter().filter(|goal| goal.figure == row.name);
         let doubt = if section.doubts.is_empty() {
             ""
@@ -174,7 +182,9 @@ impl Report {
             format!("{}, {}", row.name, row.unit),
             row.highwater.text(),
             row.kafka.text(),
-            number(both.map(|(ours, theirs)| ours / theirs)),
+            ratio_to(&row.kafka),
+            row.floor.text(),
+            ratio_to(&row.floor),
             goals
                 .clone()
                 .map(Goal::to_string)
@@ -188,7 +198,8 @@ impl Report {
     fn is_met(&self, goal: &Goal, section: &Section, row: &Row) -> Option<bool> {
         let base = match goal.base {
             Base::Unit => 1.0,
-            Base::Kafka => row.kafka.median().filter(|theirs| *theirs > 0.0)?,
+            Base::Kafka => row.kafka.as_base()?,
+            Base::Floor => row.floor.as_base()?,
             Base::Figure(name) => section.row(name)?.highwater.median()?,
             Base::Workload(name) => {
                 let other = self.sections.iter().find(|other| other.name == name)?;
@@ -204,7 +215,7 @@ fn as_markdown(lines: &[Line]) -> String {
         .iter()
         .map(|line| format!("| {} |\n", line.join(" | ")))
         .collect();
-    lines.insert(1, "|---|---|---:|---:|---:|---|---|\n".to_owned());
+    lines.insert(1, "|---|---|---:|---:|---:|---:|---:|---|---|\n".to_owned());
     lines.concat()
 }
 
@@ -216,7 +227,7 @@ fn as_text(lines: &[Line]) -> String {
             .max()
             .unwrap_or(0);
         match column {
-            2..=4 => format!("{text:>width$}  "),
+            2..=6 => format!("{text:>width$}  "),
             _ => format!("{text:<width$}  "),
         }
     };
@@ -256,8 +267,8 @@ mod tests {
     fn section(name: &'static str, goals: &[Goal], ours: &[f64], theirs: &[f64]) -> Section {
         let figures = |values: &[f64]| values.iter().map(|v| figure("p99", "µs", *v)).collect();
         let mut section = Section::new(name, goals);
-        section.add(BrokerKind::Highwater, figures(ours));
-        section.add(BrokerKind::ApacheKafka, figures(theirs));
+        section.add(Product::Highwater, figures(ours));
+        section.add(Product::Kafka, figures(theirs));
         section
     }
 
@@ -266,11 +277,13 @@ mod tests {
         let goals = [
             at_most("p99", 0.1, Base::Kafka),
             at_least("p99", 201.0, Base::Unit),
+            at_most("p99", 2.0, Base::Floor),
         ];
+        let mut section = section("a", &goals, &[900.0, 100.0, 200.0], &[4000.0]);
+        section.add(Product::Floor, vec![figure("p99", "µs", 80.0)]);
         let mut report = Report::default();
-        report.push(section("a", &goals, &[900.0, 100.0, 200.0], &[4000.0]));
-        let line =
-            "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | ratio ≤ 0.1; ≥ 201 | met; not met |";
+        report.push(section);
+        let line = "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | 80.0 | 2.50 | ratio ≤ 0.1; ≥ 201; ≤ 2 × floor | met; not met; not met |";
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
     }
 

@@ -4,17 +4,17 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use anyhow::{Context, Result, anyhow};
-use compat_tests::broker::BrokerKind;
 
 use crate::broker::{Bench, Setup};
 use crate::plan::Workload;
+use crate::product::Product;
 use crate::report::Section;
 use crate::settings::Settings;
 use crate::workloads::open_loop;
 
 /// Keeps shared brokers from one workload to the next, so that a JVM is started and warmed once.
 pub(crate) struct Runner {
-    shared: HashMap<BrokerKind, Bench>,
+    shared: HashMap<Product, Bench>,
     searches_rate: bool,
     found_rate: Option<u32>,
 }
@@ -32,7 +32,7 @@ impl Runner {
     pub(crate) fn run(
         &mut self,
         workload: &Workload,
-        products: &[BrokerKind],
+        products: &[Product],
         rounds: usize,
         mut settings: Settings,
         section: &mut Section,
@@ -42,18 +42,18 @@ impl Runner {
         if workload.is_paced && self.searches_rate {
             settings.rate = match self.found_rate {
                 Some(rate) => rate,
-                None => self.turn(BrokerKind::ApacheKafka, setup, section, |bench| {
+                None => self.turn(Product::Kafka, setup, section, |bench| {
                     open_loop::highest_rate(bench, &settings)
                 })?,
             };
             self.found_rate = Some(settings.rate);
         }
         for round in 0..rounds {
-            for &kind in products.iter().cycle().skip(round).take(products.len()) {
-                let figures = self.turn(kind, setup, section, |bench| {
+            for &product in products.iter().cycle().skip(round).take(products.len()) {
+                let figures = self.turn(product, setup, section, |bench| {
                     (workload.run)(bench, &settings)
                 })?;
-                section.add(kind, figures);
+                section.add(product, figures);
             }
         }
         if setup == Setup::OwnCluster {
@@ -65,28 +65,28 @@ impl Runner {
     /// A failure costs this product's brokers, not the other's warm ones.
     fn turn<T>(
         &mut self,
-        kind: BrokerKind,
+        product: Product,
         setup: Setup,
         section: &mut Section,
         work: impl FnOnce(&mut Bench) -> Result<T>,
     ) -> Result<T> {
-        let mut bench = match self.shared.remove(&kind) {
+        let mut bench = match self.shared.remove(&product) {
             Some(kept) => kept,
-            None => Bench::start(kind, setup)?,
+            None => Bench::start(product, setup)?,
         };
         bench.resume()?;
         // The harness of the tests panics when a cluster does not get where it should.
         let result = catch_unwind(AssertUnwindSafe(|| work(&mut bench)));
         let result = result.unwrap_or_else(|_| Err(anyhow!("a panic")));
-        let named = |text| format!("{kind}: {text}");
+        let named = |text| format!("{product}: {text}");
         section.notes.extend(bench.notes.drain(..).map(named));
         section.doubts.extend(bench.doubts.drain(..).map(named));
         let outcome = result
             .inspect_err(|_| eprintln!("{}", bench.ends_of_logs()))
-            .context(kind)?;
+            .context(product)?;
         if setup != Setup::Fresh {
             bench.pause()?;
-            self.shared.insert(kind, bench);
+            self.shared.insert(product, bench);
         }
         Ok(outcome)
     }

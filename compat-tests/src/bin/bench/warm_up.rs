@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use compat_tests::broker::BrokerKind;
 
 use crate::broker::Bench;
 use crate::load::{Length, Measured};
 use crate::process::compiler_seconds;
+use crate::product::Product;
 
 const LEAST_SLICE: Duration = Duration::from_secs(2);
 /// A smaller gain in speed, or share of the compilers in the CPU time, counts as none.
@@ -38,7 +38,7 @@ pub(crate) fn warm_up(
     if cap.is_zero() || !bench.warmed.insert(name.to_owned()) {
         return Ok(());
     }
-    if bench.kind() == BrokerKind::Highwater {
+    if bench.product() != Product::Kafka {
         return load(bench, Length::of(cap.min(LEAST_SLICE) / 4)).map(drop);
     }
     let length = Length::of((cap / 10).max(LEAST_SLICE).min(cap));

@@ -139,6 +139,8 @@ pub(crate) struct ProduceLoad {
     pub(crate) in_flight: usize,
     /// One for each connection; with any other number, each connection goes through all.
     pub(crate) partitions: usize,
+    /// Whether the topic has `flush.messages=1`.
+    pub(crate) is_synced: bool,
 }
 
 impl ProduceLoad {
@@ -148,6 +150,14 @@ impl ProduceLoad {
             connections,
             in_flight,
             partitions: connections,
+            is_synced: false,
+        }
+    }
+
+    pub(crate) const fn synced(self) -> Self {
+        Self {
+            is_synced: true,
+            ..self
         }
     }
 

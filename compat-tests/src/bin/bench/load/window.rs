@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow};
 
 use super::samples::Samples;
-use crate::process::Used;
+use crate::process::{Used, most_memory_mib};
 use crate::report::{Figure, figure};
 
 const GIB: f64 = (1 << 30) as f64;
+/// How often the brokers' memory is looked at during a window.
+const MEMORY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long a load runs.
 #[derive(Clone, Copy)]
@@ -107,6 +109,11 @@ impl Measured {
         )
     }
 
+    /// The most that one broker had during the window.
+    pub(crate) fn memory(&self) -> Figure {
+        figure("memory", "MiB", self.used.most_memory_mib)
+    }
+
     /// Shows whether the window was long enough for writeback.
     pub(crate) fn written_back(&self) -> Figure {
         figure(
@@ -131,7 +138,7 @@ impl Measured {
             "s per GiB",
             self.load_cpu_seconds / (bytes / GIB),
         ));
-        figures.push(figure("memory", "MiB", self.used.memory_mib));
+        figures.push(self.memory());
         figures
     }
 }
@@ -167,7 +174,12 @@ pub(crate) fn run_window(
             window.wait_until(window.begins);
             before = look();
         }
-        window.wait_until(window.ends);
+        let mut peak_mib: f64 = 0.0;
+        while !window.is_over_at(Instant::now()) {
+            window.wait_until(Instant::now() + MEMORY_INTERVAL);
+            // A broker that has died fails the look at the end.
+            peak_mib = peak_mib.max(most_memory_mib(pids).unwrap_or(0.0));
+        }
         let after = look();
         let mut samples = Samples::default();
         for thread in running {
@@ -178,7 +190,10 @@ pub(crate) fn run_window(
         Ok(Measured {
             samples,
             seconds,
-            used: after.0.since(before.0),
+            used: Used {
+                most_memory_mib: peak_mib.max(after.0.most_memory_mib),
+                ..after.0.since(before.0)
+            },
             load_cpu_seconds: after.1.since(before.1).cpu_seconds,
         })
     })

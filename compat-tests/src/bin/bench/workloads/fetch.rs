@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::produce;
+use super::produce::{self, BYSTANDER_RATE};
 use crate::broker::Bench;
 use crate::load::fetch::{self, Passes};
 use crate::load::produce::{ProduceLoad, STORED_BATCH_BYTES, fill};
@@ -14,8 +14,6 @@ use crate::settings::Settings;
 use crate::warm_up::warm_up;
 
 const COLD_PARTITIONS: usize = 6;
-/// Requests a second of the producer beside the readers.
-const BYSTANDER_RATE: u32 = 1000;
 
 fn stored_bytes(partitions: usize) -> usize {
     // Read once from disk, it has to last for a second or two.

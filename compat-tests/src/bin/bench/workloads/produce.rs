@@ -1,10 +1,12 @@
 //! Producing as fast as it goes, to one broker or three.
 
+use std::time::Instant;
+
 use anyhow::Result;
 
-use crate::broker::{Bench, Setup};
+use crate::broker::{Bench, SYNC_EACH_BATCH, Setup};
 use crate::load::produce::{ProduceLoad, fill};
-use crate::load::{Length, Measured, run_window};
+use crate::load::{Length, Measured, Topic, paced, run_window};
 use crate::page_cache;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
@@ -12,6 +14,10 @@ use crate::warm_up::warm_up;
 
 /// The most that a window leaves on disk, over all replicas.
 const MAX_DISK_BYTES: usize = 12 << 30;
+/// Beyond this, a bulk load is limited by the disk and not by the cost of fresh memory.
+const MAX_TOUCHED_BYTES: usize = 4 << 30;
+/// Requests a second of a producer whose latency is measured beside another load.
+pub(super) const BYSTANDER_RATE: u32 = 1000;
 
 pub(crate) fn closed_loop(
     bench: &mut Bench,
@@ -26,7 +32,61 @@ pub(crate) fn closed_loop(
     Ok(figures)
 }
 
+/// A fixed amount in batches of 64 KiB, and then the time until all of it is on the disk.
+pub(crate) fn bulk(bench: &mut Bench, settings: &Settings, bytes: usize) -> Result<Vec<Figure>> {
+    let load = ProduceLoad::new(64 << 10, 4, 8);
+    warm(bench, settings, load)?;
+    let topic = topic_for(bench, load)?;
+    let threads = load.threads(&topic)?;
+    let length = Length {
+        max_bytes: settings.scaled(bytes),
+        ..Length::UNTIL_DONE
+    };
+    page_cache::settle()?;
+    page_cache::touch_free_memory(length.max_bytes.min(MAX_TOUCHED_BYTES))?;
+    let began = Instant::now();
+    let mut measured = run_window(length, threads, &bench.pids()?)?;
+    page_cache::settle()?;
+    let onto_disk = measured.samples.bytes as f64 / 1e6 / began.elapsed().as_secs_f64();
+    bench.delete_topics(&[topic])?;
+    let mut figures = measured.figures();
+    figures.push(measured.written_back());
+    figures.push(figure("onto the disk", "MB/s", onto_disk));
+    Ok(figures)
+}
+
+/// 1 KB batches to a topic with default settings, one each millisecond, timed alone and again beside `load`.
+pub(crate) fn beside(
+    bench: &mut Bench,
+    settings: &Settings,
+    load: ProduceLoad,
+) -> Result<Vec<Figure>> {
+    warm(bench, settings, load)?;
+    let topics = [bench.create_topic(1, &[])?, topic_for(bench, load)?];
+    let producer = || paced::threads(&topics[0], 1 << 10, BYSTANDER_RATE);
+    page_cache::settle()?;
+    let alone = run_window(settings.length(), producer()?, &[])?;
+    let mut threads = producer()?;
+    threads.extend(load.threads(&topics[1])?);
+    let measured = run_window(settings.length(), threads, &bench.pids()?)?;
+    bench.delete_topics(&topics)?;
+    let mut figures = vec![figure("requests", "1/s", measured.requests_per_second())];
+    figures.extend(alone.samples.all_paced().figures("produce alone "));
+    figures.extend(measured.samples.all_paced().figures("produce beside it "));
+    figures.push(measured.memory());
+    Ok(figures)
+}
+
+fn topic_for(bench: &mut Bench, load: ProduceLoad) -> Result<Topic> {
+    let config = load.is_synced.then_some(SYNC_EACH_BATCH);
+    bench.create_topic(load.partitions, config.as_slice())
+}
+
 pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) -> Result<()> {
+    if load.is_synced {
+        // A JVM compiles code by how often it runs, and a synced load runs the same code far less often.
+        return warm(bench, settings, ProduceLoad::new(load.batch_bytes, 4, 8));
+    }
     if bench.setup() == Setup::SharedCluster {
         // Three JVMs share the cores, and code is compiled by how often it runs: small requests get there first.
         let small = ProduceLoad::new(1 << 10, 3, 1);
@@ -51,7 +111,7 @@ pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) ->
 
 /// One window on a topic of its own.
 pub(super) fn window(bench: &mut Bench, length: Length, load: ProduceLoad) -> Result<Measured> {
-    let topic = bench.create_topic(load.partitions, &[])?;
+    let topic = topic_for(bench, load)?;
     let threads = load.threads(&topic)?;
     let max_bytes = MAX_DISK_BYTES / bench.addresses.len();
     page_cache::settle()?;

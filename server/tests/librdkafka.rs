@@ -94,6 +94,22 @@ fn acknowledged_records_survive_the_death_of_their_leader() {
 }
 
 #[test]
+fn brokers_that_flush_every_record_serve_transactions() {
+    let options = ClusterOptions::new().set("log.flush.interval.messages", "1");
+    for_each_cluster(&options, |cluster| {
+        cluster.create_topic("alone", &[&[1]], &[]);
+        cluster.create_topic("replicated", &[&[2, 3, 1]], &[]);
+        let mut program = Program::of(CLIENT, &cluster.bootstrap());
+        let producer = program.producer("payments");
+        program.commit(&producer, &["alone", "replicated"], "flushed");
+        for topic in ["alone", "replicated"] {
+            let reader = program.reader(topic, COMMITTED);
+            assert_eq!(program.step(&["poll", &reader]), "flushed");
+        }
+    });
+}
+
+#[test]
 fn a_reader_of_three_brokers_sees_only_committed_transactions() {
     for_each_cluster(&ClusterOptions::new(), |cluster| {
         cluster.create_topic("a", &[&[1, 2, 3]], &[]);

@@ -26,6 +26,11 @@ pub(crate) trait Disk: fmt::Debug + Send + Sync {
     /// Forces a segment's log and indexes to disk.
     fn sync(&self, segment: &Segment) -> Result<(), SyncError>;
 
+    /// Forces at least a segment's log to disk.
+    fn sync_batches(&self, segment: &Segment) -> Result<(), SyncError> {
+        self.sync(segment)
+    }
+
     /// Forces the names in a directory to disk.
     fn sync_dir(&self, dir: &Path) -> Result<(), SyncError> {
         fs::sync_dir_or(dir, SyncError::Failed)
@@ -49,6 +54,10 @@ struct SystemDisk;
 impl Disk for SystemDisk {
     fn sync(&self, segment: &Segment) -> Result<(), SyncError> {
         segment.sync()
+    }
+
+    fn sync_batches(&self, segment: &Segment) -> Result<(), SyncError> {
+        segment.sync_batches()
     }
 }
 

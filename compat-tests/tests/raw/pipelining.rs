@@ -4,6 +4,7 @@ use compat_tests::each_broker::for_each_broker;
 use compat_tests::raw::{Connection, encode_frame};
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
+    ResponseKind,
 };
 use kafka_protocol::protocol::Request;
 
@@ -206,6 +207,53 @@ fn pipelined_appends_keep_their_order() {
             assert_eq!(
                 (partition.error_code, partition.base_offset),
                 (code::NONE, i * 3)
+            );
+        }
+    });
+}
+
+#[test]
+fn produces_that_arrive_together_are_judged_one_by_one() {
+    for_each_broker(|broker| {
+        let topic = "pipeline-together";
+        create_topic(broker, topic, 2);
+        let mut connection = connect(broker);
+        let at = |sequence| batch(2).from_producer(81_000, 0, sequence).encode();
+        let mut corrupt = at(6).to_vec();
+        *corrupt.last_mut().unwrap() ^= 1;
+        let requests = [
+            (0, at(0), (code::NONE, 0)),
+            (0, at(2), (code::NONE, 2)),
+            (1, at(0), (code::NONE, 0)),
+            (0, at(4), (code::NONE, 4)),
+            (0, at(2), (code::NONE, 2)),
+            (0, corrupt.into(), (code::CORRUPT_MESSAGE, -1)),
+            (0, at(8), (code::OUT_OF_ORDER_SEQUENCE_NUMBER, -1)),
+            (0, at(10), (code::OUT_OF_ORDER_SEQUENCE_NUMBER, -1)),
+            (9, at(0), (code::UNKNOWN_TOPIC_OR_PARTITION, -1)),
+            (0, at(6), (code::NONE, 6)),
+            (0, batch(1).encode(), (code::NONE, 8)),
+            (1, at(2), (code::NONE, 2)),
+        ];
+        let mut pipeline = Pipeline::new();
+        for (partition, records, _) in &requests {
+            let request = produce_request(topic, vec![(*partition, records.clone())]);
+            pipeline.add(PRODUCE, &request);
+        }
+        connection.write(&pipeline.bytes).unwrap();
+        for ((id, ..), (partition, _, expected)) in pipeline.expected.into_iter().zip(requests) {
+            let frame = connection.read_frame().unwrap().expect("an answer");
+            assert_eq!(frame.correlation_id(), id);
+            let ResponseKind::Produce(reply) = frame.decode_kind(ApiKey::Produce, PRODUCE).unwrap()
+            else {
+                panic!("not the answer to a produce");
+            };
+            let entry = &reply.responses[0].partition_responses[0];
+            assert_eq!(entry.index, partition);
+            assert_eq!(
+                (entry.error_code, entry.base_offset),
+                expected,
+                "request {id}"
             );
         }
     });

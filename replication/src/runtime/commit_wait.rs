@@ -1,4 +1,4 @@
-//! The second half of an `acks=all` produce: waiting until it is committed.
+//! The second half of a produce: waiting until it is committed, or with `acks=1` until the leader has flushed it.
 
 use std::sync::Arc;
 
@@ -16,6 +16,8 @@ pub struct CommitWait {
     partition: Arc<Partition>,
     led_since: LeaderEpoch,
     required_offset: i64,
+    /// Whether the leader's flush is all that it waits for.
+    is_for_flush: bool,
     notify: Arc<Notify>,
     _registration: Registration,
 }
@@ -25,13 +27,35 @@ impl CommitWait {
     /// that began in epoch `led_since`.
     #[must_use]
     pub fn new(partition: Arc<Partition>, led_since: LeaderEpoch, required_offset: i64) -> Self {
+        Self::register(partition, led_since, required_offset, false)
+    }
+
+    /// As [`new`](Self::new), but it waits only until the leader has the append on its disk.
+    pub(super) fn for_flush(
+        partition: Arc<Partition>,
+        led_since: LeaderEpoch,
+        required_offset: i64,
+    ) -> Self {
+        Self::register(partition, led_since, required_offset, true)
+    }
+
+    fn register(
+        partition: Arc<Partition>,
+        led_since: LeaderEpoch,
+        required_offset: i64,
+        is_for_flush: bool,
+    ) -> Self {
         let notify = Arc::new(Notify::new());
-        let watch = partition.high_watermark_watch();
+        let watch = match is_for_flush {
+            true => &partition.flush_watch,
+            false => partition.high_watermark_watch(),
+        };
         let registration = watch.register(required_offset, Arc::clone(&notify));
         Self {
             partition,
             led_since,
             required_offset,
+            is_for_flush,
             notify,
             _registration: registration,
         }
@@ -45,12 +69,25 @@ impl CommitWait {
     /// Completes when the append is committed. The caller sets the time limit.
     ///
     /// # Errors
-    /// The leadership was lost, or the in-sync replicas became too few after the append; the
-    /// records stay in the log.
+    /// The leadership was lost, the in-sync replicas became too few after the append, or its flush
+    /// failed; the records stay in the log.
     pub async fn committed(&self) -> Result<(), PartitionError> {
+        let log = self.partition.log();
         loop {
-            let (led_since, required_offset) = (self.led_since, self.required_offset);
-            match self.partition.commit_status(led_since, required_offset)? {
+            // Before the status: if the leadership still lasts then, these offsets were those of this append.
+            let is_flushed = log.synced_offset() >= self.required_offset;
+            let status = self
+                .partition
+                .commit_status(self.led_since, self.required_offset);
+            if let Some(failure) = log.failure()
+                && !is_flushed
+                && log.is_flush_owed()
+            {
+                return Err(failure.clone().into());
+            }
+            match status? {
+                _ if self.is_for_flush && is_flushed => return Ok(()),
+                _ if self.is_for_flush => self.notify.notified().await,
                 CommitStatus::Committed => return Ok(()),
                 CommitStatus::NotEnoughReplicasAfterAppend => {
                     return Err(PartitionError::NotEnoughReplicasAfterAppend);

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::alter_partition::AlterPartitionQueue;
 use super::metrics::ReplicationMetrics;
+use super::partition::flush::FlushQueue;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
 use crate::cluster::ClusterImage;
@@ -28,6 +29,7 @@ pub struct ReplicaContext {
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
     started: Instant,
     proposals: AlterPartitionQueue,
+    flushes: Arc<FlushQueue>,
     metrics: ReplicationMetrics,
     leader_throttle: Throttle,
     follower_throttle: Throttle,
@@ -47,6 +49,7 @@ impl ReplicaContext {
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
             proposals: AlterPartitionQueue::default(),
+            flushes: Arc::default(),
             metrics: ReplicationMetrics::default(),
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
@@ -128,6 +131,11 @@ impl ReplicaContext {
     /// Proposals of in-sync replicas that wait for the controller.
     pub fn proposals(&self) -> &AlterPartitionQueue {
         &self.proposals
+    }
+
+    /// The partitions that wait for a flush.
+    pub(super) fn flushes(&self) -> &Arc<FlushQueue> {
+        &self.flushes
     }
 
     /// What partitions and fetchers count.

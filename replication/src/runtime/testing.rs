@@ -242,3 +242,36 @@ pub(super) fn batch(base_offset: i64, leader_epoch: i32, records: usize) -> Byte
     }
     builder.build().expect("a batch")
 }
+
+/// A disk whose syncs wait while the test holds `gate`.
+#[derive(Default)]
+pub(super) struct GatedDisk {
+    pub(super) gate: tokio::sync::Mutex<()>,
+    /// How many syncs have begun.
+    pub(super) syncs: std::sync::atomic::AtomicUsize,
+    /// What the next sync fails with.
+    pub(super) error: parking_lot::Mutex<Option<std::io::Error>>,
+}
+
+impl highwater_host::Host for GatedDisk {
+    fn sync_data(&self, _: &std::fs::File) -> std::io::Result<()> {
+        self.syncs.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
+        while self.gate.try_lock().is_err() {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
+        self.error.lock().take().map_or(Ok(()), Err)
+    }
+}
+
+impl Fixture {
+    /// Sets `flush.messages=1`, and gives this thread, and the work that it starts, a disk whose syncs can be held up.
+    pub(super) fn flush_on_gated_disk(&self) -> (Arc<GatedDisk>, highwater_host::Entered) {
+        let log = self.partition.log();
+        log.set_config(LogConfig {
+            flush_messages: 1,
+            ..LogConfig::clone(&log.config())
+        });
+        let disk = Arc::<GatedDisk>::default();
+        (Arc::clone(&disk), highwater_host::enter(disk))
+    }
+}

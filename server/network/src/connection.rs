@@ -39,6 +39,8 @@ use crate::RequestContext;
 const MAX_IN_FLIGHT: usize = 128;
 /// Bytes of responses that the client has not taken; at so many the connection handles no further request.
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
+/// Produce requests that are handled together.
+const MAX_PRODUCES_TOGETHER: usize = 16;
 /// Reads after which the task lets others have the thread.
 const READS_PER_TURN: u32 = 8;
 /// Memory of requests in flight; at so much the connection handles no further request.
@@ -308,6 +310,9 @@ impl Connection {
                 self.turn.is_over = true;
                 return;
             };
+            if weight == 0 && self.handle_produces() {
+                continue;
+            }
             let frame = match self.frames.next_frame() {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
@@ -327,11 +332,6 @@ impl Connection {
                 None => self.handler.handle(&mut self.ctx, frame),
                 Some(_) => self.handle_with_login(frame),
             });
-            if self.opening.is_none() {
-                self.open.note_known();
-            }
-            self.note_mute();
-            self.last_handled = self.last_active;
             // A large frame that is parked has mostly been dropped by its handler.
             let keeps_buffer = ungranted_bytes > 0 || matches!(dispatched, Dispatched::Running(_));
             let bytes = weight
@@ -341,24 +341,66 @@ impl Connection {
                 } else {
                     0
                 };
-            let mut stamp = RequestStamp {
-                api_key: self.ctx.api_key,
-                received_at: self.last_active,
-                bytes,
-            };
-            match dispatched {
-                Dispatched::Done(Reply::Ready(body)) => self.push_ready(stamp, body),
-                Dispatched::Done(Reply::Parked(future)) => {
-                    stamp.bytes = self.ctx.session.take_parked_bytes().unwrap_or(bytes);
-                    self.queue.push_parked(stamp, future);
-                }
-                Dispatched::Done(Reply::Nothing) => self.record_time(stamp),
-                Dispatched::Done(Reply::Close(reason)) => self.close(reason),
-                Dispatched::Running(future) => {
-                    let slot = self.queue.reserve(stamp);
-                    self.running = Some(RunningHandler { slot, future });
-                    return;
-                }
+            let parked_bytes = self.ctx.session.take_parked_bytes();
+            self.enqueue(dispatched, bytes, parked_bytes);
+        }
+    }
+
+    /// Hands over together the small Produce requests in front, if there are several, so that their batches can share
+    /// writes. Returns whether it did.
+    fn handle_produces(&mut self) -> bool {
+        let room = MAX_PRODUCES_TOGETHER.min(MAX_IN_FLIGHT - self.queue.in_flight());
+        let count = self.frames.small_produces(room);
+        if count < 2 || self.login.is_some() || !self.uses_pools() {
+            return false;
+        }
+        let (reader, holdings) = (&mut self.frames, &mut self.holdings);
+        // Of the last frame, the only one whose handler may still be running, with the buffer that it lies in.
+        let mut bytes = 0;
+        let mut frames = (0..count).map_while(|_| {
+            let (frame, frame_bytes) = holdings.lend(reader.next_frame().ok()??);
+            bytes = frame_bytes + reader.pinned_bytes();
+            Some(frame)
+        });
+        let mut all = Vec::with_capacity(count);
+        self.handler
+            .handle_produces(&mut self.ctx, &mut frames, &mut |ctx, dispatched| {
+                all.push((dispatched, ctx.session.take_parked_bytes()));
+            });
+        for (dispatched, parked_bytes) in all {
+            // No response may follow one that cannot be given.
+            if !self.closing {
+                self.enqueue(dispatched, bytes, parked_bytes);
+            }
+        }
+        true
+    }
+
+    /// Gives a request that was handled its place among the responses. It keeps `bytes` alive, or `parked_bytes` if it
+    /// is parked and its handler has said so.
+    fn enqueue(&mut self, dispatched: Dispatched, bytes: usize, parked_bytes: Option<usize>) {
+        if self.opening.is_none() {
+            self.open.note_known();
+        }
+        self.note_mute();
+        self.last_handled = self.last_active;
+        let mut stamp = RequestStamp {
+            api_key: self.ctx.api_key,
+            received_at: self.last_active,
+            bytes,
+        };
+        match dispatched {
+            Dispatched::Done(Reply::Ready(body)) => self.push_ready(stamp, body),
+            Dispatched::Done(Reply::Parked(future)) => {
+                stamp.bytes = parked_bytes.unwrap_or(bytes);
+                self.queue.push_parked(stamp, future);
+            }
+            Dispatched::Done(Reply::Nothing) => self.record_time(stamp),
+            Dispatched::Done(Reply::Close(reason)) => self.close(reason),
+            Dispatched::Running(future) => {
+                stamp.bytes = parked_bytes.unwrap_or(0).max(bytes);
+                let slot = self.queue.reserve(stamp);
+                self.running = Some(RunningHandler { slot, future });
             }
         }
     }

@@ -130,6 +130,25 @@ impl FrameReader {
         }
     }
 
+    /// How many complete frames in front, up to `most`, are small Produce requests of one version.
+    pub(crate) fn small_produces(&self, most: usize) -> usize {
+        let (mut rest, mut count) = (&self.buffer[..], 0);
+        let Some(key_and_version) = self.front().get(..4).filter(|it| it.starts_with(&PRODUCE))
+        else {
+            return 0;
+        };
+        while count < most
+            && let Some((length, after)) = rest.split_first_chunk::<LENGTH_BYTES>()
+            && let length = u32::from_be_bytes(*length) as usize
+            && length <= MAX_COPIED_BYTES.min(self.max_frame_bytes)
+            && let Some((frame, after)) = after.split_at_checked(length)
+            && frame.starts_with(key_and_version)
+        {
+            (rest, count) = (after, count + 1);
+        }
+        count
+    }
+
     /// What has arrived of the frame in front, without its length prefix.
     pub(crate) fn front(&self) -> &[u8] {
         match self.front_frame_bytes() {

@@ -12,6 +12,21 @@ pub trait RequestHandler: Send + Sync + 'static {
     /// Handles the request in `frame` (without its length prefix) and leaves its header in `ctx`.
     fn handle(self: &Arc<Self>, ctx: &mut RequestContext, frame: Bytes) -> Dispatched;
 
+    /// Handles small Produce requests of one version that have arrived together. It takes the first of `frames` and as
+    /// many more as it likes, and calls `on_dispatched` for each in order. Only the last may still be running then.
+    #[doc(hidden)]
+    fn handle_produces(
+        self: &Arc<Self>,
+        ctx: &mut RequestContext,
+        frames: &mut dyn Iterator<Item = Bytes>,
+        on_dispatched: &mut dyn FnMut(&RequestContext, Dispatched),
+    ) {
+        if let Some(frame) = frames.next() {
+            let dispatched = self.handle(ctx, frame);
+            on_dispatched(ctx, dispatched);
+        }
+    }
+
     /// The connection of `ctx` has ended, whoever ended it.
     fn on_connection_end(&self, ctx: &RequestContext) {
         let _ = ctx;
@@ -37,6 +52,12 @@ pub trait RequestHandler: Send + Sync + 'static {
 /// A [`RequestHandler`] of any type. Connections are not generic, so they are compiled in this crate, for speed.
 pub(crate) trait DynHandler: Send + Sync {
     fn handle(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched;
+    fn handle_produces(
+        &self,
+        ctx: &mut RequestContext,
+        frames: &mut dyn Iterator<Item = Bytes>,
+        on_dispatched: &mut dyn FnMut(&RequestContext, Dispatched),
+    );
     fn on_connection_end(&self, ctx: &RequestContext);
     fn may_overlap(&self, parked_api_key: i16, api_key: i16) -> bool;
     fn weight(&self, frame: &[u8], limit: usize) -> usize;
@@ -45,6 +66,15 @@ pub(crate) trait DynHandler: Send + Sync {
 impl<H: RequestHandler> DynHandler for Arc<H> {
     fn handle(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
         H::handle(self, ctx, frame)
+    }
+
+    fn handle_produces(
+        &self,
+        ctx: &mut RequestContext,
+        frames: &mut dyn Iterator<Item = Bytes>,
+        on_dispatched: &mut dyn FnMut(&RequestContext, Dispatched),
+    ) {
+        H::handle_produces(self, ctx, frames, on_dispatched);
     }
 
     fn on_connection_end(&self, ctx: &RequestContext) {

@@ -4,6 +4,8 @@
 //! Each function asks the [`Host`] of the current thread, which is the operating system unless whoever starts the node
 //! has called [`enter`]. Threads, runtimes and blocking work that are started through this crate inherit it.
 
+#[doc(hidden)]
+pub mod aside;
 pub mod clock;
 pub mod fs;
 mod host;

@@ -5,7 +5,7 @@ use std::{io, thread};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
-use crate::host;
+use crate::{aside, host};
 
 /// Builds a runtime with timers and sockets, whose threads have the host of this thread.
 ///
@@ -27,7 +27,10 @@ pub fn build_timer_runtime() -> io::Result<Runtime> {
 fn build_inheriting(builder: &mut Builder) -> io::Result<Runtime> {
     let inherited = host::current();
     builder
-        .on_thread_start(move || drop(host::replace(inherited.clone())))
+        .on_thread_start(move || {
+            aside::IS_OF_OWN_RUNTIME.set(true);
+            drop(host::replace(inherited.clone()));
+        })
         .build()
 }
 

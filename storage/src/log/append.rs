@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use highwater_host::aside;
+use smallvec::SmallVec;
 
 use super::recovery_mark::LastBatch;
 use super::{AppendInfo, AppendOrigin, Log, Writer};
@@ -20,6 +22,14 @@ use crate::types::LeaderEpoch;
 
 /// The topics whose records a coordinator holds in memory.
 const COORDINATOR_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+
+/// Each is two of the 1,024 pieces that a system call takes.
+const MAX_BATCHES_PER_WRITE: usize = 128;
+/// One write seldom has more batches than this.
+const FEW: usize = 8;
+
+/// A list with an entry for each batch of one write, which seldom allocates.
+type Few<T> = SmallVec<[T; FEW]>;
 
 impl Log {
     /// Appends one batch as the partition's leader: checks it, gives it offsets and `leader_epoch`, and writes it
@@ -51,7 +61,8 @@ impl Log {
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
         let batch = self.validate_with(&self.config.load(), records, origin, now_ms)?;
-        self.append_validated(batch, leader_epoch, origin, check, now_ms)
+        let appended = self.append_validated(&[batch], leader_epoch, origin, check, now_ms)?;
+        Ok(appended[0].clone())
     }
 
     /// The first half of [`append_transactional`](Self::append_transactional), which takes no lock. The batch's
@@ -94,96 +105,108 @@ impl Log {
         validate_produced(records, &rules, origin, now_ms)
     }
 
-    /// The second half, for a batch that [`validate`](Self::validate) of this log has returned.
+    /// The second half, for batches that [`validate`](Self::validate) of this log has returned. It appends the first
+    /// one, and with the same write those behind it that cannot be refused if the first is not. Returns an entry for
+    /// each batch that it took, so at least one unless `batches` is empty.
     ///
     /// # Errors
-    /// As [`append_as_leader`](Self::append_as_leader).
+    /// As [`append_as_leader`](Self::append_as_leader), for the first batch. The others have not been judged then.
     #[doc(hidden)]
     pub fn append_validated(
         &self,
-        batch: ValidatedBatch,
+        batches: &[ValidatedBatch],
         leader_epoch: LeaderEpoch,
         origin: AppendOrigin,
         check: TxnCheck,
         now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        self.append_produced(&batch, leader_epoch, origin, check, now_ms)
+    ) -> Result<Few<AppendInfo>, AppendError> {
+        self.append_produced(batches, leader_epoch, origin, check, now_ms)
             .inspect_err(|error| self.on_append_error(error))
     }
 
     fn append_produced(
         &self,
-        batch: &ValidatedBatch,
+        batches: &[ValidatedBatch],
         leader_epoch: LeaderEpoch,
         origin: AppendOrigin,
         check: TxnCheck,
         now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        let config = self.config.load_full();
-        if batch.size_in_bytes() > config.segment_bytes as usize {
+    ) -> Result<Few<AppendInfo>, AppendError> {
+        let Some((first, others)) = batches.split_first() else {
+            return Ok(Few::new());
+        };
+        let config = self.config.load();
+        if first.size_in_bytes() > config.segment_bytes as usize {
             return Err(AppendError::RecordListTooLarge {
-                size_bytes: batch.size_in_bytes(),
+                size_bytes: first.size_in_bytes(),
                 segment_bytes: config.segment_bytes as usize,
             });
         }
-        let mut writer = self.writer.lock();
-        self.check_open()?;
-        let base_offset = self.log_end_offset();
-        let raw_header = batch.patched_header(base_offset, leader_epoch.0);
-        let header = BatchHeader {
+        let header_at = |batch: &ValidatedBatch, base_offset| BatchHeader {
             base_offset,
             partition_leader_epoch: leader_epoch.0,
             ..batch.header()
         };
-        let checked = self.check_producer(&mut writer.producers, &header, batch.bytes(), origin);
+        let mut writer = aside::lock(&self.writer);
+        self.check_open()?;
+        let header = header_at(first, self.log_end_offset());
+        let checked = self.check_producer(&mut writer.producers, &header, first.bytes(), origin);
         if let Ok(Some(original)) = checked {
-            return Ok(self.duplicate_info(&original, &config));
+            return Ok(Few::from_elem(self.duplicate_info(&original, &config), 1));
         }
         // A transaction that has ended is reported before a wrong sequence.
         if check != TxnCheck::None {
             writer.producers.check_transaction(&header, check)?;
         }
         checked?;
-        self.write_epoch_before_append(leader_epoch, base_offset)?;
+        self.write_epoch_before_append(leader_epoch, header.base_offset)?;
         let mut active = self.active_segment()?;
-        if Self::is_roll_due(
-            &mut writer,
-            &active,
-            active.size(),
-            &header,
-            &config,
-            now_ms,
-        ) {
-            active = self.roll(&mut writer, &config, now_ms)?;
+        let size = active.size();
+        if Self::is_roll_due(&mut writer, &active, size, &header, &config, now_ms) {
+            active = aside::run(|| self.roll(&mut writer, &config, now_ms))?;
         }
-        let mut parts = [IoSlice::new(&raw_header), IoSlice::new(batch.records())];
+        let mut placed = Few::from_elem((active.size(), header, &first.bytes()[..]), 1);
+        // The first batch of a segment sets the clock by which the next one may have to roll.
+        for batch in
+            (others.iter().take(MAX_BATCHES_PER_WRITE - 1)).take_while(|_| active.size() > 0)
+        {
+            let (position, previous, bytes) = placed[placed.len() - 1];
+            let position = position + bytes.len() as u32;
+            let next = header_at(batch, previous.next_offset());
+            if !continues(&previous, &next)
+                || Self::is_roll_due(&mut writer, &active, position, &next, &config, now_ms)
+            {
+                break;
+            }
+            placed.push((position, next, batch.bytes()));
+        }
+        let taken = || batches.iter().zip(&placed);
+        let raw_headers: Few<_> = taken()
+            .map(|(batch, (_, header, _))| batch.patched_header(header.base_offset, leader_epoch.0))
+            .collect();
+        let mut parts: SmallVec<[_; 2 * FEW]> = (raw_headers.iter().zip(batches))
+            .flat_map(|(header, batch)| [IoSlice::new(header), IoSlice::new(batch.records())])
+            .collect();
         self.write(&mut writer, &active, &mut parts)?;
         if header.is_transactional() {
             writer.producers.verifications.on_append(&header, check);
         }
-        let position = active.size();
-        self.publish(
-            &mut writer,
-            &active,
-            &[(position, header, batch.bytes())],
-            &config,
-            now_ms,
-        )?;
-        let is_flush_due = writer.unflushed_records >= config.flush_messages;
+        let is_flush_due = self.publish(&mut writer, &active, &placed, &config, now_ms)?;
         drop(writer);
-        let info = AppendInfo {
-            base_offset,
+        let log_start_offset = self.log_start_offset();
+        let infos = taken().map(|(batch, (_, header, _))| AppendInfo {
+            base_offset: header.base_offset,
             last_offset: header.last_offset(),
             log_append_time_ms: batch.log_append_time().unwrap_or(NO_TIMESTAMP),
-            log_start_offset: self.log_start_offset(),
+            log_start_offset,
             duplicate: false,
             max_timestamp: header.max_timestamp,
             offset_of_max_timestamp: header.last_offset(),
             size_bytes: batch.size_in_bytes(),
             records_count: i64::from(header.records_count),
             is_flush_due,
-        };
-        Ok(info)
+        });
+        Ok(infos.collect())
     }
 
     /// Appends batches as a follower, with the offsets and epochs they have. Batches of an epoch above
@@ -193,6 +216,25 @@ impl Log {
     /// [`AppendError::UnexpectedOffset`] when the batches do not continue the log. What precedes a bad batch may
     /// have been written. When the disk failed, the log is offline from then on, see [`Log::failure`].
     pub fn append_as_follower(
+        &self,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        let info = self.append_unflushed_as_follower(records, leader_epoch, now_ms)?;
+        if self.is_flush_owed() {
+            self.flush()?;
+        }
+        Ok(info)
+    }
+
+    /// As [`append_as_follower`](Self::append_as_follower), but the caller sees to a flush that
+    /// [is owed](Self::is_flush_owed).
+    ///
+    /// # Errors
+    /// As there.
+    #[doc(hidden)]
+    pub fn append_unflushed_as_follower(
         &self,
         records: &Bytes,
         leader_epoch: LeaderEpoch,
@@ -218,20 +260,13 @@ impl Log {
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
         let config = self.config.load_full();
-        let mut writer = self.writer.lock();
+        let mut writer = aside::lock(&self.writer);
         self.check_open()?;
         // Another leader may have ended the transactions.
         writer.producers.verifications.clear();
-        let info = self
-            .append_batches(&mut writer, records, leader_epoch, &config, now_ms)
+        self.append_batches(&mut writer, records, leader_epoch, &config, now_ms)
             // Epochs are noted before their batches are written.
-            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))?;
-        let is_flush_due = writer.unflushed_records >= config.flush_messages;
-        drop(writer);
-        if is_flush_due {
-            self.flush_below(info.last_offset.saturating_add(1))?;
-        }
-        Ok(info)
+            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
     }
 
     fn append_batches(
@@ -258,7 +293,7 @@ impl Log {
             let size = active.size() + run.size_bytes;
             if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
                 self.append_run(writer, &active, &mut run, config, now_ms)?;
-                active = self.roll(writer, config, now_ms)?;
+                active = aside::run(|| self.roll(writer, config, now_ms))?;
             }
             next_offset = header.next_offset();
             run.push(active.size(), header, bytes);
@@ -308,7 +343,7 @@ impl Log {
         parts: &mut [IoSlice<'_>],
     ) -> Result<(), StorageError> {
         if writer.tail_is_dirty {
-            active.truncate_unpublished()?;
+            aside::run(|| active.truncate_unpublished())?;
             writer.tail_is_dirty = false;
         }
         active.write_at_end(parts).inspect_err(|error| {
@@ -321,7 +356,8 @@ impl Log {
         })
     }
 
-    /// Makes written batches known: to producers and transactions, then to readers, then to the indexes.
+    /// Makes written batches known: to producers and transactions, then to readers, then to the indexes. Returns
+    /// whether `flush.messages` is reached.
     fn publish(
         &self,
         writer: &mut Writer,
@@ -329,7 +365,7 @@ impl Log {
         batches: &[(u32, BatchHeader, &[u8])],
         config: &LogConfig,
         now_ms: i64,
-    ) -> Result<(), StorageError> {
+    ) -> Result<bool, StorageError> {
         let (mut has_producers, mut records) = (false, 0);
         let (mut size, mut end) = (active.size(), self.log_end_offset());
         for (position, header, bytes) in batches {
@@ -347,6 +383,12 @@ impl Log {
         if has_producers {
             self.publish_unstable_offset(&writer.producers, self.high_watermark());
         }
+        writer.unflushed_since_ms.get_or_insert(now_ms);
+        writer.unflushed_records += records;
+        let is_flush_due = writer.unflushed_records >= config.flush_messages;
+        if is_flush_due {
+            self.owe_flush_below(end);
+        }
         self.log_end_offset.store(end, Ordering::Release);
         let old_size = active.size();
         active.publish_size(size);
@@ -360,14 +402,18 @@ impl Log {
             }
         }
         active.set_max_timestamp(writer.index_builder.max_timestamp());
-        writer.unflushed_since_ms.get_or_insert(now_ms);
-        writer.unflushed_records += records;
         writer.last_batch = batches.last().map(|(_, header, _)| LastBatch::of(header));
         self.ask_for_upkeep(old_size, size);
-        Ok(())
+        Ok(is_flush_due)
     }
 
     fn duplicate_info(&self, original: &BatchMetadata, config: &LogConfig) -> AppendInfo {
+        // The original's flush may still be going on, or could not be tried.
+        let is_flush_due = original.last_offset >= self.synced_offset()
+            && (self.is_flush_owed() || self.unflushed_offsets() >= config.flush_messages);
+        if is_flush_due {
+            self.owe_flush_below(self.log_end_offset());
+        }
         AppendInfo {
             base_offset: original.first_offset(),
             last_offset: original.last_offset,
@@ -375,8 +421,7 @@ impl Log {
             duplicate: true,
             max_timestamp: original.timestamp,
             offset_of_max_timestamp: original.last_offset,
-            // The original's flush may still be going on, or could not be tried.
-            is_flush_due: self.unflushed_offsets() >= config.flush_messages,
+            is_flush_due,
             ..self.empty_info()
         }
     }
@@ -436,6 +481,16 @@ impl<'a> Run<'a> {
             .push((segment_size + self.size_bytes, header, bytes));
         self.size_bytes += bytes.len() as u32;
     }
+}
+
+/// Whether the producers' state admits `next` once it has admitted `previous`, whatever else it holds.
+fn continues(previous: &BatchHeader, next: &BatchHeader) -> bool {
+    let is_plain = |header: &BatchHeader| !header.is_transactional() && !header.is_control();
+    let is_in_sequence = (next.producer_id, next.producer_epoch)
+        == (previous.producer_id, previous.producer_epoch)
+        && previous.base_sequence >= 0
+        && previous.last_sequence().checked_add(1) == Some(next.base_sequence);
+    is_plain(previous) && is_plain(next) && (!next.has_producer_id() || is_in_sequence)
 }
 
 fn check_replicated(

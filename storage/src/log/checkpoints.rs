@@ -12,6 +12,7 @@ impl Log {
     pub(super) fn lower_checkpoints(&self, end_offset: i64) -> Result<(), StorageError> {
         // In memory first, or a periodic checkpoint could write the old value again.
         self.recovery_point.fetch_min(end_offset, Ordering::AcqRel);
+        self.synced_offset.fetch_min(end_offset, Ordering::SeqCst);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
         self.location()
             .log_dir

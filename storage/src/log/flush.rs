@@ -43,8 +43,7 @@ impl Log {
             let active_base = segments.active().map_or(0, |active| active.base_offset());
             // With the active segment, all that was appended meanwhile too.
             let to = if offset > active_base {
-                writer.unflushed_since_ms = None;
-                writer.unflushed_records = 0;
+                writer.on_flush_begun();
                 log_end_offset
             } else {
                 offset
@@ -82,7 +81,7 @@ impl Log {
 
     /// How many offsets are not known to be on disk.
     pub(super) fn unflushed_offsets(&self) -> i64 {
-        self.log_end_offset() - self.recovery_point()
+        self.log_end_offset() - self.synced_offset()
     }
 
     /// What a killed process has left in the page cache counts for `flush.messages` and `flush.ms` as if it had just
@@ -162,7 +161,11 @@ impl Log {
 
     /// If the system tried to sync and failed, nobody knows what is on disk and no later success would tell: the log
     /// goes offline, and the next start looks at everything from the recovery point on.
-    fn on_synced(&self, path: &Path, result: Result<(), SyncError>) -> Result<(), StorageError> {
+    pub(super) fn on_synced(
+        &self,
+        path: &Path,
+        result: Result<(), SyncError>,
+    ) -> Result<(), StorageError> {
         let failed = |error| StorageError::io("flush", path, error);
         let error = match result {
             Ok(()) => return Ok(()),
@@ -252,7 +255,8 @@ impl Log {
         let result = if is_due {
             self.flush()
         } else {
-            self.flush_below(rolled)
+            // The recovery point follows the syncs of `flush.messages`, which leave out the indexes.
+            self.flush_below(rolled.max(self.synced_offset()))
         };
         let result = result.and_then(|()| self.advance_recovery_point());
         let repaired = self.repair_indexes(&config);

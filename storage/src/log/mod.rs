@@ -17,6 +17,7 @@ mod epoch_check;
 mod flush;
 mod future;
 mod gaps;
+mod group_commit;
 mod holes;
 mod listing;
 mod lookup;
@@ -46,6 +47,7 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use future::FutureLog;
+use highwater_host::aside;
 pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
 use recovery_mark::LastBatch;
@@ -91,6 +93,10 @@ pub struct Log {
     first_unstable_offset: AtomicI64,
     /// Everything below is on disk.
     recovery_point: AtomicI64,
+    /// The batches below are on disk, though their index entries may not be; see [`group_commit`].
+    synced_offset: AtomicI64,
+    /// `flush.messages` wants the batches below on disk before they count.
+    flush_owed_offset: AtomicI64,
     /// Since the log was opened.
     appended_bytes: AtomicU64,
     /// Whether there may be a recovery mark to remove.
@@ -235,7 +241,7 @@ impl Log {
         // Before the flag is read, so that it covers every marker below the offset.
         let offset = offset.min(self.log_end_offset());
         let ends_txns = self.has_unreplicated_txns.load(Ordering::Acquire);
-        let mut writer = ends_txns.then(|| self.writer.lock());
+        let mut writer = ends_txns.then(|| aside::lock(&self.writer));
         let clamped = offset
             .max(self.log_start_offset())
             .min(self.log_end_offset());
@@ -311,7 +317,7 @@ impl Log {
         if epoch.0 < 0 || !self.epochs.read().is_write_due(epoch, offset) {
             return Ok(());
         }
-        self.epochs.write().before_append(epoch, offset)
+        aside::run(|| self.epochs.write().before_append(epoch, offset))
     }
 
     /// The largest epoch not above `epoch`, and where it ends; None when that is not known here. An epoch before

@@ -394,6 +394,8 @@ impl OpenLog {
             recovered_end_offset: log_end_offset,
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
+            synced_offset: AtomicI64::new(0),
+            flush_owed_offset: AtomicI64::new(0),
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
             has_mark: AtomicBool::new(mark.is_some()),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use highwater_host::fs;
+use highwater_host::{aside, fs};
 
 use super::damage::keep_file;
 use super::ended_transactions::end_compacted_transactions;
@@ -40,7 +40,7 @@ impl Log {
                 SequenceCheck::Append => return Ok(None),
                 SequenceCheck::Duplicate(original) => return Ok(Some(original)),
                 SequenceCheck::NeedsHistory(mut scan) => {
-                    self.scan_history(&mut scan)?;
+                    aside::run(|| self.scan_history(&mut scan))?;
                     producers.complete_history(scan);
                 }
             }
@@ -147,24 +147,24 @@ impl Log {
         sequence: i32,
         now_ms: i64,
     ) -> Result<Option<VerificationGuard>, AppendError> {
-        let producers = &mut self.writer.lock().producers;
+        let producers = &mut aside::lock(&self.writer).producers;
         producers.begin_verification(producer_id, producer_epoch, sequence, now_ms)
     }
 
     /// How many producers are known.
     pub fn producer_count(&self) -> usize {
-        self.writer.lock().producers.len()
+        aside::lock(&self.writer).producers.len()
     }
 
     /// Whether a transaction is open whose last batch is older than `max_age_ms`.
     pub fn has_late_transaction(&self, now_ms: i64, max_age_ms: i64) -> bool {
-        let producers = &self.writer.lock().producers;
+        let producers = &aside::lock(&self.writer).producers;
         producers.has_late_transaction(now_ms, max_age_ms)
     }
 
     /// The producers that are known, by id: an idle one until a sweep forgets it, as in Apache Kafka.
     pub fn active_producers(&self) -> Vec<ProducerStateView> {
-        self.writer.lock().producer_views()
+        aside::lock(&self.writer).producer_views()
     }
 
     /// The aborted transactions that overlap `[from_offset, to_offset)`, in order of their markers.

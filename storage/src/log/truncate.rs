@@ -302,6 +302,7 @@ impl Log {
         self.log_start_offset.store(offset, Ordering::Release);
         self.high_watermark.store(offset, Ordering::Release);
         self.recovery_point.store(offset, Ordering::Release);
+        self.synced_offset.store(offset, Ordering::SeqCst);
         writer.index_builder = IndexBuilder::new();
         writer.roll_clock = RollClock::of_old_segment(0);
         writer.tail_is_dirty = false;

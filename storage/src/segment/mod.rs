@@ -288,6 +288,11 @@ impl Segment {
         self.needs_repair.swap(false, Ordering::Relaxed)
     }
 
+    /// Forces the log to disk, without its indexes.
+    pub(crate) fn sync_batches(&self) -> Result<(), SyncError> {
+        self.log.sync()
+    }
+
     /// Forces log and indexes to disk.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         self.log.sync()?;

@@ -1,6 +1,7 @@
 //! Carrying out what a leader answered, partition by partition.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_host::clock;
 use highwater_storage::{LeaderEpoch, StorageError};
@@ -19,6 +20,8 @@ use crate::state::truncation::truncation;
 
 /// After so many bytes others get their turn on this thread.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
+/// A fetcher waits at least so long for its flushes, however short its fetches are.
+const MIN_FLUSH_WAIT: Duration = Duration::from_millis(200);
 /// The error code with which a leader refuses a replica that has no right to be one.
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
@@ -31,9 +34,9 @@ struct Answered {
 }
 
 impl Fetcher {
-    /// Carries out all answers of a response.
+    /// Carries out all answers of a response, and waits for the flushes that they have made due.
     pub(super) async fn on_answers(&mut self, answers: Vec<FetchedPartition>) {
-        let mut unyielded = 0;
+        let (mut unyielded, mut flushing) = (0, Vec::new());
         for answer in answers {
             let key = (answer.topic_id, answer.partition);
             let Some(sent) = self.session.sent(&key) else {
@@ -48,18 +51,33 @@ impl Fetcher {
                 state,
                 sent,
             };
-            unyielded += self.on_answer(answered, answer.answer).await;
+            unyielded += self.on_answer(&answered, answer.answer).await;
+            if answered.partition.log().is_flush_owed() {
+                answered.partition.flush_soon();
+                flushing.push(answered.partition);
+            }
             if unyielded >= BYTES_BETWEEN_YIELDS {
                 unyielded = 0;
                 tokio::task::yield_now().await;
             }
+        }
+        if !flushing.is_empty() {
+            let all = async {
+                for partition in flushing {
+                    partition.flushed().await;
+                }
+            };
+            // The other partitions do not wait long for a slow disk: the next fetch leaves out those that are late.
+            let longest = self.context.settings().replica_fetch_wait_max_ms;
+            let longest = Duration::from_millis(longest.unsigned_abs().into());
+            let _ = tokio::time::timeout(longest.max(MIN_FLUSH_WAIT), all).await;
         }
     }
 
     /// Carries out an answer; gives how much was appended, in bytes.
     async fn on_answer(
         &self,
-        answered: Answered,
+        answered: &Answered,
         answer: Result<FetchedRecords, LeaderError>,
     ) -> usize {
         let log = answered.partition.followed_log();
@@ -79,27 +97,27 @@ impl Fetcher {
         match state.on_fetch_answer(answered.sent, told, &log, now_ms) {
             FollowerStep::Drop => {}
             FollowerStep::Append { .. } => match answer {
-                Ok(fetched) if log.hole.is_some() => self.resolve_hole(&answered, fetched).await,
-                Ok(fetched) => return self.append(&answered, &fetched),
+                Ok(fetched) if log.hole.is_some() => self.resolve_hole(answered, fetched).await,
+                Ok(fetched) => return self.append(answered, &fetched),
                 Err(_) => {}
             },
-            FollowerStep::Truncate(cut) => self.truncate(&answered, cut.offset).await,
+            FollowerStep::Truncate(cut) => self.truncate(answered, cut.offset).await,
             FollowerStep::FindOffset => {
-                if let Err(error) = self.find_offset(&answered).await {
-                    self.on_look_up_error(&answered, &error);
+                if let Err(error) = self.find_offset(answered).await {
+                    self.on_look_up_error(answered, &error);
                 }
             }
             FollowerStep::BackOff => {
-                self.log_refusal(&answered, answer.err());
-                self.back_off(&answered);
+                self.log_refusal(answered, answer.err());
+                self.back_off(answered);
             }
-            FollowerStep::Fail => self.fence(&answered),
+            FollowerStep::Fail => self.fence(answered),
         }
         0
     }
 
     fn append(&self, answered: &Answered, fetched: &FetchedRecords) -> usize {
-        let appended = answered.partition.append_as_follower(
+        let appended = answered.partition.append_fetched(
             answered.sent,
             &fetched.records,
             fetched.high_watermark,

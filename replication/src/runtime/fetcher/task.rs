@@ -132,7 +132,12 @@ impl Fetcher {
         let mut is_any = false;
         let next = self.followed.with_started(|started| {
             let ready = started.filter(|(partition, state)| {
-                state.is_ready(now_ms) && !has_to_wait(partition, state)
+                // A fetch acknowledges all that the log has.
+                let is_flushed = !partition.log().is_flush_owed();
+                if !is_flushed {
+                    partition.flush_soon();
+                }
+                is_flushed && state.is_ready(now_ms) && !has_to_wait(partition, state)
             });
             session.next(ready.map(|(partition, state)| {
                 is_any = true;

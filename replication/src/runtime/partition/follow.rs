@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use highwater_host::clock;
+use highwater_host::{aside, clock};
 use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{AppendError, LeaderEpoch, Log, StorageError};
 use parking_lot::MutexGuard;
@@ -145,6 +145,28 @@ impl Partition {
         leader_log_start_offset: i64,
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
+        let appended = self.append_fetched(
+            sent,
+            records,
+            leader_high_watermark,
+            leader_log_start_offset,
+            now_ms,
+        )?;
+        if self.log.is_flush_owed() {
+            self.flush_now()?;
+        }
+        Ok(appended)
+    }
+
+    /// As [`append_as_follower`](Self::append_as_follower), but without the flush that `flush.messages` may ask for.
+    pub(in crate::runtime) fn append_fetched(
+        &self,
+        sent: FetchPosition,
+        records: &Bytes,
+        leader_high_watermark: i64,
+        leader_log_start_offset: i64,
+        now_ms: i64,
+    ) -> Result<FollowerAppend, FollowError> {
         let (appended, moved_to) = {
             let _role = self.follow_in(sent.leader_epoch)?;
             if sent.fetch_offset != self.log.log_end_offset() {
@@ -200,7 +222,9 @@ impl Partition {
                 size_bytes: 0,
             });
         }
-        let info = self.log.append_as_follower(records, leader_epoch, now_ms)?;
+        let info = self
+            .log
+            .append_unflushed_as_follower(records, leader_epoch, now_ms)?;
         let last_epoch = (info.size_bytes > 0)
             .then(|| self.log.latest_epoch())
             .flatten();
@@ -290,7 +314,7 @@ impl Partition {
     }
 
     fn follow_in(&self, leader_epoch: LeaderEpoch) -> Result<MutexGuard<'_, Role>, FollowError> {
-        let role = self.role.lock();
+        let role = aside::lock(&self.role);
         if role.replica.follows_in(leader_epoch) {
             Ok(role)
         } else {

@@ -1,37 +1,22 @@
-//! What a partition does as leader: appends, follower fetches, in-sync replicas, commits.
+//! What a partition does as leader for its followers: their fetches, and the in-sync replicas.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
-use highwater_storage::record_batch::ValidatedBatch;
-use highwater_storage::{
-    AppendError, AppendInfo, AppendOrigin, BrokerId, LeaderEpoch, TopicId, TxnCheck,
-};
+use highwater_host::aside;
+use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
 
 use super::role::{Partition, Role};
 use super::view::{PartitionView, RoleView};
 use crate::runtime::alter_partition::Proposer;
-use crate::runtime::commit_wait::CommitWait;
 use crate::runtime::error::PartitionError;
 use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
-use crate::state::commit::{Acks, CommitStatus, commit_status};
 use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::{FollowerFetchRefusal, LeaderEffects, LeaderState, ProposalOutcome};
-use crate::state::leadership::Moment;
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
-
-/// What an append did.
-#[derive(Debug)]
-pub struct Appended {
-    /// Offsets and times, as the log gave them.
-    pub info: AppendInfo,
-    /// For `acks=all` that is not committed yet: completes when it is, or fails.
-    pub commit: Option<CommitWait>,
-}
 
 /// A follower that reads.
 #[derive(Debug, Clone, Copy)]
@@ -44,180 +29,6 @@ pub struct FollowerRead {
 }
 
 impl Partition {
-    /// Appends as the leader and moves the high watermark if it may move.
-    ///
-    /// # Errors
-    /// Not the leader; too few in-sync replicas for `acks=all`; whatever the log refuses. Nothing
-    /// is written then. If the flush fails that `flush.messages` asks for, the records are in the
-    /// log, as for Kafka: whether they last is unknown.
-    pub fn append_as_leader(
-        self: &Arc<Self>,
-        records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_transactional(None, records, acks, origin, TxnCheck::None, now_ms)
-    }
-
-    /// As [`append_as_leader`](Self::append_as_leader), but only in this leader epoch: for a
-    /// coordinator whose state belongs to it.
-    ///
-    /// # Errors
-    /// As there, and when the leader epoch is another one.
-    pub fn append_as_leader_in(
-        self: &Arc<Self>,
-        leader_epoch: LeaderEpoch,
-        records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_transactional(
-            Some(leader_epoch),
-            records,
-            acks,
-            origin,
-            TxnCheck::None,
-            now_ms,
-        )
-    }
-
-    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
-    ///
-    /// # Errors
-    /// As there, and when `leader_epoch` is given and is not the current one.
-    pub fn append_transactional(
-        self: &Arc<Self>,
-        leader_epoch: Option<LeaderEpoch>,
-        records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
-        check: TxnCheck,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_with(leader_epoch, acks, |epoch| {
-            self.log
-                .append_transactional(records, epoch, origin, check, now_ms)
-        })
-    }
-
-    /// As [`append_transactional`](Self::append_transactional), for a client's batch that the log has validated before,
-    /// so that nobody waits for the partition while it is inflated.
-    ///
-    /// # Errors
-    /// As there. The error in `batch` is returned if the partition would take a valid one.
-    #[doc(hidden)]
-    pub fn append_validated(
-        self: &Arc<Self>,
-        batch: Result<ValidatedBatch, AppendError>,
-        acks: Acks,
-        check: TxnCheck,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_with(None, acks, |epoch| {
-            self.log
-                .append_validated(batch?, epoch, AppendOrigin::Client, check, now_ms)
-        })
-    }
-
-    /// Has `append` write to the log in the current leader epoch, if this replica leads and may take the write.
-    fn append_with(
-        self: &Arc<Self>,
-        leader_epoch: Option<LeaderEpoch>,
-        acks: Acks,
-        append: impl FnOnce(LeaderEpoch) -> Result<AppendInfo, AppendError>,
-    ) -> Result<Appended, PartitionError> {
-        // Before the lock, which a replica that follows may hold while it cuts its log.
-        self.check_leader(leader_epoch)?;
-        let (info, high_watermark, led_since, is_committed) = {
-            let role = self.role.lock();
-            let leader = self.leader_of(&role)?;
-            // What all in-sync replicas have is safe whoever leads by now: they follow another leader then, and this
-            // append is not committed. What this broker answers for alone might be lost.
-            if acks != Acks::All
-                && !leader.followers().is_empty()
-                && self.context.is_session_expired()
-            {
-                return Err(self.view.load().not_leader());
-            }
-            check_leader_epoch(leader.leader_epoch(), leader_epoch)?;
-            if !leader.admits_append(acks) {
-                return Err(PartitionError::NotEnoughReplicas {
-                    isr: leader.isr().committed().len(),
-                    min_isr: leader.effective_min_isr(),
-                });
-            }
-            let appended = append(leader.leader_epoch());
-            let info = appended.inspect_err(|error| self.on_append_error(error))?;
-            let next = if leader.followers().is_empty() {
-                leader.on_append(self.offsets(), &Moment::IRRELEVANT)
-            } else {
-                self.context
-                    .at_this_moment(|moment| leader.on_append(self.offsets(), moment))
-            };
-            if let Some(next) = next {
-                self.log.set_high_watermark(next);
-            }
-            // Judged under the lock: later, another leader's records may lie there.
-            let is_committed = self.log.high_watermark() > info.last_offset;
-            (info, next, leader.led_since(), is_committed)
-        };
-        if let Some(high_watermark) = high_watermark {
-            self.high_watermark_watch.advance(high_watermark);
-        }
-        let required_offset = info.last_offset + 1;
-        self.log_end_watch.advance(required_offset);
-        if info.is_flush_due {
-            self.log.flush_below(required_offset)?;
-        }
-        let commit = (acks == Acks::All && !is_committed)
-            .then(|| CommitWait::new(Arc::clone(self), led_since, required_offset));
-        Ok(Appended { info, commit })
-    }
-
-    /// A leader that cannot append for want of space lets another one lead, see
-    /// [`wanted_assignments`](crate::runtime::replica_manager::ReplicaManager::wanted_assignments).
-    fn on_append_error(&self, error: &AppendError) {
-        let AppendError::Storage(error) = error else {
-            return;
-        };
-        if error.is_storage_full() && !self.is_out_of_space.swap(true, Ordering::Relaxed) {
-            let topic_partition = &self.topic_partition;
-            tracing::warn!(%topic_partition, %error, "no space to lead: another in-sync replica shall, if there is one");
-            self.context.on_places_changed();
-        }
-    }
-
-    /// Where an `acks=all` produce stands that ends before `required_offset` and was appended in
-    /// the leadership that began in epoch `led_since`.
-    ///
-    /// # Errors
-    /// When that leadership is over: what was appended may be gone.
-    pub fn commit_status(
-        &self,
-        led_since: LeaderEpoch,
-        required_offset: i64,
-    ) -> Result<CommitStatus, PartitionError> {
-        // Before the view: if the leadership still lasts then, it did when this was read.
-        let high_watermark = self.log.high_watermark();
-        let view = self.view.load();
-        match view.role {
-            RoleView::Leader {
-                led_since: since,
-                maximal_isr,
-                effective_min_isr,
-                ..
-            } if since == led_since => Ok(commit_status(
-                high_watermark,
-                required_offset,
-                maximal_isr,
-                effective_min_isr,
-            )),
-            _ => Err(view.not_leader()),
-        }
-    }
-
     /// Reads for a follower, and takes note of what its fetch acknowledges.
     ///
     /// # Errors
@@ -305,7 +116,7 @@ impl Partition {
         request: PartitionReadRequest,
     ) -> Result<(), PartitionError> {
         let (deferred, low_watermark) = {
-            let mut role = self.role.lock();
+            let mut role = aside::lock(&self.role);
             let offsets = self.offsets();
             let leader = self.leader_of_mut(&mut role)?;
             let effects = self.context.at_this_moment(|moment| {
@@ -348,6 +159,7 @@ impl Partition {
         if !self.leads_followers() {
             return;
         }
+        self.check_flush_lag();
         self.lead(|leader, partition| {
             let offsets = partition.offsets();
             partition
@@ -358,9 +170,13 @@ impl Partition {
 
     /// The metadata of brokers changed: a replica that was fenced is not waited for any more.
     pub fn on_brokers_changed(self: &Arc<Self>) {
-        if !self.leads_followers() {
-            return;
+        if self.leads_followers() {
+            self.move_high_watermark();
         }
+    }
+
+    /// Moves the high watermark if this replica leads and it may move.
+    pub(super) fn move_high_watermark(self: &Arc<Self>) {
         self.lead(|leader, partition| {
             let offsets = partition.offsets();
             let high_watermark = partition
@@ -419,7 +235,7 @@ impl Partition {
     /// # Errors
     /// When this broker does not lead the partition.
     pub fn low_watermark(&self) -> Result<i64, PartitionError> {
-        let role = self.role.lock();
+        let role = aside::lock(&self.role);
         let leader = self.leader_of(&role)?;
         Ok(self.low_watermark_of(leader, self.log.log_start_offset()))
     }
@@ -428,7 +244,7 @@ impl Partition {
     /// lead.
     fn lead(self: &Arc<Self>, event: impl FnOnce(&mut LeaderState, &Self) -> LeaderEffects) {
         let deferred = {
-            let mut role = self.role.lock();
+            let mut role = aside::lock(&self.role);
             let Some(leader) = role.replica.as_leader_mut() else {
                 return;
             };
@@ -454,7 +270,7 @@ impl Partition {
         )
     }
 
-    fn leader_of<'a>(&self, role: &'a Role) -> Result<&'a LeaderState, PartitionError> {
+    pub(super) fn leader_of<'a>(&self, role: &'a Role) -> Result<&'a LeaderState, PartitionError> {
         let leader = role.replica.as_leader();
         leader.ok_or_else(|| self.view.load().not_leader())
     }

@@ -4,14 +4,17 @@
 //! waits look at a [`PartitionView`] and at the log's atomics without it. Nobody is woken, and
 //! nothing is sent, while it is held.
 
+mod append;
+pub(super) mod flush;
 mod follow;
 mod lead;
 mod preferred_replica;
 pub(super) mod role;
 pub(super) mod view;
 
+pub use append::Appended;
 pub use follow::{FollowError, FollowerAppend};
-pub use lead::{Appended, FollowerRead};
+pub use lead::FollowerRead;
 pub use role::{FetcherChange, Partition};
 pub use view::{PartitionView, RoleView};
 

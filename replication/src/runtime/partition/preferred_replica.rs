@@ -1,5 +1,6 @@
 //! Where a leader sends a consumer that may read from followers (KIP-392).
 
+use highwater_host::aside;
 use highwater_storage::BrokerId;
 
 use super::role::Partition;
@@ -22,7 +23,7 @@ impl Partition {
         // Before the lock, which a replica that follows may hold while it cuts its log.
         self.check_leader(None).ok()?;
         let image = self.context.image();
-        let role = self.role.lock();
+        let role = aside::lock(&self.role);
         let leader = role.replica.as_leader()?;
         let log_end_offset = self.log.log_end_offset();
         self.context.at_this_moment(|moment| {

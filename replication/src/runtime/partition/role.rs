@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
+use highwater_host::aside;
 use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
+use super::flush::Flushing;
 use super::view::{PartitionView, RoleView, role_view};
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
@@ -31,6 +33,9 @@ pub struct Partition {
     pub(super) high_watermark_watch: Arc<OffsetWatch>,
     pub(super) log_end_watch: Arc<OffsetWatch>,
     pub(super) low_watermark_watch: Arc<OffsetWatch>,
+    /// Where those wait who need their records on this replica's disk.
+    pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
+    pub(super) flushing: Flushing,
     /// Whether this replica is throttled as leader, and as follower.
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
@@ -106,6 +111,8 @@ impl Partition {
             high_watermark_watch: Arc::default(),
             log_end_watch: Arc::default(),
             low_watermark_watch: Arc::default(),
+            flush_watch: Arc::default(),
+            flushing: Flushing::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
@@ -181,6 +188,7 @@ impl Partition {
         self.high_watermark_watch.wake_all();
         self.log_end_watch.wake_all();
         self.low_watermark_watch.wake_all();
+        self.flush_watch.wake_all();
     }
 
     /// Takes the role that the metadata gives. A state with an older partition epoch is ignored.
@@ -189,7 +197,7 @@ impl Partition {
     /// When the start of a new leader epoch cannot be written; the partition has no role then.
     pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
-            let mut role = self.role.lock();
+            let mut role = aside::lock(&self.role);
             let changed = self.change_role(&mut role, next);
             drop(role);
             changed.inspect_err(|_| self.wake_all())?
@@ -280,7 +288,7 @@ impl Partition {
     /// Parked requests look again and find that this broker does not lead.
     pub fn resign(&self) {
         {
-            let mut role = self.role.lock();
+            let mut role = aside::lock(&self.role);
             role.replica.on_removed();
             role.leadership.leader = None;
             self.publish(&role);
@@ -292,7 +300,7 @@ impl Partition {
     /// and parked requests look again.
     pub fn set_topic_settings(self: &Arc<Self>, settings: TopicSettings) {
         let deferred = {
-            let mut role = self.role.lock();
+            let mut role = aside::lock(&self.role);
             let leader_config = settings.leader_config();
             self.set_throttled(&settings);
             self.log.set_config(settings.log);
@@ -371,7 +379,10 @@ impl Partition {
 
     /// Does what can be done under the role lock.
     pub(super) fn carry_out(&self, effects: LeaderEffects) -> DeferredEffects {
-        if let Some(high_watermark) = effects.high_watermark {
+        let high_watermark = effects
+            .high_watermark
+            .and_then(|next| self.committable(next));
+        if let Some(high_watermark) = high_watermark {
             assert!(
                 high_watermark <= self.log.log_end_offset(),
                 "a leader commits records that it does not have"
@@ -383,7 +394,7 @@ impl Partition {
             self.log.set_high_watermark(high_watermark);
         }
         DeferredEffects {
-            high_watermark: effects.high_watermark,
+            high_watermark,
             proposal: effects.proposal,
             wake_all: effects.isr_changed,
         }
@@ -427,6 +438,8 @@ impl Partition {
     pub(super) fn finish(self: &Arc<Self>, deferred: DeferredEffects) {
         if deferred.wake_all {
             self.wake_all();
+            // A truncation that has failed may have left a flush owed.
+            self.flush_soon();
         } else if let Some(high_watermark) = deferred.high_watermark {
             self.high_watermark_watch.advance(high_watermark);
         }

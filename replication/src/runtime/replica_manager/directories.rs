@@ -86,7 +86,7 @@ impl ReplicaManager {
         if partition.log().failure().is_some() {
             return None;
         }
-        if partition.is_out_of_space() {
+        if partition.is_out_of_space() || partition.is_flush_stalled() {
             let own = self.local_broker();
             let others_are_in_sync = image.isr.iter().any(|id| *id != own);
             let is_told = image.directory_of(own) == LOST_DIRECTORY;

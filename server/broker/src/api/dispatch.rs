@@ -8,6 +8,7 @@ use highwater_authorizer::{Operation, ResourceType};
 use highwater_controller::{QUORUM_API_KEY, QuorumServer};
 use highwater_network::context::RequestContext;
 use highwater_network::{ListenerKind, RequestHandler};
+use highwater_records::api::produce::Together;
 use highwater_replication::cluster::acls::CLUSTER_NAME;
 use highwater_wire::Dispatched;
 use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
@@ -26,8 +27,17 @@ const FIXED_HEADER_BYTES: usize = 8;
 /// A Produce or Fetch up to this size is not weighed. It cannot be heavy, and says by itself what it keeps when parked.
 const MAX_UNWEIGHED_BYTES: usize = 16 * 1024;
 
-/// Decodes the request in `frame` (without its length prefix) into `ctx` and runs its handler.
-fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) -> Dispatched {
+/// What is called with the body of a request that has passed the checks of its header.
+type Handler<'a> =
+    &'a mut dyn FnMut(&ApiEntry, &RequestContext, Bytes) -> Result<Dispatched, DecodeError>;
+
+/// Decodes the header of the request in `frame` (without its length prefix) into `ctx`, and runs `handler`.
+fn dispatch(
+    broker: &Arc<Broker>,
+    ctx: &mut RequestContext,
+    mut frame: Bytes,
+    handler: Handler<'_>,
+) -> Dispatched {
     let Some(header) = frame.get(..FIXED_HEADER_BYTES) else {
         return close(
             ctx,
@@ -72,7 +82,7 @@ fn dispatch(broker: &Arc<Broker>, ctx: &mut RequestContext, mut frame: Bytes) ->
     let handle = || match forward {
         Some(forward) => forward(broker, ctx, whole, frame),
         None => match broker.authorizer.admit(ctx) {
-            Ok(()) => (entry.dispatch)(broker, ctx, frame),
+            Ok(()) => handler(entry, ctx, frame),
             Err(error) => refuse(entry, ctx, frame, error),
         },
     };
@@ -183,7 +193,40 @@ fn close(ctx: &RequestContext, reason: CloseReason, detail: &str) -> Dispatched 
 
 impl RequestHandler for Broker {
     fn handle(self: &Arc<Self>, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
-        dispatch(self, ctx, frame)
+        dispatch(self, ctx, frame, &mut |entry, ctx, body| {
+            (entry.dispatch)(self, ctx, body)
+        })
+    }
+
+    fn handle_produces(
+        self: &Arc<Self>,
+        ctx: &mut RequestContext,
+        frames: &mut dyn Iterator<Item = Bytes>,
+        on_dispatched: &mut dyn FnMut(&RequestContext, Dispatched),
+    ) {
+        let (part, mut together) = (&self.parts.records, Together::default());
+        let mut alone = None;
+        while !together.is_full()
+            && let Some(frame) = frames.next()
+        {
+            let mut is_taken = false;
+            let dispatched = dispatch(self, ctx, frame, &mut |_, ctx, body| {
+                let dispatched = together.add(part, ctx, body)?;
+                is_taken = dispatched.is_none();
+                Ok(dispatched.unwrap_or(Reply::Nothing.into()))
+            });
+            if !is_taken {
+                alone = Some(dispatched);
+                break;
+            }
+        }
+        let finish = || together.finish(part, ctx, |ctx, reply| on_dispatched(ctx, reply.into()));
+        if catch_unwind(AssertUnwindSafe(finish)).is_err() {
+            alone = Some(close(ctx, CloseReason::Internal, "handler panicked"));
+        }
+        if let Some(dispatched) = alone {
+            on_dispatched(ctx, dispatched);
+        }
     }
 
     fn may_overlap(&self, parked_api_key: i16, api_key: i16) -> bool {

@@ -1,7 +1,7 @@
 //! Produce: appends record batches to partitions that this broker leads.
 //!
-//! Stage 1 appends everything, in the order of arrival; with `acks=all` and batches that are not
-//! committed yet, stage 2 waits for them while the connection goes on. A transaction's first batch in a
+//! Stage 1 appends everything, in the order of arrival; where batches are not committed
+//! or flushed yet as `acks` demands, stage 2 waits for them while the connection goes on. A transaction's first batch in a
 //! partition is verified before stage 1, and holds back the connection's later requests until then. So does a batch
 //! that is expensive to inflate, while it is validated on another thread.
 
@@ -9,6 +9,7 @@ mod admission;
 mod appending;
 mod authorization;
 mod refusal;
+mod together;
 mod transactional;
 
 use std::sync::Arc;
@@ -32,6 +33,8 @@ use tokio::time::Instant;
 
 use self::appending::{Appending, Expensive};
 use self::authorization::{denials, names_forbidden_topic};
+#[doc(hidden)]
+pub use self::together::Together;
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::pending::{EntryIndex, settle_each};
 use crate::part::RecordsPart;
@@ -66,21 +69,24 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
 
 /// Handles a Produce request. One for topics that this broker of a cluster has not heard of waits for them briefly.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
-    let image = part.controller.publisher().peek();
-    let is_known = image.brokers().len() == 1
-        || has_known_topic(&image, &request)
-        || names_forbidden_topic(part, ctx, &request);
-    let is_transactional = transactional::is_transactional(&request);
-    if is_known && !is_transactional {
-        let mut appending = Appending::new(&request, denials(part, ctx, &request));
-        let Some(expensive) = appending.go_on(part, ctx, &request) else {
-            return reply(part, ctx, &request, appending).into();
-        };
-        let (part, ctx) = (Arc::clone(part), ctx.clone());
-        return Dispatched::Running(Box::pin(async move {
-            finish(&part, &ctx, &request, appending, Some(expensive)).await
-        }));
+    let is_known = is_known(part, ctx, &request);
+    if !is_known || transactional::is_transactional(&request) {
+        return handle_later(part, ctx, request, is_known);
     }
+    let mut appending = Appending::new(&request, denials(part, ctx, &request));
+    match appending.go_on(part, ctx, &request) {
+        None => reply(part, ctx, request.timeout_ms, appending).into(),
+        Some(expensive) => finish_later(part, ctx, request, appending, expensive),
+    }
+}
+
+/// Handles a request that has to wait for its topics or for its transaction's coordinator before anything is appended.
+fn handle_later(
+    part: &Arc<RecordsPart>,
+    ctx: &RequestContext,
+    request: ProduceRequest,
+    is_known: bool,
+) -> Dispatched {
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     Dispatched::Running(Box::pin(async move {
         ctx.session.parks(running_bytes(&request, 0));
@@ -90,13 +96,34 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest
             // Topics that are still unknown get their error below.
             let _ = tokio::time::timeout(METADATA_LAG, known).await;
         }
-        let checks = match is_transactional {
+        let checks = match transactional::is_transactional(&request) {
             true => transactional::verify(&part, &ctx, &request).await,
             false => denials(&part, &ctx, &request),
         };
         let mut appending = Appending::new(&request, checks);
         let expensive = appending.go_on(&part, &ctx, &request);
         finish(&part, &ctx, &request, appending, expensive).await
+    }))
+}
+
+/// Whether the request has no reason to wait for the metadata.
+fn is_known(part: &RecordsPart, ctx: &RequestContext, request: &ProduceRequest) -> bool {
+    let image = part.controller.publisher().peek();
+    image.brokers().len() == 1
+        || has_known_topic(&image, request)
+        || names_forbidden_topic(part, ctx, request)
+}
+
+fn finish_later(
+    part: &Arc<RecordsPart>,
+    ctx: &RequestContext,
+    request: ProduceRequest,
+    appending: Appending,
+    expensive: Expensive,
+) -> Dispatched {
+    let (part, ctx) = (Arc::clone(part), ctx.clone());
+    Dispatched::Running(Box::pin(async move {
+        finish(&part, &ctx, &request, appending, Some(expensive)).await
     }))
 }
 
@@ -131,7 +158,7 @@ async fn finish(
         }
         next = appending.go_on(part, ctx, request);
     }
-    reply(part, ctx, request, appending)
+    reply(part, ctx, request.timeout_ms, appending)
 }
 
 /// The memory of a request and its unfinished response, without the records.
@@ -155,7 +182,7 @@ fn has_known_topic(image: &ClusterImage, request: &ProduceRequest) -> bool {
 fn reply(
     part: &Arc<RecordsPart>,
     ctx: &RequestContext,
-    request: &ProduceRequest,
+    timeout_ms: i32,
     appending: Appending,
 ) -> Reply {
     let Appending {
@@ -190,7 +217,7 @@ fn reply(
         return Reply::Ready(encode(part, ctx, response));
     }
     ctx.session.parks(detach(&mut response));
-    let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
+    let timeout = Duration::from_millis(timeout_ms.max(0).unsigned_abs().into());
     let deadline = clock::now() + timeout;
     Reply::Parked(Box::pin(answer_when_committed(
         Arc::clone(part),

@@ -194,8 +194,6 @@ pub(crate) struct ReplicaSample {
     pub(super) had_hole: bool,
     /// Whether anything but appends and retention has changed the batches since the last sample.
     pub(super) is_rewritten: bool,
-    /// `flush.messages=1`.
-    pub(super) is_flushed: bool,
     /// Offset of the node's metadata; `None` while it is applying a change.
     pub(super) metadata_offset: Option<i64>,
 }

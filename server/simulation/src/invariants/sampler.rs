@@ -111,7 +111,6 @@ impl Sampler {
             is_first: self.last.is_none(),
             had_hole: self.had_hole,
             is_rewritten: known.is_none(),
-            is_flushed: log.config().flush_messages == 1,
             metadata_offset,
         };
         self.fingerprint = fingerprint;

@@ -20,6 +20,7 @@ mod reserved_space;
 mod retention;
 mod slow_disk;
 mod synced_names;
+mod together;
 mod transactions;
 mod truncated;
 mod upkeep;

@@ -252,3 +252,23 @@ async fn a_log_that_cannot_be_written_is_told() {
     pair.until(|| !pair.storage_errors.lock().is_empty()).await;
     assert_eq!(pair.fetchers.summary().failed_partitions, 1);
 }
+
+#[tokio::test]
+async fn a_follower_acknowledges_nothing_before_its_flush_however_long_that_takes() {
+    let pair = Pair::new();
+    pair.following.context.configure(ReplicaSettings {
+        replica_fetch_wait_max_ms: 10,
+        ..ReplicaSettings::default()
+    });
+    pair.elect(1, &[B1, B2]);
+    pair.leading.append(3, Acks::Leader).expect("appended");
+    let (disk, _entered) = pair.following.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    pair.follow(1);
+    pair.until(|| disk.syncs.load(Ordering::SeqCst) > 0).await;
+    // Longer than the fetcher waits for a flush.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!((pair.requests(), pair.leading.high_watermark()), (1, 0));
+    drop(held);
+    pair.until(|| pair.leading.high_watermark() == 3).await;
+}

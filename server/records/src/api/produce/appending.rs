@@ -1,4 +1,5 @@
-//! Stage 1 of a produce: the entries one by one, up to a batch that is too expensive for a network thread.
+//! Stage 1 of a produce: its entries are checked, up to a batch that is too expensive for a network thread, and then
+//! appended. The checked entries of several requests can be appended together.
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use smallvec::SmallVec;
 
 use super::admission::admit;
 use super::refusal::{Checks, Refusal};
@@ -35,8 +37,12 @@ const MAX_RECORD_ERRORS: usize = 5_000;
 /// More than it takes to recompress a batch of a producer with its default settings.
 const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 
+/// A list that seldom allocates.
+type Few<T> = SmallVec<[T; 8]>;
+
 /// An entry that may be appended if its batch is valid.
 struct Admitted {
+    index: EntryIndex,
     partition: Arc<Partition>,
     acks: Acks,
     check: TxnCheck,
@@ -74,12 +80,12 @@ impl Expensive {
 /// How far a request has come.
 pub(super) struct Appending {
     pub(super) acks: Option<Acks>,
-    /// Of the entries that are done.
+    /// Of the entries that were checked. Those in `validated` have only their partition's number yet.
     pub(super) responses: Vec<TopicProduceResponse>,
     pub(super) waits: Vec<(EntryIndex, CommitWait)>,
     checks: Checks,
-    /// The next entry, if that was expensive.
-    validated: Option<Validated>,
+    /// The entries that have passed their checks and are still to be appended.
+    validated: Vec<Validated>,
     /// Of single records, in `responses`.
     pub(super) record_errors: usize,
 }
@@ -91,14 +97,14 @@ impl Appending {
             responses: Vec::with_capacity(request.topic_data.len()),
             waits: Vec::new(),
             checks,
-            validated: None,
+            validated: Vec::new(),
             record_errors: 0,
         }
     }
 
     /// Takes the entry at which [`go_on`](Self::go_on) has stopped.
     pub(super) fn resume_with(&mut self, validated: Validated) {
-        self.validated = Some(validated);
+        self.validated.push(validated);
     }
 
     /// Appends or refuses the entries that are left, in order, and stops at one that is expensive.
@@ -110,7 +116,22 @@ impl Appending {
     ) -> Option<Expensive> {
         let has_response = self.acks != Some(Acks::None);
         let _stopwatch = has_response.then(|| ctx.stopwatch());
-        let (now_ms, mut effort) = (clock::now_ms(), EXPENSIVE_COST);
+        let mut effort = EXPENSIVE_COST;
+        let expensive = self.check(part, ctx, request, &mut effort);
+        append_together(part, ctx, std::slice::from_mut(self));
+        expensive
+    }
+
+    /// Checks the entries that are left, and stops at one that costs more than is left of `effort`. Nothing is appended
+    /// yet.
+    pub(super) fn check(
+        &mut self,
+        part: &RecordsPart,
+        ctx: &RequestContext,
+        request: &ProduceRequest,
+        effort: &mut usize,
+    ) -> Option<Expensive> {
+        let now_ms = clock::now_ms();
         let begun = self.responses.len().saturating_sub(1);
         for (place, topic) in request.topic_data.iter().enumerate().skip(begun) {
             if place == self.responses.len() {
@@ -126,23 +147,19 @@ impl Appending {
                     topic: place,
                     partition,
                 };
-                let outcome = match self.validated.take() {
-                    Some(validated) => append(part, validated, now_ms),
-                    None => match self.admit(part, ctx, topic, data, index) {
-                        Ok((entry, records)) => {
-                            let log = entry.partition.log();
-                            let batch =
-                                log.validate(records, AppendOrigin::Client, now_ms, &mut effort);
-                            let Some(batch) = batch.transpose() else {
-                                return Some(Expensive(entry, records.clone()));
-                            };
-                            append(part, Validated(entry, batch), now_ms)
-                        }
-                        Err(refusal) => Err(refusal),
-                    },
-                };
-                let response = self.response(ctx, index, outcome).with_index(data.index);
+                let response = PartitionProduceResponse::default().with_index(data.index);
                 self.responses[place].partition_responses.push(response);
+                match self.admit(part, ctx, topic, data, index) {
+                    Ok((entry, records)) => {
+                        let log = entry.partition.log();
+                        let batch = log.validate(records, AppendOrigin::Client, now_ms, effort);
+                        let Some(batch) = batch.transpose() else {
+                            return Some(Expensive(entry, records.clone()));
+                        };
+                        self.validated.push(Validated(entry, batch));
+                    }
+                    Err(refusal) => self.settle(ctx, index, Err(refusal)),
+                }
             }
         }
         None
@@ -164,6 +181,7 @@ impl Appending {
         leads.map_err(|error| Refusal::of_append(part, &partition, error))?;
         Ok((
             Admitted {
+                index,
                 partition,
                 acks,
                 check,
@@ -172,12 +190,13 @@ impl Appending {
         ))
     }
 
-    fn response(
+    /// Completes the response of an entry.
+    fn settle(
         &mut self,
         ctx: &RequestContext,
         index: EntryIndex,
         outcome: Result<Appended, Refusal>,
-    ) -> PartitionProduceResponse {
+    ) {
         let (response, log_start_offset) = match outcome {
             Ok(Appended { info, commit }) => {
                 self.waits.extend(commit.map(|wait| (index, wait)));
@@ -192,7 +211,10 @@ impl Appending {
             }
         };
         let has_log_start = ctx.api_version >= LOG_START_OFFSET_FROM;
-        response.with_log_start_offset(if has_log_start { log_start_offset } else { -1 })
+        let entry = &mut self.responses[index.topic].partition_responses[index.partition];
+        *entry = response
+            .with_index(entry.index)
+            .with_log_start_offset(if has_log_start { log_start_offset } else { -1 });
     }
 
     fn refused(&mut self, ctx: &RequestContext, mut refusal: Refusal) -> PartitionProduceResponse {
@@ -223,16 +245,69 @@ impl Appending {
     }
 }
 
-fn append(part: &RecordsPart, validated: Validated, now_ms: i64) -> Result<Appended, Refusal> {
-    let Validated(
-        Admitted {
-            partition,
-            acks,
-            check,
-        },
-        batch,
-    ) = validated;
-    partition
-        .append_validated(batch, acks, check, now_ms)
-        .map_err(|error| Refusal::of_append(part, &partition, error))
+/// Appends the checked entries of `requests`, which came in this order and all in the version of `ctx`. Each partition
+/// gets its batches in their order, and in as few writes as its log can.
+pub(super) fn append_together(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    requests: &mut [Appending],
+) {
+    let mut entries = Few::new();
+    for (place, request) in requests.iter_mut().enumerate() {
+        entries.extend(request.validated.drain(..).map(|entry| (place, entry)));
+    }
+    if requests.len() > 1 {
+        entries.sort_by_key(|(_, Validated(entry, _))| {
+            let partition = &entry.partition;
+            (partition.topic_id(), partition.topic_partition().partition)
+        });
+    }
+    let now_ms = clock::now_ms();
+    let (mut places, mut batches) = (Few::new(), Few::new());
+    let mut entries = entries.into_iter().peekable();
+    while let Some((place, Validated(first, batch))) = entries.next() {
+        let mut append = |places: &[(usize, EntryIndex)], batches: Result<&[_], _>| {
+            let (partition, mut taken) = (&first.partition, 0);
+            let mut settle = |outcome| {
+                let (place, index) = places[taken];
+                requests[place].settle(ctx, index, outcome);
+                taken += 1;
+            };
+            let mut on_appended = |appended| settle(Ok(appended));
+            let appended = partition.append_validated(
+                batches,
+                first.acks,
+                first.check,
+                now_ms,
+                &mut on_appended,
+            );
+            if let Err(error) = appended {
+                settle(Err(Refusal::of_append(part, partition, error)));
+            }
+            taken
+        };
+        match batch {
+            Ok(batch) => batches.push(batch),
+            Err(error) => {
+                append(&[(place, first.index)], Err(error));
+                continue;
+            }
+        }
+        places.push((place, first.index));
+        let is_alike = |(_, Validated(next, batch)): &(usize, Validated)| {
+            Arc::ptr_eq(&next.partition, &first.partition)
+                && (next.acks, next.check) == (first.acks, first.check)
+                && batch.is_ok()
+        };
+        while let Some((place, Validated(next, Ok(batch)))) = entries.next_if(is_alike) {
+            places.push((place, next.index));
+            batches.push(batch);
+        }
+        let mut done = 0;
+        while done < batches.len() {
+            done += append(&places[done..], Ok(&batches[done..]));
+        }
+        places.clear();
+        batches.clear();
+    }
 }

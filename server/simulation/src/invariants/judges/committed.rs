@@ -75,11 +75,7 @@ impl Committed {
             return Ok(false);
         }
         let was_cut = epoch > self.leader_epoch && self.on_elected(leader, is_excused)?;
-        // Such a topic survives power cuts because the leader flushes before it acknowledges, not before it commits.
-        let end_offset = match leader.is_flushed {
-            true => status.high_watermark.min(status.recovery_point),
-            false => status.high_watermark,
-        };
+        let end_offset = status.high_watermark;
         if end_offset > self.end_offset {
             let since_ms = self.sampled_ms;
             let new = leader

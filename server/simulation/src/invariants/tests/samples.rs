@@ -63,7 +63,6 @@ pub(super) fn follower(epochs: &[i32], high_watermark: i64) -> ReplicaSample {
         is_first: false,
         had_hole: false,
         is_rewritten: true,
-        is_flushed: false,
         metadata_offset: Some(0),
     }
 }

@@ -1,0 +1,243 @@
+//! What a partition does as leader for its producers: appends, and the verdict on their commit.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use highwater_host::aside;
+use highwater_storage::record_batch::ValidatedBatch;
+use highwater_storage::{AppendError, AppendInfo, AppendOrigin, LeaderEpoch, TxnCheck};
+
+use super::role::Partition;
+use super::view::RoleView;
+use crate::runtime::commit_wait::CommitWait;
+use crate::runtime::error::PartitionError;
+use crate::state::commit::{Acks, CommitStatus, commit_status};
+use crate::state::fencing::check_leader_epoch;
+use crate::state::leadership::Moment;
+
+/// What an append did.
+#[derive(Debug)]
+pub struct Appended {
+    /// Offsets and times, as the log gave them.
+    pub info: AppendInfo,
+    /// For `acks=all` that is not committed yet: completes when it is, or fails.
+    pub commit: Option<CommitWait>,
+}
+
+/// Where the partition stood right after an append, read under its lock: later, another leader's records may lie at
+/// the same offsets.
+#[derive(Clone, Copy)]
+struct Progress {
+    led_since: LeaderEpoch,
+    high_watermark: i64,
+}
+
+impl Partition {
+    /// Appends as the leader and moves the high watermark if it may move.
+    ///
+    /// # Errors
+    /// Not the leader; too few in-sync replicas for `acks=all`; whatever the log refuses. Nothing
+    /// is written then. A flush that `flush.messages` asks for is part of the commit with `acks=all`, and is made in this
+    /// call otherwise. If it fails, the records are in the log, as for Kafka: whether they last is unknown.
+    pub fn append_as_leader(
+        self: &Arc<Self>,
+        records: &Bytes,
+        acks: Acks,
+        origin: AppendOrigin,
+        now_ms: i64,
+    ) -> Result<Appended, PartitionError> {
+        self.append_transactional(None, records, acks, origin, TxnCheck::None, now_ms)
+    }
+
+    /// As [`append_as_leader`](Self::append_as_leader), but only in this leader epoch: for a
+    /// coordinator whose state belongs to it.
+    ///
+    /// # Errors
+    /// As there, and when the leader epoch is another one.
+    pub fn append_as_leader_in(
+        self: &Arc<Self>,
+        leader_epoch: LeaderEpoch,
+        records: &Bytes,
+        acks: Acks,
+        origin: AppendOrigin,
+        now_ms: i64,
+    ) -> Result<Appended, PartitionError> {
+        self.append_transactional(
+            Some(leader_epoch),
+            records,
+            acks,
+            origin,
+            TxnCheck::None,
+            now_ms,
+        )
+    }
+
+    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
+    ///
+    /// # Errors
+    /// As there, and when `leader_epoch` is given and is not the current one.
+    pub fn append_transactional(
+        self: &Arc<Self>,
+        leader_epoch: Option<LeaderEpoch>,
+        records: &Bytes,
+        acks: Acks,
+        origin: AppendOrigin,
+        check: TxnCheck,
+        now_ms: i64,
+    ) -> Result<Appended, PartitionError> {
+        let append = |epoch| {
+            let info = (self.log).append_transactional(records, epoch, origin, check, now_ms)?;
+            Ok([info])
+        };
+        let ([info], progress) = self.append_with(leader_epoch, acks, append)?;
+        if info.is_flush_due {
+            if acks != Acks::All {
+                self.flush_now()?;
+            }
+            let status = self.commit_status(progress.led_since, info.last_offset + 1);
+            if acks != Acks::All || matches!(status, Ok(CommitStatus::Committed)) {
+                return Ok(Appended { info, commit: None });
+            }
+        }
+        Ok(self.appended(info, acks, progress))
+    }
+
+    /// Appends a client's batches that the log has validated before, so that nobody waits for the partition while they
+    /// are inflated. It takes the first batch and those that the log writes together with it, at least one, and passes
+    /// the outcome of each to `on_appended`. With `acks=1` too, that may have something to wait for: a flush.
+    ///
+    /// # Errors
+    /// As [`append_as_leader`](Self::append_as_leader), for the first batch. An error in place of `batches` is returned
+    /// if the partition would take a valid batch.
+    #[doc(hidden)]
+    pub fn append_validated(
+        self: &Arc<Self>,
+        batches: Result<&[ValidatedBatch], AppendError>,
+        acks: Acks,
+        check: TxnCheck,
+        now_ms: i64,
+        on_appended: &mut dyn FnMut(Appended),
+    ) -> Result<(), PartitionError> {
+        let (infos, progress) = self.append_with(None, acks, |epoch| {
+            self.log
+                .append_validated(batches?, epoch, AppendOrigin::Client, check, now_ms)
+        })?;
+        for info in infos {
+            on_appended(self.appended(info, acks, progress));
+        }
+        Ok(())
+    }
+
+    /// Has `append` write to the log in the current leader epoch, if this replica leads and may take the write.
+    fn append_with<T>(
+        self: &Arc<Self>,
+        leader_epoch: Option<LeaderEpoch>,
+        acks: Acks,
+        append: impl FnOnce(LeaderEpoch) -> Result<T, AppendError>,
+    ) -> Result<(T, Progress), PartitionError> {
+        // Before the lock, which a replica that follows may hold while it cuts its log.
+        self.check_leader(leader_epoch)?;
+        let role = aside::lock(&self.role);
+        let leader = self.leader_of(&role)?;
+        // What all in-sync replicas have is safe whoever leads by now: they follow another leader then, and this
+        // append is not committed. What this broker answers for alone might be lost.
+        if acks != Acks::All && !leader.followers().is_empty() && self.context.is_session_expired()
+        {
+            return Err(self.view.load().not_leader());
+        }
+        check_leader_epoch(leader.leader_epoch(), leader_epoch)?;
+        if !leader.admits_append(acks) {
+            return Err(PartitionError::NotEnoughReplicas {
+                isr: leader.isr().committed().len(),
+                min_isr: leader.effective_min_isr(),
+            });
+        }
+        let appended =
+            append(leader.leader_epoch()).inspect_err(|error| self.on_append_error(error))?;
+        let offsets = self.offsets();
+        let next = if leader.followers().is_empty() {
+            leader.on_append(offsets, &Moment::IRRELEVANT)
+        } else {
+            self.context
+                .at_this_moment(|moment| leader.on_append(offsets, moment))
+        };
+        let next = next.and_then(|next| self.committable(next));
+        if let Some(next) = next {
+            self.log.set_high_watermark(next);
+        }
+        let progress = Progress {
+            led_since: leader.led_since(),
+            high_watermark: self.log.high_watermark(),
+        };
+        drop(role);
+        if let Some(high_watermark) = next {
+            self.high_watermark_watch.advance(high_watermark);
+        }
+        // Followers fetch the batch, and sync it, while the leader's own sync runs.
+        self.log_end_watch.advance(offsets.log_end_offset);
+        self.flush_soon();
+        Ok((appended, progress))
+    }
+
+    /// What the producer of a batch still has to wait for.
+    fn appended(self: &Arc<Self>, info: AppendInfo, acks: Acks, progress: Progress) -> Appended {
+        let (led_since, required_offset) = (progress.led_since, info.last_offset + 1);
+        let commit = match acks {
+            Acks::All if progress.high_watermark < required_offset => Some(CommitWait::new(
+                Arc::clone(self),
+                led_since,
+                required_offset,
+            )),
+            Acks::Leader if info.is_flush_due => Some(CommitWait::for_flush(
+                Arc::clone(self),
+                led_since,
+                required_offset,
+            )),
+            _ => None,
+        };
+        Appended { info, commit }
+    }
+
+    /// A leader that cannot append for want of space lets another one lead, see
+    /// [`wanted_assignments`](crate::runtime::replica_manager::ReplicaManager::wanted_assignments).
+    fn on_append_error(&self, error: &AppendError) {
+        let AppendError::Storage(error) = error else {
+            return;
+        };
+        if error.is_storage_full() && !self.is_out_of_space.swap(true, Ordering::Relaxed) {
+            let topic_partition = &self.topic_partition;
+            tracing::warn!(%topic_partition, %error, "no space to lead: another in-sync replica shall, if there is one");
+            self.context.on_places_changed();
+        }
+    }
+
+    /// Where an `acks=all` produce stands that ends before `required_offset` and was appended in
+    /// the leadership that began in epoch `led_since`.
+    ///
+    /// # Errors
+    /// When that leadership is over: what was appended may be gone.
+    pub fn commit_status(
+        &self,
+        led_since: LeaderEpoch,
+        required_offset: i64,
+    ) -> Result<CommitStatus, PartitionError> {
+        // Before the view: if the leadership still lasts then, it did when this was read.
+        let high_watermark = self.log.high_watermark();
+        let view = self.view.load();
+        match view.role {
+            RoleView::Leader {
+                led_since: since,
+                maximal_isr,
+                effective_min_isr,
+                ..
+            } if since == led_since => Ok(commit_status(
+                high_watermark,
+                required_offset,
+                maximal_isr,
+                effective_min_isr,
+            )),
+            _ => Err(view.not_leader()),
+        }
+    }
+}

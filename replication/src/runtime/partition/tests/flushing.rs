@@ -1,0 +1,146 @@
+//! A leader with `flush.messages=1`.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering::SeqCst;
+use std::task::{Context, Waker};
+use std::time::Duration;
+
+use highwater_storage::{AppendOrigin, TxnCheck};
+
+use super::*;
+use crate::runtime::commit_wait::CommitWait;
+use crate::runtime::settings::ReplicaSettings;
+
+/// Appends a record as the handler of Produce does.
+fn produce(fixture: &Fixture, acks: Acks) -> CommitWait {
+    let (partition, mut wait) = (&fixture.partition, None);
+    let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
+    let validated = (partition.log()).validate(&records, origin, NOW_MS, &mut { usize::MAX });
+    let batches = Vec::from_iter(validated.unwrap());
+    let mut keep = |appended: Appended| wait = appended.commit;
+    let appended =
+        partition.append_validated(Ok(&batches), acks, TxnCheck::None, NOW_MS, &mut keep);
+    appended.unwrap();
+    wait.expect("it waits for its flush")
+}
+
+fn is_waiting(wait: &CommitWait) -> bool {
+    let mut context = Context::from_waker(Waker::noop());
+    pin!(wait.committed()).poll(&mut context).is_pending()
+}
+
+/// A leader whose segment has had its first flush.
+fn leading(isr: &[BrokerId]) -> Fixture {
+    let fixture = Fixture::leading(1, isr);
+    fixture.append(1, Acks::Leader).unwrap();
+    fixture.partition.log().flush().unwrap();
+    fixture
+}
+
+async fn until(is_reached: impl Fn() -> bool) {
+    while !is_reached() {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+#[tokio::test]
+async fn appends_go_on_during_a_sync_and_the_next_sync_answers_them_all() {
+    let fixture = leading(&[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let mut waits = vec![produce(&fixture, Acks::All)];
+    until(|| disk.syncs.load(SeqCst) == 1).await;
+    for acks in [Acks::All, Acks::Leader].repeat(10) {
+        waits.push(produce(&fixture, acks));
+    }
+    assert!(waits.iter().all(is_waiting));
+    assert_eq!(fixture.high_watermark(), 1, "no consumer sees them");
+    drop(held);
+    for wait in waits {
+        wait.committed().await.unwrap();
+    }
+    until(|| fixture.high_watermark() == 22).await;
+    assert_eq!(disk.syncs.load(SeqCst), 2);
+}
+
+#[tokio::test]
+async fn followers_get_a_batch_before_its_sync_but_do_not_commit_it() {
+    let fixture = leading(&[B1, B2]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let all = produce(&fixture, Acks::All);
+    assert!(fixture.fetch(B2, 1).records_bytes() > 0);
+    fixture.fetch(B2, 2);
+    assert_eq!(fixture.high_watermark(), 1);
+    assert!(is_waiting(&all));
+    let leader = produce(&fixture, Acks::Leader);
+    drop(held);
+    all.committed().await.unwrap();
+    leader.committed().await.expect("it needs no follower");
+    assert_eq!(fixture.high_watermark(), 2);
+}
+
+#[tokio::test]
+async fn a_failed_sync_fails_all_who_wait_and_commits_nothing() {
+    let fixture = leading(&[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    *disk.error.lock() = Some(std::io::Error::other("a bad sector"));
+    let waits = [Acks::All, Acks::Leader].map(|acks| produce(&fixture, acks));
+    drop(held);
+    for wait in waits {
+        let failed = wait.committed().await;
+        assert!(
+            matches!(failed, Err(PartitionError::Storage(_))),
+            "{failed:?}"
+        );
+    }
+    assert_eq!(fixture.high_watermark(), 1);
+}
+
+#[tokio::test]
+async fn a_leader_that_is_deposed_during_the_sync_acknowledges_nothing() {
+    let fixture = leading(&[B1, B2]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let wait = produce(&fixture, Acks::Leader);
+    fixture.become_as(leadership(Some(B2), 2, 2, &[B1, B2]));
+    drop(held);
+    let failed = wait.committed().await;
+    assert!(
+        matches!(failed, Err(PartitionError::NotLeader { .. })),
+        "{failed:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_leader_whose_sync_hangs_asks_to_be_replaced_until_it_ends() {
+    let fixture = leading(&[B1, B2]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let wait = produce(&fixture, Acks::Leader);
+    fixture.partition.on_lag_check();
+    assert!(!fixture.partition.is_flush_stalled());
+    fixture.context.configure(ReplicaSettings {
+        replica_lag_time_max_ms: 1,
+        ..ReplicaSettings::default()
+    });
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    fixture.partition.on_lag_check();
+    assert!(fixture.partition.is_flush_stalled());
+    fixture.context.places_changed().await;
+    drop(held);
+    wait.committed().await.unwrap();
+    fixture.context.places_changed().await;
+    assert!(!fixture.partition.is_flush_stalled());
+}
+
+#[test]
+fn without_a_runtime_the_append_itself_flushes() {
+    let fixture = leading(&[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    for acks in [Acks::Leader, Acks::All] {
+        assert!(fixture.append(1, acks).unwrap().commit.is_none());
+    }
+    assert_eq!((fixture.high_watermark(), disk.syncs.load(SeqCst)), (3, 2));
+}

@@ -1,0 +1,80 @@
+//! Produce requests that one read has brought. All are checked before any is appended, so that a partition gets the
+//! batches of all of them with one write.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use highwater_network::RequestContext;
+use highwater_storage::record_batch::EXPENSIVE_COST;
+use highwater_wire::{DecodeError, Dispatched, Reply, decode};
+use kafka_protocol::messages::ProduceRequest;
+
+use super::appending::{Appending, append_together};
+use super::authorization::denials;
+use super::{decode_and_handle, finish_later, handle_later, is_known, reply, transactional};
+use crate::part::RecordsPart;
+
+/// Requests of one connection and one version that are checked, and not yet appended.
+#[derive(Default)]
+pub struct Together {
+    appendings: Vec<Appending>,
+    /// The correlation id and the timeout in ms of each.
+    requests: Vec<(i32, i32)>,
+    /// What it has cost to inflate their batches.
+    cost: usize,
+}
+
+impl Together {
+    /// Takes the request in `ctx`, or returns how it is handled alone. A request that is handled alone appends nothing
+    /// before its future is polled, which must be after [`finish`](Self::finish).
+    ///
+    /// # Errors
+    /// When it does not parse.
+    pub fn add(
+        &mut self,
+        part: &Arc<RecordsPart>,
+        ctx: &RequestContext,
+        body: Bytes,
+    ) -> Result<Option<Dispatched>, DecodeError> {
+        // A quota may mute the connection after any request. Quotas that begin now hold from the next read on.
+        if ctx.allowance.is_some() && self.requests.is_empty() {
+            return decode_and_handle(part, ctx, body).map(Some);
+        }
+        let request: ProduceRequest = decode(ctx.api_version, body)?;
+        let is_known = is_known(part, ctx, &request);
+        if !is_known || transactional::is_transactional(&request) {
+            return Ok(Some(handle_later(part, ctx, request, is_known)));
+        }
+        let mut appending = Appending::new(&request, denials(part, ctx, &request));
+        let mut effort = EXPENSIVE_COST;
+        let expensive = appending.check(part, ctx, &request, &mut effort);
+        self.cost += EXPENSIVE_COST - effort;
+        if let Some(expensive) = expensive {
+            return Ok(Some(finish_later(part, ctx, request, appending, expensive)));
+        }
+        self.appendings.push(appending);
+        self.requests.push((ctx.correlation_id, request.timeout_ms));
+        Ok(None)
+    }
+
+    /// Whether the requests have taken so long that other connections should get the thread before any more.
+    pub fn is_full(&self) -> bool {
+        self.cost >= EXPENSIVE_COST
+    }
+
+    /// Appends the requests that were taken, and passes their replies to `on_reply` in order.
+    pub fn finish(
+        mut self,
+        part: &Arc<RecordsPart>,
+        ctx: &mut RequestContext,
+        mut on_reply: impl FnMut(&RequestContext, Reply),
+    ) {
+        append_together(part, ctx, &mut self.appendings);
+        for (appending, (correlation_id, timeout_ms)) in
+            self.appendings.into_iter().zip(self.requests)
+        {
+            ctx.correlation_id = correlation_id;
+            on_reply(ctx, reply(part, ctx, timeout_ms, appending));
+        }
+    }
+}

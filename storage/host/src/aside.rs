@@ -1,0 +1,70 @@
+//! Waiting for the disk in code that a network thread may run.
+//!
+//! A network thread serves many connections, and all of them stand still while it waits. So before a step that may
+//! wait, the thread hands its other tasks to another thread, which becomes the network thread in its place. That takes
+//! some tens of microseconds, so it is for rare steps such as a roll, and not for every append.
+
+use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
+
+/// A lock that is held for longer than this is held by somebody who waits for the disk.
+const BRIEF_HOLD: Duration = Duration::from_millis(1);
+
+#[cfg(feature = "tokio")]
+thread_local! {
+    /// Whether this thread is one of a runtime that this crate has built. On other threads tokio may refuse to hand
+    /// tasks over, and it refuses by a panic.
+    pub(crate) static IS_OF_OWN_RUNTIME: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
+/// Does `work`, which may wait for the disk, without holding up the other tasks of this thread.
+pub fn run<T>(work: impl FnOnce() -> T) -> T {
+    #[cfg(feature = "tokio")]
+    {
+        use tokio::runtime::{Handle, RuntimeFlavor};
+        let has_workers = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
+        if IS_OF_OWN_RUNTIME.get() && Handle::try_current().is_ok_and(has_workers) {
+            return tokio::task::block_in_place(work);
+        }
+    }
+    work()
+}
+
+/// Takes a lock whose holder may be waiting for the disk.
+#[inline]
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    let soon = mutex.try_lock_for(BRIEF_HOLD);
+    soon.unwrap_or_else(|| run(|| mutex.lock()))
+}
+
+#[cfg(all(test, feature = "tokio"))]
+mod tests {
+    use std::sync::{Arc, mpsc};
+
+    use tokio::runtime::Builder;
+
+    use super::*;
+    use crate::task::build_runtime;
+
+    #[test]
+    fn the_only_worker_serves_other_tasks_while_one_waits_and_one_wants_its_lock() {
+        let runtime = build_runtime(Builder::new_multi_thread().worker_threads(1)).unwrap();
+        let (shared, (finish, finished)) = (Arc::new(Mutex::new(0)), mpsc::channel());
+        let (tell, told) = mpsc::channel();
+        let (held, tell_held) = (Arc::clone(&shared), tell.clone());
+        runtime.spawn(async move {
+            let mut value = lock(&held);
+            tell_held.send(()).unwrap();
+            *value = run(|| finished.recv().unwrap());
+        });
+        told.recv().unwrap();
+        let waiter = runtime.spawn(async move {
+            tell.send(()).unwrap();
+            *lock(&shared)
+        });
+        told.recv().unwrap();
+        runtime.spawn(async move { finish.send(7).unwrap() });
+        assert_eq!(runtime.block_on(waiter).unwrap(), 7);
+    }
+}

@@ -2,18 +2,17 @@
 use super::schema::Shape::*;
 use super::schema::{RequestShape, always, between, from, request, tagged};
 
-/// Every request that a broker or a controller may be sent, by ascending api key.
+/// Every request that a broker or a controller serves, by ascending api key.
 pub(super) static SHAPES: &[RequestShape] = &[
     // ProduceRequest
     request(
         0,
         9,
         &[
-            from(3, Text),
-            always(Fixed(2)),
-            always(Fixed(4)),
+            always(Text),
+            always(Fixed(6)),
             always(Array(&Struct(&[
-                between(0, 12, Text),
+                between(3, 12, Text),
                 from(13, Fixed(16)),
                 always(Array(&Struct(&[always(Fixed(4)), always(Binary)]))),
             ]))),
@@ -25,16 +24,12 @@ pub(super) static SHAPES: &[RequestShape] = &[
         12,
         &[
             tagged(0, Text),
-            between(0, 14, Fixed(4)),
-            tagged(1, Struct(&[from(15, Fixed(4)), from(15, Fixed(8))])),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            from(3, Fixed(4)),
-            from(4, Fixed(1)),
-            from(7, Fixed(4)),
-            from(7, Fixed(4)),
+            between(4, 14, Fixed(4)),
+            tagged(1, Struct(&[always(Fixed(12))])),
+            always(Fixed(13)),
+            from(7, Fixed(8)),
             always(Array(&Struct(&[
-                between(0, 12, Text),
+                between(4, 12, Text),
                 from(13, Fixed(16)),
                 always(Array(&Struct(&[
                     always(Fixed(4)),
@@ -52,7 +47,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 Array(&Struct(&[
                     between(7, 12, Text),
                     from(13, Fixed(16)),
-                    from(7, Array(&Fixed(4))),
+                    always(Array(&Fixed(4))),
                 ])),
             ),
             from(11, Text),
@@ -93,16 +88,15 @@ pub(super) static SHAPES: &[RequestShape] = &[
         8,
         &[
             always(Text),
-            from(1, Fixed(4)),
-            from(1, Text),
+            always(Fixed(4)),
+            always(Text),
             from(7, Text),
             between(2, 4, Fixed(8)),
             always(Array(&Struct(&[
-                between(0, 9, Text),
+                between(2, 9, Text),
                 from(10, Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(8)),
+                    always(Fixed(12)),
                     from(6, Fixed(4)),
                     always(Text),
                 ]))),
@@ -114,29 +108,23 @@ pub(super) static SHAPES: &[RequestShape] = &[
         9,
         6,
         &[
-            between(0, 7, Text),
+            between(1, 7, Text),
             between(
-                0,
+                1,
                 7,
-                Array(&Struct(&[
-                    between(0, 7, Text),
-                    between(0, 7, Array(&Fixed(4))),
-                ])),
+                Array(&Struct(&[always(Text), always(Array(&Fixed(4)))])),
             ),
             from(
                 8,
                 Array(&Struct(&[
-                    from(8, Text),
+                    always(Text),
                     from(9, Text),
                     from(9, Fixed(4)),
-                    from(
-                        8,
-                        Array(&Struct(&[
-                            between(8, 9, Text),
-                            from(10, Fixed(16)),
-                            from(8, Array(&Fixed(4))),
-                        ])),
-                    ),
+                    always(Array(&Struct(&[
+                        between(8, 9, Text),
+                        from(10, Fixed(16)),
+                        always(Array(&Fixed(4))),
+                    ]))),
                 ])),
             ),
             from(7, Fixed(1)),
@@ -182,7 +170,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             between(0, 2, Text),
             from(
                 3,
-                Array(&Struct(&[from(3, Text), from(3, Text), from(5, Text)])),
+                Array(&Struct(&[always(Text), always(Text), from(5, Text)])),
             ),
         ],
     ),
@@ -224,16 +212,14 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Text),
-                always(Fixed(4)),
-                always(Fixed(2)),
+                always(Fixed(6)),
                 always(Array(&Struct(&[
                     always(Fixed(4)),
                     always(Array(&Fixed(4))),
                 ]))),
                 always(Array(&Struct(&[always(Text), always(Text)]))),
             ]))),
-            always(Fixed(4)),
-            from(1, Fixed(1)),
+            always(Fixed(5)),
         ],
     ),
     // DeleteTopicsRequest
@@ -241,8 +227,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
         20,
         4,
         &[
-            from(6, Array(&Struct(&[from(6, Text), from(6, Fixed(16))]))),
-            between(0, 5, Array(&Text)),
+            from(6, Array(&Struct(&[always(Text), always(Fixed(16))]))),
+            between(1, 5, Array(&Text)),
             always(Fixed(4)),
         ],
     ),
@@ -253,7 +239,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Text),
-                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(8))]))),
+                always(Array(&Struct(&[always(Fixed(12))]))),
             ]))),
             always(Fixed(4)),
         ],
@@ -265,10 +251,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Fixed(4)),
-            from(3, Fixed(8)),
-            from(3, Fixed(2)),
-            from(6, Fixed(1)),
-            from(6, Fixed(1)),
+            from(3, Fixed(10)),
+            from(6, Fixed(2)),
         ],
     ),
     // OffsetForLeaderEpochRequest
@@ -279,11 +263,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(3, Fixed(4)),
             always(Array(&Struct(&[
                 always(Text),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    from(2, Fixed(4)),
-                    always(Fixed(4)),
-                ]))),
+                always(Array(&Struct(&[always(Fixed(12))]))),
             ]))),
         ],
     ),
@@ -295,16 +275,13 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(
                 4,
                 Array(&Struct(&[
-                    from(4, Text),
-                    from(4, Fixed(8)),
-                    from(4, Fixed(2)),
-                    from(4, Fixed(1)),
-                    from(4, Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+                    always(Text),
+                    always(Fixed(11)),
+                    always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
                 ])),
             ),
             between(0, 3, Text),
-            between(0, 3, Fixed(8)),
-            between(0, 3, Fixed(2)),
+            between(0, 3, Fixed(10)),
             between(
                 0,
                 3,
@@ -313,35 +290,15 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // AddOffsetsToTxnRequest
-    request(
-        25,
-        3,
-        &[
-            always(Text),
-            always(Fixed(8)),
-            always(Fixed(2)),
-            always(Text),
-        ],
-    ),
+    request(25, 3, &[always(Text), always(Fixed(10)), always(Text)]),
     // EndTxnRequest
-    request(
-        26,
-        3,
-        &[
-            always(Text),
-            always(Fixed(8)),
-            always(Fixed(2)),
-            always(Fixed(1)),
-        ],
-    ),
+    request(26, 3, &[always(Text), always(Fixed(11))]),
     // WriteTxnMarkersRequest
     request(
         27,
         1,
         &[always(Array(&Struct(&[
-            always(Fixed(8)),
-            always(Fixed(2)),
-            always(Fixed(1)),
+            always(Fixed(11)),
             always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
             always(Fixed(4)),
             from(2, Fixed(1)),
@@ -354,8 +311,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Text),
-            always(Fixed(8)),
-            always(Fixed(2)),
+            always(Fixed(10)),
             from(3, Fixed(4)),
             from(3, Text),
             from(3, Text),
@@ -363,8 +319,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 between(0, 5, Text),
                 from(6, Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(8)),
+                    always(Fixed(12)),
                     from(2, Fixed(4)),
                     always(Text),
                 ]))),
@@ -378,11 +333,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Fixed(1)),
             always(Text),
-            from(1, Fixed(1)),
+            always(Fixed(1)),
             always(Text),
             always(Text),
-            always(Fixed(1)),
-            always(Fixed(1)),
+            always(Fixed(2)),
         ],
     ),
     // CreateAclsRequest
@@ -392,11 +346,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[always(Array(&Struct(&[
             always(Fixed(1)),
             always(Text),
-            from(1, Fixed(1)),
+            always(Fixed(1)),
             always(Text),
             always(Text),
-            always(Fixed(1)),
-            always(Fixed(1)),
+            always(Fixed(2)),
         ])))],
     ),
     // DeleteAclsRequest
@@ -406,11 +359,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[always(Array(&Struct(&[
             always(Fixed(1)),
             always(Text),
-            from(1, Fixed(1)),
+            always(Fixed(1)),
             always(Text),
             always(Text),
-            always(Fixed(1)),
-            always(Fixed(1)),
+            always(Fixed(2)),
         ])))],
     ),
     // DescribeConfigsRequest
@@ -423,7 +375,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Text),
                 always(Array(&Text)),
             ]))),
-            from(1, Fixed(1)),
+            always(Fixed(1)),
             from(3, Fixed(1)),
         ],
     ),
@@ -470,8 +422,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Fixed(4)),
                 always(Array(&Struct(&[always(Array(&Fixed(4)))]))),
             ]))),
-            always(Fixed(4)),
-            always(Fixed(1)),
+            always(Fixed(5)),
         ],
     ),
     // CreateDelegationTokenRequest
@@ -581,11 +532,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Array(&Struct(&[always(Text), always(Text)]))),
-                always(Array(&Struct(&[
-                    always(Text),
-                    always(Fixed(8)),
-                    always(Fixed(1)),
-                ]))),
+                always(Array(&Struct(&[always(Text), always(Fixed(9))]))),
             ]))),
             always(Fixed(1)),
         ],
@@ -600,77 +547,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[always(Text), always(Fixed(1))]))),
             always(Array(&Struct(&[
                 always(Text),
-                always(Fixed(1)),
-                always(Fixed(4)),
+                always(Fixed(5)),
                 always(Binary),
                 always(Binary),
             ]))),
-        ],
-    ),
-    // VoteRequest
-    request(
-        52,
-        0,
-        &[
-            always(Text),
-            from(1, Fixed(4)),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    from(1, Fixed(16)),
-                    from(1, Fixed(16)),
-                    always(Fixed(4)),
-                    always(Fixed(8)),
-                    from(2, Fixed(1)),
-                ]))),
-            ]))),
-        ],
-    ),
-    // BeginQuorumEpochRequest
-    request(
-        53,
-        1,
-        &[
-            always(Text),
-            from(1, Fixed(4)),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    from(1, Fixed(16)),
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                ]))),
-            ]))),
-            from(
-                1,
-                Array(&Struct(&[from(1, Text), from(1, Text), from(1, Fixed(2))])),
-            ),
-        ],
-    ),
-    // EndQuorumEpochRequest
-    request(
-        54,
-        1,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    between(0, 0, Array(&Fixed(4))),
-                    from(1, Array(&Struct(&[from(1, Fixed(4)), from(1, Fixed(16))]))),
-                ]))),
-            ]))),
-            from(
-                1,
-                Array(&Struct(&[from(1, Text), from(1, Text), from(1, Fixed(2))])),
-            ),
         ],
     ),
     // DescribeQuorumRequest
@@ -687,17 +567,14 @@ pub(super) static SHAPES: &[RequestShape] = &[
         56,
         0,
         &[
-            always(Fixed(4)),
-            always(Fixed(8)),
+            always(Fixed(12)),
             always(Array(&Struct(&[
-                from(2, Fixed(16)),
+                always(Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    between(0, 2, Array(&Fixed(4))),
-                    from(3, Array(&Struct(&[from(3, Fixed(4)), from(3, Fixed(8))]))),
-                    from(1, Fixed(1)),
-                    always(Fixed(4)),
+                    always(Fixed(8)),
+                    between(2, 2, Array(&Fixed(4))),
+                    from(3, Array(&Struct(&[always(Fixed(12))]))),
+                    always(Fixed(5)),
                 ]))),
             ]))),
         ],
@@ -725,14 +602,12 @@ pub(super) static SHAPES: &[RequestShape] = &[
         0,
         &[
             tagged(0, Text),
-            always(Fixed(4)),
-            always(Fixed(4)),
+            always(Fixed(8)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Struct(&[always(Fixed(8)), always(Fixed(4))])),
+                    always(Fixed(8)),
+                    always(Struct(&[always(Fixed(12))])),
                     always(Fixed(8)),
                     tagged(0, Fixed(16)),
                 ]))),
@@ -765,14 +640,9 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
-                always(Fixed(2)),
-                always(Fixed(2)),
+                always(Fixed(4)),
             ]))),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Fixed(2)),
-                always(Fixed(2)),
-            ]))),
+            always(Array(&Struct(&[always(Text), always(Fixed(4))]))),
             always(Text),
             from(1, Fixed(1)),
             from(2, Array(&Fixed(16))),
@@ -784,11 +654,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         63,
         0,
         &[
-            always(Fixed(4)),
-            always(Fixed(8)),
-            always(Fixed(8)),
-            always(Fixed(1)),
-            always(Fixed(1)),
+            always(Fixed(22)),
             tagged(0, Array(&Fixed(16))),
             tagged(1, Array(&Fixed(16))),
         ],
@@ -809,7 +675,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // AllocateProducerIdsRequest
-    request(67, 0, &[always(Fixed(4)), always(Fixed(8))]),
+    request(67, 0, &[always(Fixed(12))]),
     // ConsumerGroupHeartbeatRequest
     request(
         68,
@@ -837,34 +703,13 @@ pub(super) static SHAPES: &[RequestShape] = &[
         70,
         0,
         &[
-            always(Fixed(4)),
-            always(Fixed(16)),
-            always(Fixed(1)),
+            always(Fixed(21)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
-                always(Fixed(2)),
-                always(Fixed(2)),
+                always(Fixed(4)),
             ]))),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Fixed(2)),
-                always(Fixed(2)),
-            ]))),
-        ],
-    ),
-    // GetTelemetrySubscriptionsRequest
-    request(71, 0, &[always(Fixed(16))]),
-    // PushTelemetryRequest
-    request(
-        72,
-        0,
-        &[
-            always(Fixed(16)),
-            always(Fixed(4)),
-            always(Fixed(1)),
-            always(Fixed(1)),
-            always(Binary),
+            always(Array(&Struct(&[always(Text), always(Fixed(4))]))),
         ],
     ),
     // AssignReplicasToDirsRequest
@@ -872,8 +717,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         73,
         0,
         &[
-            always(Fixed(4)),
-            always(Fixed(8)),
+            always(Fixed(12)),
             always(Array(&Struct(&[
                 always(Fixed(16)),
                 always(Array(&Struct(&[
@@ -895,84 +739,13 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Nullable(&[always(Text), always(Fixed(4))])),
         ],
     ),
-    // ShareGroupHeartbeatRequest
-    request(
-        76,
-        0,
-        &[
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            always(Text),
-            always(Array(&Text)),
-        ],
-    ),
-    // ShareGroupDescribeRequest
-    request(77, 0, &[always(Array(&Text)), always(Fixed(1))]),
-    // ShareFetchRequest
-    request(
-        78,
-        0,
-        &[
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            from(1, Fixed(4)),
-            from(1, Fixed(4)),
-            from(2, Fixed(1)),
-            from(2, Fixed(1)),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    between(0, 0, Fixed(4)),
-                    always(Array(&Struct(&[
-                        always(Fixed(8)),
-                        always(Fixed(8)),
-                        always(Array(&Fixed(1))),
-                    ]))),
-                ]))),
-            ]))),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Fixed(4))),
-            ]))),
-        ],
-    ),
-    // ShareAcknowledgeRequest
-    request(
-        79,
-        0,
-        &[
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            from(2, Fixed(1)),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Array(&Struct(&[
-                        always(Fixed(8)),
-                        always(Fixed(8)),
-                        always(Array(&Fixed(1))),
-                    ]))),
-                ]))),
-            ]))),
-        ],
-    ),
     // AddRaftVoterRequest
     request(
         80,
         0,
         &[
             always(Text),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            always(Fixed(16)),
+            always(Fixed(24)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
@@ -982,231 +755,5 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // RemoveRaftVoterRequest
-    request(81, 0, &[always(Text), always(Fixed(4)), always(Fixed(16))]),
-    // UpdateRaftVoterRequest
-    request(
-        82,
-        0,
-        &[
-            always(Text),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            always(Fixed(16)),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Text),
-                always(Fixed(2)),
-            ]))),
-            always(Struct(&[always(Fixed(2)), always(Fixed(2))])),
-        ],
-    ),
-    // InitializeShareGroupStateRequest
-    request(
-        83,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Fixed(8)),
-                ]))),
-            ]))),
-        ],
-    ),
-    // ReadShareGroupStateRequest
-    request(
-        84,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(4))]))),
-            ]))),
-        ],
-    ),
-    // WriteShareGroupStateRequest
-    request(
-        85,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Fixed(4)),
-                    always(Fixed(8)),
-                    from(1, Fixed(4)),
-                    always(Array(&Struct(&[
-                        always(Fixed(8)),
-                        always(Fixed(8)),
-                        always(Fixed(1)),
-                        always(Fixed(2)),
-                    ]))),
-                ]))),
-            ]))),
-        ],
-    ),
-    // DeleteShareGroupStateRequest
-    request(
-        86,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(4))]))),
-            ]))),
-        ],
-    ),
-    // ReadShareGroupStateSummaryRequest
-    request(
-        87,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(4))]))),
-            ]))),
-        ],
-    ),
-    // StreamsGroupHeartbeatRequest
-    request(
-        88,
-        0,
-        &[
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            always(Fixed(4)),
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            always(Nullable(&[
-                always(Fixed(4)),
-                always(Array(&Struct(&[
-                    always(Text),
-                    always(Array(&Text)),
-                    always(Array(&Text)),
-                    always(Array(&Struct(&[
-                        always(Text),
-                        always(Fixed(4)),
-                        always(Fixed(2)),
-                        always(Array(&Struct(&[always(Text), always(Text)]))),
-                    ]))),
-                    always(Array(&Text)),
-                    always(Array(&Struct(&[
-                        always(Text),
-                        always(Fixed(4)),
-                        always(Fixed(2)),
-                        always(Array(&Struct(&[always(Text), always(Text)]))),
-                    ]))),
-                    always(Array(&Struct(&[
-                        always(Array(&Fixed(2))),
-                        always(Array(&Fixed(2))),
-                        always(Array(&Fixed(2))),
-                    ]))),
-                ]))),
-            ])),
-            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
-            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
-            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
-            always(Text),
-            always(Nullable(&[always(Text), always(Fixed(2))])),
-            always(Array(&Struct(&[always(Text), always(Text)]))),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Fixed(4)),
-                always(Fixed(8)),
-            ]))),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Fixed(4)),
-                always(Fixed(8)),
-            ]))),
-            always(Fixed(1)),
-        ],
-    ),
-    // StreamsGroupDescribeRequest
-    request(
-        89,
-        0,
-        &[always(Array(&Text)), always(Fixed(1)), from(1, Fixed(1))],
-    ),
-    // DescribeShareGroupOffsetsRequest
-    request(
-        90,
-        0,
-        &[always(Array(&Struct(&[
-            always(Text),
-            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
-        ])))],
-    ),
-    // AlterShareGroupOffsetsRequest
-    request(
-        91,
-        0,
-        &[
-            always(Text),
-            always(Array(&Struct(&[
-                always(Text),
-                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(8))]))),
-            ]))),
-        ],
-    ),
-    // DeleteShareGroupOffsetsRequest
-    request(
-        92,
-        0,
-        &[always(Text), always(Array(&Struct(&[always(Text)])))],
-    ),
-    // StreamsGroupTopologyDescriptionUpdateRequest
-    request(
-        93,
-        0,
-        &[
-            always(Text),
-            always(Text),
-            always(Fixed(4)),
-            always(Struct(&[
-                always(Array(&Struct(&[
-                    always(Text),
-                    always(Array(&Struct(&[
-                        always(Text),
-                        always(Fixed(1)),
-                        always(Array(&Text)),
-                        always(Text),
-                        always(Array(&Text)),
-                        always(Array(&Text)),
-                    ]))),
-                ]))),
-                always(Array(&Struct(&[
-                    always(Struct(&[
-                        always(Text),
-                        always(Fixed(1)),
-                        always(Array(&Text)),
-                        always(Text),
-                        always(Array(&Text)),
-                        always(Array(&Text)),
-                    ])),
-                    always(Struct(&[
-                        always(Text),
-                        always(Fixed(1)),
-                        always(Array(&Text)),
-                        always(Text),
-                        always(Array(&Text)),
-                        always(Array(&Text)),
-                    ])),
-                ]))),
-            ])),
-        ],
-    ),
-    // UnregisterControllerRequest
-    request(94, 0, &[always(Fixed(4))]),
+    request(81, 0, &[always(Text), always(Fixed(20))]),
 ];

@@ -1,6 +1,7 @@
 //! What a topic key is, and how its values are read and checked.
 
-use super::types::{ConfigError, LogConfig};
+use super::LogConfig;
+use super::types::ConfigError;
 use super::value::{ConfigType, ConfigValue};
 
 /// A broker key that gives a topic key its default.
@@ -35,7 +36,7 @@ impl BrokerSynonym {
 /// What a key's values may be.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Limits {
-    None,
+    Any,
     AtLeast(i64),
     Between(i64, i64),
     BetweenOr(i64, i64, i64),
@@ -102,7 +103,7 @@ impl TopicConfigKey {
     /// What values are allowed, for the documentation; None when all of the type are.
     pub fn valid_values(&self) -> Option<String> {
         match self.limits {
-            Limits::None => None,
+            Limits::Any => None,
             Limits::AtLeast(least) => Some(format!("[{least},...]")),
             Limits::Between(least, most) => Some(format!("[{least},...,{most}]")),
             Limits::BetweenOr(least, most, or) => Some(format!("[{least},...,{most}] or {or}")),
@@ -195,7 +196,7 @@ fn is_broker_id(text: &str) -> bool {
     text.parse::<i32>().is_ok_and(|id| id >= 0)
 }
 
-fn number(value: &ConfigValue) -> i64 {
+pub(super) fn number(value: &ConfigValue) -> i64 {
     match value {
         ConfigValue::Int(number) => i64::from(*number),
         ConfigValue::Long(number) => *number,

@@ -3,6 +3,7 @@
 //! `table` holds the table (name, type, default, broker synonyms, meaning, limits); it feeds the parser, the
 //! validation behind CreateTopics and AlterConfigs, DescribeConfigs and the generated documentation.
 
+mod field;
 mod keys;
 mod table;
 mod types;
@@ -11,8 +12,8 @@ mod value;
 use std::collections::BTreeMap;
 
 pub use keys::{BrokerSynonym, TopicConfigKey};
-pub use table::{TOPIC_CONFIG_KEYS, topic_config_key};
-pub use types::{CleanupPolicy, CompressionType, ConfigError, LogConfig, MessageTimestampType};
+pub use table::{LogConfig, TOPIC_CONFIG_KEYS, topic_config_key};
+pub use types::{CleanupPolicy, CompressionType, ConfigError, MessageTimestampType};
 pub use value::{ConfigType, ConfigValue};
 
 impl LogConfig {
@@ -54,18 +55,7 @@ impl LogConfig {
         for key in TOPIC_CONFIG_KEYS {
             for synonym in key.synonyms {
                 if let Some(text) = broker_property(synonym.name) {
-                    let text = synonym.convert(text).map_err(|error| match error {
-                        // Names the broker's key: that is what the user wrote.
-                        ConfigError::InvalidValue { value, reason, .. } => {
-                            ConfigError::InvalidValue {
-                                key: synonym.name,
-                                value,
-                                reason,
-                            }
-                        }
-                        other => other,
-                    })?;
-                    defaults.insert(key.name, text);
+                    defaults.insert(key.name, synonym.convert(text)?);
                     break;
                 }
             }

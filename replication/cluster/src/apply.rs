@@ -6,7 +6,6 @@ use std::sync::Arc;
 use highwater_types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
 use super::acls::Acl;
-pub use super::apply_error::ApplyError;
 use super::delta::ClusterDelta;
 use super::image::{
     BrokerRegistration, ClusterImage, ConfigMap, ConfigResource, ControllerRegistration,
@@ -14,6 +13,8 @@ use super::image::{
 };
 use super::merge::{broker_ids, leader, recovering};
 use super::records::*;
+
+pub use super::apply_error::ApplyError;
 
 impl ClusterImage {
     /// The image after `records`, whose last has `last_offset` and was written in `epoch`, and what changed.
@@ -228,16 +229,7 @@ impl ClusterImage {
             });
         }
         let name: Arc<str> = record.name.as_str().into();
-        if has_collision_chars(&name) {
-            let unified: Arc<str> = unify_collision_chars(&name).into();
-            let mut same = self
-                .collisions
-                .get(&unified)
-                .map(|same| same.to_vec())
-                .unwrap_or_default();
-            same.push(name.clone());
-            self.collisions.insert_mut(unified, Arc::new(same));
-        }
+        self.change_collisions(&name, |same| same.push(name.clone()));
         self.topic_ids.insert_mut(name.clone(), id);
         self.topics.insert_mut(
             id,
@@ -265,21 +257,7 @@ impl ClusterImage {
         self.topics.remove_mut(&id);
         self.topic_ids.remove_mut(&topic.name);
         self.partition_count -= topic.partitions.len();
-        if has_collision_chars(&topic.name) {
-            let unified: Arc<str> = unify_collision_chars(&topic.name).into();
-            let mut same = self
-                .collisions
-                .get(&unified)
-                .map(|same| same.to_vec())
-                .unwrap_or_default();
-            same.retain(|name| *name != topic.name);
-            match same.is_empty() {
-                true => {
-                    self.collisions.remove_mut(&unified);
-                }
-                false => self.collisions.insert_mut(unified, Arc::new(same)),
-            }
-        }
+        self.change_collisions(&topic.name, |same| same.retain(|name| *name != topic.name));
         let resource = ConfigResource::topic(topic.name.clone());
         if self.configs.remove_mut(&resource) {
             delta.changed_configs.insert(resource);
@@ -289,6 +267,22 @@ impl ClusterImage {
             ..ClusterDelta::default()
         });
         Ok(())
+    }
+
+    /// Changes the list of topics whose names are the same as `name` but for dots and underscores.
+    fn change_collisions(&mut self, name: &str, change: impl FnOnce(&mut Vec<Arc<str>>)) {
+        if !has_collision_chars(name) {
+            return;
+        }
+        let unified: Arc<str> = unify_collision_chars(name).into();
+        let known = self.collisions.get(&unified);
+        let mut same = known.map(|same| same.to_vec()).unwrap_or_default();
+        change(&mut same);
+        if same.is_empty() {
+            self.collisions.remove_mut(&unified);
+        } else {
+            self.collisions.insert_mut(unified, Arc::new(same));
+        }
     }
 
     fn apply_partition(
@@ -331,11 +325,7 @@ impl ClusterImage {
                 });
             }
         }
-        delta
-            .changed_partitions
-            .entry(TopicId(record.topic_id))
-            .or_default()
-            .insert(record.partition_id);
+        delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())
     }
 
@@ -359,11 +349,7 @@ impl ClusterImage {
             });
         };
         Arc::make_mut(partition).merge(record)?;
-        delta
-            .changed_partitions
-            .entry(TopicId(record.topic_id))
-            .or_default()
-            .insert(record.partition_id);
+        delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())
     }
 
@@ -434,11 +420,7 @@ impl ClusterImage {
                     partition.eligible_leader_replicas.clear();
                     partition.last_known_elr.clear();
                     partition.partition_epoch = PartitionEpoch(partition.partition_epoch.0 + 1);
-                    delta
-                        .changed_partitions
-                        .entry(id)
-                        .or_default()
-                        .insert(index as i32);
+                    delta.add_partition(id, index as i32);
                 }
             }
         }

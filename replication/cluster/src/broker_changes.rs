@@ -77,13 +77,7 @@ pub fn fence_broker(
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     let broker = registered(image, id)?;
     let mut records = departures(image, defaults, id);
-    records.push(
-        BrokerRegistrationChangeRecord {
-            fenced: 1,
-            ..registration_change(broker)
-        }
-        .into(),
-    );
+    records.push(registration_change(broker, |change| change.fenced = 1));
     Ok(records)
 }
 
@@ -96,13 +90,7 @@ pub fn unfence_broker(
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     check_broker_epoch(image, id, epoch)?;
     let broker = registered(image, id)?;
-    let mut records = vec![
-        BrokerRegistrationChangeRecord {
-            fenced: -1,
-            ..registration_change(broker)
-        }
-        .into(),
-    ];
+    let mut records = vec![registration_change(broker, |change| change.fenced = -1)];
     let has_no_leader = |partition: &PartitionImage| partition.leader.is_none();
     partition_changes(
         image,
@@ -124,13 +112,9 @@ pub fn begin_controlled_shutdown(
     let broker = registered(image, id)?;
     let mut records = Vec::new();
     if !broker.in_controlled_shutdown {
-        records.push(
-            BrokerRegistrationChangeRecord {
-                in_controlled_shutdown: 1,
-                ..registration_change(broker)
-            }
-            .into(),
-        );
+        records.push(registration_change(broker, |change| {
+            change.in_controlled_shutdown = 1
+        }));
     }
     records.extend(departures(image, defaults, id));
     Ok(records)
@@ -183,13 +167,9 @@ pub fn take_directories_offline(
         .log_dirs
         .iter()
         .filter(|directory| !is_offline(directory));
-    records.push(
-        BrokerRegistrationChangeRecord {
-            log_dirs: online.copied().collect(),
-            ..registration_change(broker)
-        }
-        .into(),
-    );
+    records.push(registration_change(broker, |change| {
+        change.log_dirs = online.copied().collect()
+    }));
     Ok(records)
 }
 
@@ -204,10 +184,16 @@ fn registered(image: &ClusterImage, id: BrokerId) -> Result<&BrokerRegistration,
     Ok(broker)
 }
 
-fn registration_change(broker: &BrokerRegistration) -> BrokerRegistrationChangeRecord {
-    BrokerRegistrationChangeRecord {
+/// The record that changes in the registration of `broker` what `set` sets.
+fn registration_change(
+    broker: &BrokerRegistration,
+    set: impl FnOnce(&mut BrokerRegistrationChangeRecord),
+) -> MetadataRecord {
+    let mut change = BrokerRegistrationChangeRecord {
         broker_id: broker.id.0,
         broker_epoch: broker.epoch.0,
         ..BrokerRegistrationChangeRecord::default()
-    }
+    };
+    set(&mut change);
+    change.into()
 }

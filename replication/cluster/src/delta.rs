@@ -37,6 +37,11 @@ impl ClusterDelta {
         self == &Self::default()
     }
 
+    pub(super) fn add_partition(&mut self, topic_id: TopicId, partition: i32) {
+        let of_topic = self.changed_partitions.entry(topic_id).or_default();
+        of_topic.insert(partition);
+    }
+
     /// Adds what changed right after this delta, as if it were one change.
     pub fn merge(&mut self, later: ClusterDelta) {
         for topic in later.deleted_topics {

@@ -19,11 +19,12 @@ use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, sleep_until};
 
-use super::election_log;
 use super::features::supported_features;
 use super::process_probe::processes_gone;
 use super::scram_notes::provide_salt_secret;
-use super::{BrokerSessions, ControllerError, ControllerHandle, Decision, replication_defaults};
+use super::{
+    BrokerSessions, ControllerError, ControllerHandle, Decision, election_log, replication_defaults,
+};
 
 /// Elections of one pass, as in Kafka; when there may be more, the next pass follows at once.
 const MAX_ELECTIONS: usize = 1000;
@@ -117,7 +118,7 @@ impl Work {
                 () = self.sessions.until_disconnected() => true,
                 Ok(()) = gone.changed() => true,
                 // Who became active knows already who is gone.
-                Ok(()) = active.changed() => self.active_epoch().is_some(),
+                Ok(()) = active.changed() => self.controller.active_epoch().is_some(),
             };
             let ids = gone.borrow_and_update().clone();
             self.suspect(&ids);
@@ -132,7 +133,7 @@ impl Work {
 
     /// Takes the brokers whose processes are gone for dead, unless they are heard of within the grace.
     fn suspect(&self, gone: &BTreeSet<i32>) {
-        let Some(epoch) = self.active_epoch() else {
+        let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
         let image = self.controller.image();
@@ -143,7 +144,7 @@ impl Work {
 
     /// Looks whether the processes of suspects are there; those whose are not get no grace.
     async fn look_for_suspects(&self) {
-        let Some(epoch) = self.active_epoch() else {
+        let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
         let image = self.controller.image();
@@ -160,7 +161,7 @@ impl Work {
 
     /// Fences the brokers whose sessions are over, one after the other, so that each sees what the one before changed.
     async fn fence_silent_brokers(&self) {
-        while let Some(epoch) = self.active_epoch() {
+        while let Some(epoch) = self.controller.active_epoch() {
             let image = self.controller.image();
             let is_silent = self.sessions.with(epoch, &image, |liveness, now_ms| {
                 liveness.expired_broker(&image, now_ms).is_some()
@@ -197,7 +198,7 @@ impl Work {
 
     /// Lets others lead in place of brokers that apply no metadata. What is left waits for the next check of the sessions.
     async fn replace_stalled_leaders(&self) {
-        let Some(epoch) = self.active_epoch() else {
+        let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
         let image = self.controller.image();
@@ -260,7 +261,7 @@ impl Work {
     async fn elect_most_complete(&self) -> Option<i64> {
         let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
         let timeout_ms = self.config.current().unclean_recovery_timeout_ms;
-        let epoch = self.active_epoch()?;
+        let epoch = self.controller.active_epoch()?;
         let submitted = self.controller.submit(move |image, _| {
             // A copy, so that heartbeats need not wait for the pass.
             let (liveness, now_ms) =
@@ -351,7 +352,7 @@ impl Work {
     }
 
     async fn run_elections(self, kind: &'static str, elections: Elections) {
-        while self.active_epoch().is_some() {
+        while self.controller.active_epoch().is_some() {
             let defaults = self.defaults();
             let elected = self.controller.submit(move |image, _| {
                 let (records, may_be_more) = elections(image, &defaults, MAX_ELECTIONS);
@@ -388,13 +389,6 @@ impl Work {
                 Err(error) => return log_failure("removing expired tokens", &error),
             }
         }
-    }
-
-    /// The epoch that this node is the active controller in, if it is.
-    fn active_epoch(&self) -> Option<i32> {
-        let active = self.controller.active_controller();
-        let epoch = active.borrow().as_ref().map(|node| node.epoch);
-        epoch.filter(|_| self.controller.is_active())
     }
 
     fn defaults(&self) -> ReplicationDefaults {

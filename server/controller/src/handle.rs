@@ -157,17 +157,32 @@ impl ControllerHandle {
         F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send + 'static,
     {
         let (sender, receiver) = oneshot::channel();
-        let request: Box<dyn ChangeRequest> = Box::new(Submitted { decide, sender });
+        let enqueued = self.enqueue(Box::new(Submitted { decide, sender }));
+        async move {
+            enqueued.await?;
+            receiver.await.unwrap_or(Err(ControllerError::Stopping))
+        }
+    }
+
+    /// The part of [`submit`](Self::submit) that is compiled once for all requests.
+    fn enqueue(
+        &self,
+        request: Box<dyn ChangeRequest>,
+    ) -> impl Future<Output = Result<(), ControllerError>> + Send + use<> {
         let requests = self.requests.clone().filter(|_| self.quorum.is_active());
         let leader = self.quorum.leader_id();
         async move {
             let requests = requests.ok_or(ControllerError::NotController { leader })?;
-            requests
-                .send(request)
-                .await
-                .map_err(|_| ControllerError::Stopping)?;
-            receiver.await.unwrap_or(Err(ControllerError::Stopping))
+            let sent = requests.send(request).await;
+            sent.map_err(|_| ControllerError::Stopping)
         }
+    }
+
+    /// The epoch that this node is the active controller in, if it is.
+    #[doc(hidden)]
+    pub fn active_epoch(&self) -> Option<i32> {
+        let epoch = self.active_controller().borrow().as_ref()?.epoch;
+        self.is_active().then_some(epoch)
     }
 }
 

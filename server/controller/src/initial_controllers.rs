@@ -1,13 +1,12 @@
 //! How a controller without `controller.quorum.voters` begins (KIP-853), as chosen when its directory was formatted.
 
-use std::io::ErrorKind;
 use std::path::Path;
 
 use highwater_config::{QuorumVoter, parse_voters};
-use highwater_host::fs;
 use highwater_metadata::MetadataError;
-use highwater_metadata::snapshot::write_durably;
-use highwater_storage::{StorageError, TopicId};
+use highwater_storage::TopicId;
+
+use crate::text_file::{read_text, write_text};
 
 /// Beside `meta.properties`, so that it outlasts the folder of the metadata log.
 const FILE_NAME: &str = "initial-controllers";
@@ -61,25 +60,16 @@ impl InitialControllers {
             Self::None => "none".to_owned(),
             Self::Listed(voters) => Vec::from_iter(voters.iter().map(entry)).join(","),
         };
-        write_durably(&dir.join(FILE_NAME), "tmp", (text + "\n").as_bytes())
+        write_text(&dir.join(FILE_NAME), &(text + "\n"))
     }
 
     /// The stored choice, if there is one.
     pub(crate) fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
-        let path = dir.join(FILE_NAME);
-        let text = match fs::read(&path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(StorageError::io("read", &path, error).into()),
-        };
-        Ok(Some(match String::from_utf8_lossy(&text).trim() {
-            "standalone" => Self::Standalone,
-            "none" => Self::None,
-            list => Self::parse_list(list).map_err(|reason| MetadataError::Corrupt {
-                path: path.display().to_string(),
-                reason,
-            })?,
-        }))
+        read_text(&dir.join(FILE_NAME), |text| match text.trim() {
+            "standalone" => Ok(Self::Standalone),
+            "none" => Ok(Self::None),
+            list => Self::parse_list(list),
+        })
     }
 }
 

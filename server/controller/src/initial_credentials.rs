@@ -1,21 +1,19 @@
 //! The SCRAM credentials that a new cluster begins with: `--add-scram`.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use highwater_host::fs;
 use highwater_metadata::MetadataError;
-use highwater_metadata::snapshot::write_durably;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_replication::cluster::records::{SecretBytes, UserScramCredentialRecord};
 use highwater_replication::cluster::scram::{ITERATIONS, ScramMechanism};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_sasl::scram::{Algorithm, ScramCredential, random_salt};
-use highwater_storage::StorageError;
+
+use crate::text_file::{read_text, write_text};
 
 /// Beside `meta.properties`; one metadata record a line, in base64.
 const FILE_NAME: &str = "initial-credentials";
@@ -64,32 +62,19 @@ impl InitialCredentials {
         }
         let all = Self::read(dir)?.0.into_iter().chain(self.0.iter().cloned());
         let lines = all.map(|record| STANDARD.encode(MetadataRecord::from(record).encode()) + "\n");
-        write_durably(
-            &dir.join(FILE_NAME),
-            "tmp",
-            String::from_iter(lines).as_bytes(),
-        )
+        write_text(&dir.join(FILE_NAME), &String::from_iter(lines))
     }
 
     pub(crate) fn read(dir: &Path) -> Result<Self, MetadataError> {
-        let path = dir.join(FILE_NAME);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
-            Err(error) => return Err(StorageError::io("read", &path, error).into()),
+        let record = |line: &str| MetadataRecord::decode(&STANDARD.decode(line).ok()?).ok();
+        let parse = |line: &str| match record(line) {
+            Some(MetadataRecord::UserScramCredential(record)) => Ok(record),
+            _ => Err("a line is no SCRAM credential".to_owned()),
         };
-        let parse = |line: &str| match STANDARD
-            .decode(line)
-            .map(|bytes| MetadataRecord::decode(&bytes))
-        {
-            Ok(Ok(MetadataRecord::UserScramCredential(record))) => Ok(record),
-            _ => Err(MetadataError::Corrupt {
-                path: path.display().to_string(),
-                reason: "a line is no SCRAM credential".to_owned(),
-            }),
-        };
-        let text = String::from_utf8_lossy(&bytes);
-        text.lines().map(parse).collect::<Result<_, _>>().map(Self)
+        let records = read_text(&dir.join(FILE_NAME), |text| {
+            text.lines().map(parse).collect()
+        })?;
+        Ok(Self(records.unwrap_or_default()))
     }
 
     /// Those that are still to be written: all while `image` is of a cluster that has not begun, and none after.

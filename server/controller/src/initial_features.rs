@@ -1,13 +1,11 @@
 //! The feature levels that were chosen for a new cluster when its directory was formatted.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::Path;
 
-use highwater_host::fs;
 use highwater_metadata::MetadataError;
-use highwater_metadata::snapshot::write_durably;
-use highwater_storage::StorageError;
+
+use crate::text_file::{read_text, write_text};
 
 /// Beside `meta.properties`; one `feature=level` a line.
 const FILE_NAME: &str = "initial-features";
@@ -29,29 +27,18 @@ impl InitialFeatures {
             .0
             .iter()
             .map(|(name, level)| format!("{name}={level}\n"));
-        write_durably(
-            &dir.join(FILE_NAME),
-            "tmp",
-            String::from_iter(lines).as_bytes(),
-        )
+        write_text(&dir.join(FILE_NAME), &String::from_iter(lines))
     }
 
     pub(crate) fn read(dir: &Path) -> Result<Self, MetadataError> {
-        let path = dir.join(FILE_NAME);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
-            Err(error) => return Err(StorageError::io("read", &path, error).into()),
-        };
         let parse = |line: &str| {
             line.split_once('=')
                 .and_then(|(name, level)| Some((name.to_owned(), level.parse().ok()?)))
-                .ok_or_else(|| MetadataError::Corrupt {
-                    path: path.display().to_string(),
-                    reason: format!("feature=level is expected in place of '{line}'"),
-                })
+                .ok_or_else(|| format!("feature=level is expected in place of '{line}'"))
         };
-        let text = String::from_utf8_lossy(&bytes);
-        text.lines().map(parse).collect::<Result<_, _>>().map(Self)
+        let levels = read_text(&dir.join(FILE_NAME), |text| {
+            text.lines().map(parse).collect()
+        })?;
+        Ok(Self(levels.unwrap_or_default()))
     }
 }

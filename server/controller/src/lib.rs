@@ -29,6 +29,7 @@ mod quorum_view;
 mod reserve;
 mod scram_notes;
 mod start;
+mod text_file;
 mod topic_defaults;
 mod voter_set;
 mod writer;

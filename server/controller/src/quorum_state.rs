@@ -8,28 +8,19 @@ use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 use serde_json::{Value, json};
 
+use crate::text_file::read_text;
+
 const FILE_NAME: &str = "quorum-state";
 
 /// The epoch in the file; `None` when there is no file yet.
 pub(super) fn read_leader_epoch(dir: &Path) -> Result<Option<i32>, MetadataError> {
-    let path = dir.join(FILE_NAME);
-    let text = match fs::read(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(StorageError::io("read", &path, error).into()),
-    };
-    let corrupt = |reason: String| MetadataError::Corrupt {
-        path: path.display().to_string(),
-        reason,
-    };
-    let value: Value = serde_json::from_slice(&text).map_err(|error| corrupt(error.to_string()))?;
-    let epoch = value
-        .get("leaderEpoch")
-        .and_then(Value::as_i64)
-        .and_then(|epoch| i32::try_from(epoch).ok());
-    epoch
-        .map(Some)
-        .ok_or_else(|| corrupt("leaderEpoch is missing or no number".to_owned()))
+    read_text(&dir.join(FILE_NAME), |text| {
+        let state: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let epoch = state["leaderEpoch"]
+            .as_i64()
+            .and_then(|epoch| epoch.try_into().ok());
+        epoch.ok_or_else(|| "leaderEpoch is missing or no number".to_owned())
+    })
 }
 
 /// Writes that `leader` leads in `epoch`, with Kafka's own fields. It is not forced to disk: nothing depends on it.

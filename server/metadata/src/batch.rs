@@ -131,10 +131,7 @@ pub(super) fn snapshot_history(batch: &Bytes) -> Result<Option<History>, Metadat
 }
 
 fn bad_history(error: postcard::Error) -> MetadataError {
-    MetadataError::Corrupt {
-        path: "snapshot header".to_owned(),
-        reason: error.to_string(),
-    }
+    MetadataError::corrupt("snapshot header", error.to_string())
 }
 
 /// The last batch of a snapshot; without it the snapshot is incomplete.

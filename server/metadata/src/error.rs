@@ -1,5 +1,6 @@
 //! What can be wrong with a node's copy of the metadata.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use highwater_error_code::ErrorCode;
@@ -68,6 +69,13 @@ pub enum MetadataError {
 }
 
 impl MetadataError {
+    /// The file at `path` has a content that it cannot have.
+    #[doc(hidden)]
+    pub fn corrupt(path: impl AsRef<Path>, reason: impl Into<String>) -> Self {
+        let (path, reason) = (path.as_ref().display().to_string(), reason.into());
+        Self::Corrupt { path, reason }
+    }
+
     /// Whether the disk has no space left.
     pub fn is_storage_full(&self) -> bool {
         match self {

@@ -67,11 +67,8 @@ impl MetadataLog {
 
     pub(crate) fn set_high_watermark(&self, offset: i64) {
         let offset = self.log.set_high_watermark(offset);
-        self.high_watermark.send_if_modified(|known| {
-            let changed = *known != offset;
-            *known = offset;
-            changed
-        });
+        let changed = |known: &mut i64| std::mem::replace(known, offset) != offset;
+        self.high_watermark.send_if_modified(changed);
     }
 
     /// The newest snapshot, if there is one. Reads the directory.

@@ -204,12 +204,12 @@ impl MetadataReplica {
             timestamp_ms,
         } = snapshot::parse(content, &path, id, &cluster_id)?;
         if let Some(offset) = self.log.history().divergence(&history) {
-            return Err(MetadataError::Corrupt {
-                path: self.dir().display().to_string(),
-                reason: format!(
+            return Err(MetadataError::corrupt(
+                self.dir(),
+                format!(
                     "the controllers' snapshot has another history from offset {offset} on; {RECOVERY_HINT}"
                 ),
-            });
+            ));
         }
         snapshot::write_durably(&path, "part", content)?;
         self.begin_log_after(id)?;
@@ -265,10 +265,7 @@ impl MetadataReplica {
         let end_offset = log.log_end_offset();
         self.log.set_high_watermark(end_offset);
         let mut next_offset = self.image.offset() + 1;
-        let corrupt = |reason: String| MetadataError::Corrupt {
-            path: log.dir().display().to_string(),
-            reason,
-        };
+        let corrupt = |reason: String| MetadataError::corrupt(log.dir(), reason);
         if next_offset < log.log_start_offset() {
             return Err(corrupt(format!(
                 "the metadata log starts at offset {}, but the newest snapshot ends at {next_offset}",
@@ -303,10 +300,10 @@ impl MetadataReplica {
         let (mut timestamp_ms, mut size_bytes) = (self.timestamp_ms, 0);
         for (header, batch) in batches {
             if header.base_offset > offset {
-                return Err(MetadataError::Corrupt {
-                    path: self.dir().display().to_string(),
-                    reason: format!("offsets {offset} to {} are missing", header.base_offset - 1),
-                });
+                return Err(MetadataError::corrupt(
+                    self.dir(),
+                    format!("offsets {offset} to {} are missing", header.base_offset - 1),
+                ));
             }
             // A snapshot may end inside a batch only if it was written elsewhere; ours end between batches.
             let decoded = decode_batch(&header, &batch)?;

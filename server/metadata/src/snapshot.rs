@@ -16,6 +16,7 @@ use super::batch::{
     snapshot_history, split_batches,
 };
 use super::{History, MetadataError};
+
 pub use crate::snapshot_id::SnapshotId;
 
 /// Records in one batch of a snapshot.
@@ -56,10 +57,7 @@ pub(crate) fn parse(
     id: &SnapshotId,
     cluster_id: &str,
 ) -> Result<Content, MetadataError> {
-    let corrupt = |reason: &str| MetadataError::Corrupt {
-        path: path.display().to_string(),
-        reason: reason.into(),
-    };
+    let corrupt = |reason: &str| MetadataError::corrupt(path, reason);
     let batches = split_batches(bytes, id.end_offset)?;
     let total: usize = batches.iter().map(|(_, batch)| batch.len()).sum();
     let last = batches

@@ -7,6 +7,7 @@ use highwater_replication::runtime::alter_partition::{
 };
 use highwater_replication::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
+use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use kafka_protocol::messages::{
@@ -90,12 +91,7 @@ fn altered(
     response: AlterPartitionResponse,
 ) -> Result<Vec<AlteredPartitionResponse>, AlterPartitionChannelError> {
     if response.error_code != 0 {
-        let error = ResponseError::try_from_code(response.error_code);
-        let error = error.map_or_else(
-            || format!("error code {}", response.error_code),
-            |error| error.to_string(),
-        );
-        return Err(AlterPartitionChannelError(error));
+        return Err(AlterPartitionChannelError(error_text(response.error_code)));
     }
     let topics = response.topics.into_iter();
     let partitions = topics.flat_map(|topic| {

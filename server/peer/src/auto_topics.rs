@@ -7,6 +7,7 @@ use std::time::Duration;
 use highwater_config::DynamicConfig;
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
+use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -28,10 +29,6 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 
 fn replication_factor(configured: i32) -> i16 {
     i16::try_from(configured).unwrap_or(i16::MAX)
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 /// Why a topic was not made.
@@ -169,7 +166,7 @@ impl AutoTopicCreation {
     /// defaults of this broker.
     async fn described(&self, name: &str) -> CreatableTopic {
         let config = self.config.current();
-        let topic = CreatableTopic::default().with_name(TopicName(text(name)));
+        let topic = CreatableTopic::default().with_name(TopicName(name.to_owned().into()));
         let Some(internal) = InternalTopic::named(name) else {
             return topic
                 .with_num_partitions(config.num_partitions)
@@ -206,15 +203,9 @@ impl AutoTopicCreation {
 
 /// Why a topic is not there; `None` when it is.
 fn refusal(result: &CreatableTopicResult) -> Option<String> {
-    match ResponseError::try_from_code(result.error_code) {
-        None if result.error_code == 0 => None,
-        Some(ResponseError::TopicAlreadyExists) => None,
-        error => {
-            let error = error.map_or_else(|| result.error_code.to_string(), |e| e.to_string());
-            let message = result.error_message.as_deref();
-            Some(message.map_or(error, str::to_owned))
-        }
-    }
+    let (code, message) = (result.error_code, result.error_message.as_deref());
+    let is_there = code == 0 || code == ResponseError::TopicAlreadyExists.code();
+    (!is_there).then(|| message.map_or_else(|| error_text(code), str::to_owned))
 }
 
 fn log_result(result: &CreatableTopicResult) {

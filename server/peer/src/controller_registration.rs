@@ -8,7 +8,7 @@ use highwater_host::clock;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest as Registration;
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
-use kafka_protocol::ResponseError;
+use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::ControllerRegistrationRequest;
 use kafka_protocol::messages::controller_registration_request::{Feature, Listener};
 use kafka_protocol::protocol::StrBytes;
@@ -49,10 +49,7 @@ pub async fn keep_registered(
                     tracing::info!("registered this controller with the active one");
                     None
                 }
-                Ok(response) => {
-                    let error = ResponseError::try_from_code(response.error_code);
-                    Some(error.map_or_else(|| response.error_code.to_string(), |e| e.to_string()))
-                }
+                Ok(response) => Some(error_text(response.error_code)),
                 Err(error) => Some(error.to_string()),
             },
         };

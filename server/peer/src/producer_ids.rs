@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_transactions::ProducerIdSource;
-use kafka_protocol::ResponseError;
+use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{AllocateProducerIdsRequest, BrokerId};
 use tokio::sync::Mutex;
 
@@ -64,9 +64,7 @@ impl ProducerIdManager {
             .with_broker_epoch(self.controller.broker_epoch().0);
         let response = self.channel.call(&request).await?;
         if response.error_code != 0 {
-            let error = ResponseError::try_from_code(response.error_code);
-            let error = error.map_or_else(|| response.error_code.to_string(), |e| e.to_string());
-            return Err(ProducerIdError::Refused(error));
+            return Err(ProducerIdError::Refused(error_text(response.error_code)));
         }
         let first = response.producer_id_start.0;
         let next = first.checked_add(response.producer_id_len.into());

@@ -22,6 +22,11 @@ pub fn error_name(code: i16) -> Option<String> {
     }
 }
 
+/// Kafka's sentence for an error code; of 0, which has none, the number.
+pub fn error_text(code: i16) -> String {
+    ResponseError::try_from_code(code).map_or_else(|| code.to_string(), |error| error.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

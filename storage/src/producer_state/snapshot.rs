@@ -2,6 +2,8 @@
 //!
 //! Version (2 bytes), CRC-32C of what follows (4), count of entries (4), entries of 46 bytes each.
 
+use bytes::Buf;
+
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use crate::record_batch::NO_SEQUENCE;
 
@@ -95,60 +97,43 @@ impl SnapshotEntry {
     }
 }
 
-/// Takes big-endian integers off the front.
-struct Fields<'a>(&'a [u8]);
-
-impl Fields<'_> {
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], SnapshotError> {
-        let (head, rest) = self
-            .0
-            .split_first_chunk::<N>()
-            .ok_or(SnapshotError::InvalidSize)?;
-        self.0 = rest;
-        Ok(*head)
-    }
-    fn i16(&mut self) -> Result<i16, SnapshotError> {
-        self.take().map(i16::from_be_bytes)
-    }
-    fn i32(&mut self) -> Result<i32, SnapshotError> {
-        self.take().map(i32::from_be_bytes)
-    }
-    fn i64(&mut self) -> Result<i64, SnapshotError> {
-        self.take().map(i64::from_be_bytes)
-    }
-}
-
 impl ProducerSnapshot {
     /// Reads a snapshot's bytes.
     ///
     /// # Errors
     /// See [`SnapshotError`]; nothing is allocated before the size is known to fit the count.
     pub fn decode(bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let mut fields = Fields(bytes);
-        let version = fields.i16()?;
+        let mut fields = bytes;
+        let version = fields
+            .try_get_i16()
+            .map_err(|_| SnapshotError::InvalidSize)?;
         if version != VERSION {
             return Err(SnapshotError::UnknownVersion(version));
         }
-        let stored = fields.i32()? as u32;
-        let computed = crc32c::crc32c(fields.0);
+        let stored = fields
+            .try_get_u32()
+            .map_err(|_| SnapshotError::InvalidSize)?;
+        let computed = crc32c::crc32c(fields);
         if stored != computed {
             return Err(SnapshotError::CrcMismatch { stored, computed });
         }
-        let count = usize::try_from(fields.i32()?).map_err(|_| SnapshotError::InvalidSize)?;
-        if count.checked_mul(ENTRY_BYTES) != Some(fields.0.len()) {
+        let count = fields
+            .try_get_u32()
+            .map_err(|_| SnapshotError::InvalidSize)? as usize;
+        if count.checked_mul(ENTRY_BYTES) != Some(fields.len()) {
             return Err(SnapshotError::InvalidSize);
         }
         let mut entries = Vec::with_capacity(count);
         for _ in 0..count {
             entries.push(SnapshotEntry {
-                producer_id: fields.i64()?,
-                producer_epoch: fields.i16()?,
-                last_sequence: fields.i32()?,
-                last_offset: fields.i64()?,
-                offset_delta: fields.i32()?,
-                timestamp: fields.i64()?,
-                coordinator_epoch: fields.i32()?,
-                current_txn_first_offset: fields.i64()?,
+                producer_id: fields.get_i64(),
+                producer_epoch: fields.get_i16(),
+                last_sequence: fields.get_i32(),
+                last_offset: fields.get_i64(),
+                offset_delta: fields.get_i32(),
+                timestamp: fields.get_i64(),
+                coordinator_epoch: fields.get_i32(),
+                current_txn_first_offset: fields.get_i64(),
             });
         }
         Ok(Self { entries })

@@ -334,10 +334,7 @@ impl LogFile {
     }
 
     fn corrupt(&self, reason: String) -> MetadataError {
-        MetadataError::Corrupt {
-            path: self.path.display().to_string(),
-            reason,
-        }
+        MetadataError::corrupt(&self.path, reason)
     }
 }
 

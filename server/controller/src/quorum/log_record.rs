@@ -77,13 +77,13 @@ impl Replayed {
                 let expected = last.map_or(0, |last| last.index + 1);
                 // A log may begin anywhere when nothing was purged from it.
                 if entry.log_id.index != expected && last.is_some() {
-                    return Err(MetadataError::Corrupt {
-                        path: path.display().to_string(),
-                        reason: format!(
+                    return Err(MetadataError::corrupt(
+                        path,
+                        format!(
                             "entry {} follows where {expected} is expected",
                             entry.log_id.index
                         ),
-                    });
+                    ));
                 }
                 let before = self.slots.back().map_or(-1, |slot| slot.end_offset);
                 self.slots.push_back(slot(&entry, extent, before));
@@ -118,9 +118,8 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
         true => postcard::to_stdvec(record),
         false => postcard::to_stdvec(&(record, details)),
     };
-    encoded.map_err(|error| MetadataError::Corrupt {
-        path: "quorum log".to_owned(),
-        reason: format!("a record cannot be encoded: {error}"),
+    encoded.map_err(|error| {
+        MetadataError::corrupt("quorum log", format!("a record cannot be encoded: {error}"))
     })
 }
 
@@ -145,8 +144,6 @@ pub(super) fn decode(path: &Path, content: &[u8]) -> Result<Record, MetadataErro
         }
         Ok(record)
     });
-    decoded.map_err(|error| MetadataError::Corrupt {
-        path: path.display().to_string(),
-        reason: format!("a record does not parse: {error}"),
-    })
+    decoded
+        .map_err(|error| MetadataError::corrupt(path, format!("a record does not parse: {error}")))
 }

@@ -336,10 +336,10 @@ impl Inner {
         }
         match decode(Path::new("quorum log"), &self.file.read(slot.extent)?)? {
             Record::Entry(entry) if entry.log_id == slot.log_id => Ok(entry),
-            other => Err(MetadataError::Corrupt {
-                path: "quorum log".to_owned(),
-                reason: format!("{other:?} is found in place of entry {index}"),
-            }),
+            other => Err(MetadataError::corrupt(
+                "quorum log",
+                format!("{other:?} is found in place of entry {index}"),
+            )),
         }
     }
 

@@ -57,10 +57,8 @@ impl SnapshotMetaFile {
             restore_stored(&mut meta.membership, members);
             Ok(meta)
         });
-        meta.map(Some).map_err(|error| MetadataError::Corrupt {
-            path: path.display().to_string(),
-            reason: error.to_string(),
-        })
+        meta.map(Some)
+            .map_err(|error| MetadataError::corrupt(&path, error.to_string()))
     }
 
     /// Writes the file, whole or not at all.
@@ -70,10 +68,7 @@ impl SnapshotMetaFile {
             file["members"] = serde_json::to_value(details_of(self.membership.membership()))?;
             serde_json::to_vec(&file)
         });
-        let text = text.map_err(|error| MetadataError::Corrupt {
-            path: path.display().to_string(),
-            reason: error.to_string(),
-        })?;
+        let text = text.map_err(|error| MetadataError::corrupt(&path, error.to_string()))?;
         write_durably(&path, "tmp", &text)
     }
 }

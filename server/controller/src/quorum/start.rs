@@ -300,8 +300,7 @@ fn raft_config(settings: &QuorumSettings) -> Result<Config, MetadataError> {
         enable_tick: false,
         ..Config::default()
     };
-    config.validate().map_err(|error| MetadataError::Corrupt {
-        path: "controller.quorum.*".to_owned(),
-        reason: error.to_string(),
-    })
+    config
+        .validate()
+        .map_err(|error| MetadataError::corrupt("controller.quorum.*", error.to_string()))
 }

@@ -277,10 +277,7 @@ impl State {
     }
 
     fn corrupt(&self, reason: &str) -> MetadataError {
-        MetadataError::Corrupt {
-            path: self.replica.dir().display().to_string(),
-            reason: reason.to_owned(),
-        }
+        MetadataError::corrupt(self.replica.dir(), reason)
     }
 }
 

@@ -13,13 +13,14 @@ use std::time::Duration;
 use highwater_client::{Client, ClientConfig, ClientError, log_missing_right};
 use highwater_controller::ControllerNode;
 use highwater_host::clock;
-pub use local::{LocalController, LocalError};
 use parking_lot::Mutex;
-pub use request::ControllerRequest;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
 use self::judged::Judge;
+
+pub use local::{LocalController, LocalError};
+pub use request::ControllerRequest;
 
 /// The backoff before a request is sent again, unless word of another controller comes first.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -99,16 +100,10 @@ pub struct ControllerChannel {
     name: &'static str,
     timeout: Duration,
     client_config: Arc<ClientConfig>,
-    called: Arc<Mutex<Option<Called>>>,
+    /// The controller that was called last, if it was another node.
+    called: Arc<Mutex<Option<Arc<Client>>>>,
     judge: Arc<Judge>,
     channels: ControllerChannels,
-}
-
-/// The controller that was called last, if it was another node.
-struct Called {
-    host: String,
-    port: u16,
-    client: Arc<Client>,
 }
 
 /// What became of one attempt.
@@ -256,20 +251,16 @@ impl ControllerChannel {
     fn client_of(&self, node: &ControllerNode) -> Arc<Client> {
         let mut called = self.called.lock();
         if let Some(called) = &*called
-            && (&called.host, called.port) == (&node.host, node.port)
+            && called.is_at(&node.host, node.port)
         {
-            return Arc::clone(&called.client);
+            return Arc::clone(called);
         }
         let client = Client::new(&node.host, node.port, Arc::clone(&self.client_config));
         let client = Arc::new(client);
-        let former = called.replace(Called {
-            host: node.host.clone(),
-            port: node.port,
-            client: Arc::clone(&client),
-        });
+
         // Requests that wait for the former one are for a controller that is not active any more.
-        if let Some(former) = former {
-            former.client.disconnect("another controller is active");
+        if let Some(former) = called.replace(Arc::clone(&client)) {
+            former.disconnect("another controller is active");
         }
         client
     }

@@ -5,14 +5,13 @@ use std::ops::RangeInclusive;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset, TopicIdPartition,
 };
-use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
+use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use kafka_protocol::messages::{self, ListOffsetsRequest, OffsetForLeaderEpochRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
 
 /// Fetch from the version on in which a replica sends its broker epoch (KIP-903).
 pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 15..=18;
@@ -29,19 +28,20 @@ pub(super) fn fetch(request: FetchRequest) -> messages::FetchRequest {
     let state = ReplicaState::default()
         .with_replica_id(messages::BrokerId(request.replica.0))
         .with_replica_epoch(request.broker_epoch.0);
-    let mut topics: Vec<FetchTopic> = Vec::new();
-    for partition in request.partitions {
-        let topic_id = partition.partition.topic_id;
-        let fetched = fetch_partition(&partition);
-        match topics.last_mut() {
-            Some(topic) if topic.topic_id == topic_id.0 => topic.partitions.push(fetched),
-            _ => topics.push(
-                FetchTopic::default()
-                    .with_topic_id(topic_id.0)
-                    .with_partitions(vec![fetched]),
-            ),
-        }
-    }
+    let by_topic =
+        (request.partitions).chunk_by(|a, b| a.partition.topic_id == b.partition.topic_id);
+    let topics = by_topic.map(|partitions| {
+        FetchTopic::default()
+            .with_topic_id(partitions[0].partition.topic_id.0)
+            .with_partitions(partitions.iter().map(fetch_partition).collect())
+    });
+    let by_topic = request.forgotten.chunk_by(|a, b| a.topic_id == b.topic_id);
+    let forgotten = by_topic.map(|partitions| {
+        let indexes = partitions.iter().map(|one| one.topic_partition.partition);
+        ForgottenTopic::default()
+            .with_topic_id(partitions[0].topic_id.0)
+            .with_partitions(indexes.collect())
+    });
     messages::FetchRequest::default()
         .with_replica_state(state)
         .with_max_wait_ms(request.max_wait_ms)
@@ -49,8 +49,8 @@ pub(super) fn fetch(request: FetchRequest) -> messages::FetchRequest {
         .with_max_bytes(request.max_bytes)
         .with_session_id(request.session_id)
         .with_session_epoch(request.session_epoch)
-        .with_topics(topics)
-        .with_forgotten_topics_data(forgotten(request.forgotten))
+        .with_topics(topics.collect())
+        .with_forgotten_topics_data(forgotten.collect())
 }
 
 fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition {
@@ -65,31 +65,8 @@ fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition 
         .with_high_watermark(partition.high_watermark)
 }
 
-fn forgotten(partitions: Vec<TopicIdPartition>) -> Vec<ForgottenTopic> {
-    let mut topics: Vec<ForgottenTopic> = Vec::new();
-    for TopicIdPartition {
-        topic_id: TopicId(topic_id),
-        topic_partition,
-    } in partitions
-    {
-        match topics.last_mut() {
-            Some(topic) if topic.topic_id == topic_id => {
-                topic.partitions.push(topic_partition.partition);
-            }
-            _ => topics.push(
-                ForgottenTopic::default()
-                    .with_topic_id(topic_id)
-                    .with_partitions(vec![topic_partition.partition]),
-            ),
-        }
-    }
-    topics
-}
-
 fn topic_name(partition: &TopicIdPartition) -> TopicName {
-    TopicName(StrBytes::from_string(
-        partition.topic_partition.topic.to_string(),
-    ))
+    TopicName(partition.topic_partition.topic.to_string().into())
 }
 
 pub(super) fn list_offset(

@@ -106,10 +106,7 @@ pub(super) fn list_offset(
         .flat_map(|topic| topic.partitions)
         .find(|entry| entry.partition_index == partition.topic_partition.partition)
         .ok_or_else(|| left_out(partition))?;
-    Ok(match refusal(entry.error_code) {
-        Some(error) => Err(error),
-        None => Ok(entry.offset),
-    })
+    Ok(refusal(entry.error_code).map_or(Ok(entry.offset), Err))
 }
 
 pub(super) fn end_offset_for_epoch(

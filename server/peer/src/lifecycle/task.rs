@@ -14,6 +14,7 @@ use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
+use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationResponse,
@@ -22,7 +23,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::request::{self, Heartbeat};
+use super::request;
 use super::state::{BrokerState, Communication, HeartbeatAnswer, Lifecycle, LifecycleSettings};
 use crate::controller_channel::{ChannelError, ControllerChannel};
 
@@ -249,13 +250,14 @@ impl BrokerLifecycle {
                         want_fence,
                         want_shut_down,
                     } => {
-                        let heartbeat = Heartbeat {
-                            broker_epoch,
-                            metadata_offset,
-                            want_fence,
-                            want_shut_down,
-                        };
-                        let request = self.with_log_ends(request::heartbeat(id, heartbeat));
+                        // No failed directories are reported: replicas that are lost are, one by one, by AssignReplicasToDirs.
+                        let request = BrokerHeartbeatRequest::default()
+                            .with_broker_id(id.into())
+                            .with_broker_epoch(broker_epoch)
+                            .with_current_metadata_offset(metadata_offset)
+                            .with_want_fence(want_fence)
+                            .with_want_shut_down(want_shut_down);
+                        let request = self.with_log_ends(request);
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }
                 });
@@ -326,18 +328,17 @@ impl BrokerLifecycle {
     }
 }
 
-/// What was refused and why.
-fn refused(api: &str, error_code: i16) -> Arc<str> {
-    let error = ResponseError::try_from_code(error_code);
-    let error = error.map_or_else(|| error_code.to_string(), |error| error.to_string());
-    match missing_cluster_action(error_code) {
+const HEARTBEAT: &str = "the heartbeat";
+
+/// What comes of a request that was refused with `error_code`.
+fn refused(api: &str, error_code: i16) -> Outcome {
+    let error = error_text(error_code);
+    let reason = match missing_cluster_action(error_code) {
         Some(hint) => format!("{api} was refused: {error}; {hint}").into(),
         None => format!("{api} was refused: {error}").into(),
-    }
-}
-
-fn failed(reason: Arc<str>, error_code: i16) -> Outcome {
+    };
     match ResponseError::try_from_code(error_code) {
+        Some(ResponseError::StaleBrokerEpoch) if api == HEARTBEAT => Outcome::Stale(reason),
         // After a restart the session of the last run may not be over yet.
         Some(ResponseError::DuplicateBrokerRegistration) => Outcome::Failed(reason),
         Some(error) if error.is_retriable() => Outcome::Failed(reason),
@@ -348,10 +349,7 @@ fn failed(reason: Arc<str>, error_code: i16) -> Outcome {
 fn registered(response: Result<BrokerRegistrationResponse, ChannelError>) -> Outcome {
     match response {
         Ok(response) if response.error_code == 0 => Outcome::Registered(response.broker_epoch),
-        Ok(response) => failed(
-            refused("the registration", response.error_code),
-            response.error_code,
-        ),
+        Ok(response) => refused("the registration", response.error_code),
         Err(error) => Outcome::Failed(error.to_string().into()),
     }
 }
@@ -363,13 +361,7 @@ fn answered(response: Result<BrokerHeartbeatResponse, ChannelError>) -> Outcome 
             is_fenced: response.is_fenced,
             should_shut_down: response.should_shut_down,
         }),
-        Ok(response) => {
-            let reason = refused("the heartbeat", response.error_code);
-            match response.error_code == ResponseError::StaleBrokerEpoch.code() {
-                true => Outcome::Stale(reason),
-                false => failed(reason, response.error_code),
-            }
-        }
+        Ok(response) => refused(HEARTBEAT, response.error_code),
         Err(error) => Outcome::Failed(error.to_string().into()),
     }
 }

@@ -10,6 +10,15 @@ pub(super) struct Address {
     pub(super) port: u16,
 }
 
+impl Address {
+    fn of(voter: &QuorumVoter) -> Self {
+        Address {
+            host: voter.host.clone(),
+            port: voter.port,
+        }
+    }
+}
+
 /// What a response reports about the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LeaderHint {
@@ -40,10 +49,7 @@ impl Quorum {
         let address = |(host, port)| Address { host, port };
         let bootstrap = match voters.is_empty() {
             true => servers.into_iter().map(address).collect(),
-            false => voters
-                .iter()
-                .map(|voter| address((voter.host.clone(), voter.port)))
-                .collect(),
+            false => voters.iter().map(Address::of).collect(),
         };
         Quorum {
             voters,
@@ -90,10 +96,7 @@ impl Quorum {
             .voters
             .iter()
             .filter(|voter| voter.port != 0 && self.voters.iter().all(|own| own.id != voter.id))
-            .map(|voter| Address {
-                host: voter.host.clone(),
-                port: voter.port,
-            })
+            .map(Address::of)
             .filter(|address| !self.bootstrap.contains(address))
             .collect();
     }
@@ -119,10 +122,7 @@ impl Quorum {
         };
         // What this node is configured with comes before what the quorum reports: it may be another way.
         let configured = self.voters.iter().find(|voter| voter.id == id);
-        let configured = configured.map(|voter| Address {
-            host: voter.host.clone(),
-            port: voter.port,
-        });
+        let configured = configured.map(Address::of);
         let Some(address) = configured.or(hint.address) else {
             return false;
         };

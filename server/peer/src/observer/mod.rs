@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use highwater_client::{Backoff, Client, ClientConfig};
-pub use highwater_config::settings::ObserverSettings;
 use highwater_controller::{QuorumView, VOTERS_TAG, VoterSet};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock::now_ms;
@@ -33,9 +32,11 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use self::leader::{Address, LeaderHint, Quorum};
+use self::leader::{LeaderHint, Quorum};
 use self::reply::{Fetched, Position, Replica};
 use self::uncommitted::{CommittedLost, Uncommitted};
+
+pub use highwater_config::settings::ObserverSettings;
 
 /// How long the leader may wait for records before it answers that there are none.
 const MAX_WAIT_MS: i32 = 500;
@@ -123,7 +124,7 @@ struct Observer {
     /// What the leader reported last; -1 for nothing yet.
     high_watermark: i64,
     client_config: Arc<ClientConfig>,
-    client: Option<(Address, Arc<Client>)>,
+    client: Option<Arc<Client>>,
 }
 
 impl Observer {
@@ -287,15 +288,14 @@ impl Observer {
     /// The node to ask now.
     fn client(&mut self) -> Option<Arc<Client>> {
         let target = self.quorum.target()?;
-        if let Some((address, client)) = &self.client
-            && *address == target
+        if let Some(client) = &self.client
+            && client.is_at(&target.host, target.port)
         {
             return Some(Arc::clone(client));
         }
         let config = Arc::clone(&self.client_config);
-        let client = Arc::new(Client::new(target.host.clone(), target.port, config));
-        self.client = Some((target, Arc::clone(&client)));
-        Some(client)
+        self.client = Some(Arc::new(Client::new(target.host, target.port, config)));
+        self.client.clone()
     }
 
     async fn ask_another(&mut self, backoff: Duration) {

@@ -25,6 +25,13 @@ pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 17..=18;
 /// No offset, no epoch, or nobody.
 const NONE: i64 = -1;
 
+/// The hint of a response that says nothing of the leader.
+const NOBODY: LeaderHint = LeaderHint {
+    leader_id: None,
+    epoch: -1,
+    address: None,
+};
+
 /// Who asks.
 #[derive(Debug, Clone)]
 pub(super) struct Replica {
@@ -92,13 +99,8 @@ pub(super) enum Fetched {
 
 /// What the response says, and what it reports about the leader.
 pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
-    let nobody = LeaderHint {
-        leader_id: None,
-        epoch: -1,
-        address: None,
-    };
     if response.error_code != 0 {
-        return (nobody, Fetched::Error(response.error_code));
+        return (NOBODY, Fetched::Error(response.error_code));
     }
     let mut partitions = response
         .responses
@@ -106,7 +108,7 @@ pub(super) fn fetched(response: FetchResponse) -> (LeaderHint, Fetched) {
         .filter(|topic| topic.topic_id == CLUSTER_METADATA_TOPIC_ID)
         .flat_map(|topic| topic.partitions);
     let Some(partition) = partitions.find(|partition| partition.partition_index == 0) else {
-        return (nobody, Fetched::Error(UNKNOWN_SERVER_ERROR));
+        return (NOBODY, Fetched::Error(UNKNOWN_SERVER_ERROR));
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();
@@ -189,13 +191,8 @@ pub(super) fn fetched_snapshot(
     id: &SnapshotId,
     position: i64,
 ) -> (LeaderHint, Result<SnapshotPart, i16>) {
-    let nobody = LeaderHint {
-        leader_id: None,
-        epoch: -1,
-        address: None,
-    };
     if response.error_code != 0 {
-        return (nobody, Err(response.error_code));
+        return (NOBODY, Err(response.error_code));
     }
     let mut partitions = response
         .topics
@@ -203,7 +200,7 @@ pub(super) fn fetched_snapshot(
         .filter(|topic| **topic.name == *CLUSTER_METADATA_TOPIC)
         .flat_map(|topic| topic.partitions);
     let Some(partition) = partitions.find(|partition| partition.index == 0) else {
-        return (nobody, Err(UNKNOWN_SERVER_ERROR));
+        return (NOBODY, Err(UNKNOWN_SERVER_ERROR));
     };
     let leader_id = partition.current_leader.leader_id.0;
     let mut nodes = response.node_endpoints.into_iter();

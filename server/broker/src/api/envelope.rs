@@ -13,6 +13,7 @@ use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
 use crate::api::forwarded_principal;
 use crate::api::metadata_change::active_epoch;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::api::replayed::with_offset;
 
 /// Bytes of a frame's length prefix.
@@ -31,45 +32,25 @@ pub(super) struct Dispatcher<'a, H> {
 /// Handles an Envelope request. Its sender has ClusterAction, so it is believed who the client is.
 pub(super) async fn handle<H: RequestHandler>(
     dispatcher: Dispatcher<'_, H>,
-    ctx: RequestContext,
-    request: EnvelopeRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &EnvelopeRequest,
+) -> Result<EnvelopeResponse, Refusal> {
     let controller = dispatcher.controller;
-    let response = match serve(dispatcher, &ctx, request).await {
-        Ok(data) => with_offset(
-            EnvelopeResponse::default().with_response_data(Some(data)),
-            controller,
-        ),
-        Err(error) => {
-            ctx.count_error(error);
-            failed(error)
-        }
-    };
-    ctx.encode(&response).into()
+    let data = serve(dispatcher, ctx, request).await?;
+    let response = EnvelopeResponse::default().with_response_data(Some(data));
+    Ok(with_offset(response, controller))
 }
 
-pub(super) fn refused(
-    _: &EnvelopeRequest,
-    error: ResponseError,
-    _version: i16,
-) -> EnvelopeResponse {
-    failed(error)
-}
-
-fn failed(error: ResponseError) -> EnvelopeResponse {
-    EnvelopeResponse::default()
-        .with_response_data(None)
-        .with_error_code(error.code())
-}
+refused_with!(error_code: EnvelopeRequest);
 
 /// The response to the request inside, with its header.
 async fn serve<H: RequestHandler>(
     dispatcher: Dispatcher<'_, H>,
     ctx: &RequestContext,
-    request: EnvelopeRequest,
+    request: &EnvelopeRequest,
 ) -> Result<Bytes, ResponseError> {
     active_epoch(dispatcher.controller)?;
-    let session = forwarded_principal::decode(request.request_principal)?;
+    let session = forwarded_principal::decode(request.request_principal.clone())?;
     let client = client_address(&request.client_host_address)?;
     let mut header = request.request_data.clone();
     if header.len() < API_KEY_BYTES {
@@ -87,7 +68,8 @@ async fn serve<H: RequestHandler>(
         not_controller: Some(Arc::clone(&not_controller)),
         ..ctx.clone()
     };
-    let reply = match dispatcher.handler.handle(&mut inner, request.request_data) {
+    let frame = request.request_data.clone();
+    let reply = match dispatcher.handler.handle(&mut inner, frame) {
         Dispatched::Done(reply) => reply,
         Dispatched::Running(running) => running.await,
     };

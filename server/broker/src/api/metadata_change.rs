@@ -4,12 +4,10 @@ use std::time::Duration;
 
 use highwater_controller::{ControllerHandle, Decision};
 use highwater_error_code::ErrorCode;
-use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
 use kafka_protocol::ResponseError;
-use kafka_protocol::protocol::StrBytes;
 
-use super::coordinator_answer::error_message;
+use crate::api::refusal::Refusal;
 
 /// What a rule returns: the records to write and the response, or why the request is rejected.
 type RuleResult<R> = Result<(Vec<MetadataRecord>, R), ClusterError>;
@@ -55,50 +53,24 @@ pub(super) enum ChangeError {
     Failed(ResponseError),
 }
 
-/// The error code and the error message of a response.
-pub(super) type Refusal = (ResponseError, Option<StrBytes>);
-
-impl ChangeError {
-    pub(super) fn into_refusal(self) -> Refusal {
-        match self {
-            Self::Rejected(error) => (error.error_code(), message(&error)),
-            Self::Failed(error) => (error, None),
+impl From<ChangeError> for Refusal {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Rejected(error) => error.into(),
+            ChangeError::Failed(error) => error.into(),
         }
     }
 }
 
-/// The text that goes with a refusal.
-pub(super) fn message(error: &ClusterError) -> Option<StrBytes> {
-    Some(error_message(error.to_string()))
+/// What a rule has decided, without its records if the client only wants the request validated.
+pub(super) fn unless_validating<R>(validate_only: bool, decided: RuleResult<R>) -> RuleResult<R> {
+    let (records, response) = decided?;
+    Ok((if validate_only { Vec::new() } else { records }, response))
 }
 
 /// The epoch that this node is the active controller in; NOT_CONTROLLER if it is not.
 pub(super) fn active_epoch(controller: &ControllerHandle) -> Result<i32, ResponseError> {
-    let active = controller.active_controller();
-    let epoch = active.borrow().as_ref().map(|node| node.epoch);
-    epoch
-        .filter(|_| controller.is_active())
+    controller
+        .active_epoch()
         .ok_or(ResponseError::NotController)
-}
-
-/// One result for each of a request's `entries`: its own, or the refusal of the whole change. Errors are counted.
-pub(super) fn entry_results<T>(
-    ctx: &RequestContext,
-    submitted: Result<Vec<Result<T, ClusterError>>, ChangeError>,
-    entries: usize,
-) -> Vec<Result<T, Refusal>> {
-    let results: Vec<_> = match submitted.map_err(ChangeError::into_refusal) {
-        Ok(results) => {
-            let refusal = |error| ChangeError::Rejected(error).into_refusal();
-            results
-                .into_iter()
-                .map(|result| result.map_err(refusal))
-                .collect()
-        }
-        Err(refusal) => (0..entries).map(|_| Err(refusal.clone())).collect(),
-    };
-    for (error, _) in results.iter().filter_map(|result| result.as_ref().err()) {
-        ctx.count_error(*error);
-    }
-    results
 }

@@ -34,6 +34,7 @@ mod cluster_nodes;
 mod config_entries;
 mod coordinator_answer;
 mod metadata_change;
+mod refusal;
 
 pub use context::RequestContext;
 pub use highwater_error_code as error_code;

@@ -34,7 +34,7 @@ const PROTOCOL: &[ApiEntry] = api_table! {
         sync ApiVersions(ApiVersionsRequest) => handle_api_versions;
     }
     on Controller {
-        async Envelope(EnvelopeRequest) => envelope::handle::<Broker>, refused_by envelope::refused;
+        change Envelope(EnvelopeRequest) => envelope::handle::<Broker>;
     }
 };
 

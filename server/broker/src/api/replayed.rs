@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use highwater_controller::ControllerHandle;
-use kafka_protocol::messages::EnvelopeResponse;
+use kafka_protocol::messages::{ApiKey, EnvelopeResponse};
 
 const OFFSET_TAG: i32 = 0x4857;
 /// The change is committed, so a broker that lags answers all the same.
@@ -42,4 +42,19 @@ pub(super) async fn until_replayed(response: &EnvelopeResponse, controller: &Con
             "answering a change that this broker's metadata does not have yet"
         );
     }
+}
+
+/// Whether the requests of an API are answered only once this broker has their change: those about security are.
+pub(super) fn is_awaited(api_key: i16) -> bool {
+    use ApiKey::*;
+    matches!(
+        ApiKey::try_from(api_key),
+        Ok(CreateAcls
+            | DeleteAcls
+            | AlterClientQuotas
+            | AlterUserScramCredentials
+            | CreateDelegationToken
+            | RenewDelegationToken
+            | ExpireDelegationToken)
+    )
 }

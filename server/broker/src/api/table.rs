@@ -8,6 +8,7 @@ use highwater_network::context::RequestContext;
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
 
+use crate::api::refusal::Refusable;
 use crate::node::Broker;
 
 /// Decodes a body and runs its handler.
@@ -84,14 +85,18 @@ pub struct ApiEntry {
 /// }
 /// ```
 ///
-/// A `sync` handler is `fn(&Part, &RequestContext, XRequest) -> Reply`, an `async` one is
-/// `async fn(&Part, RequestContext, XRequest) -> Reply`. A `forwarded` one is `async`, only the active controller
-/// runs it, and its request is [`Forwarded`](super::forwarding::Forwarded). A `raw` one is `sync` and decodes
-/// the body itself, so that its decoder is compiled in its own crate, for speed. A `screened` one is `forwarded`
-/// after the broker has taken out what it refuses itself.
+/// | kind | handler |
+/// |---|---|
+/// | `sync` | `fn(&Part, &RequestContext, XRequest) -> Reply` |
+/// | `async` | `async fn(&Part, RequestContext, XRequest) -> Reply` |
+/// | `raw` | as `sync`, but it decodes the body itself, so that its decoder is compiled in its own crate, for speed |
+/// | `query` | `fn(&Part, &RequestContext, &XRequest) -> Result<XResponse, Refusal>`, for a `Refusable` request |
+/// | `change` | as `query`, but `async` |
+/// | `forwarded` | as `change`, but only the active controller runs it |
+/// | `screened` | as `forwarded`, after the broker has taken out what it refuses itself |
 ///
 /// Every API also has a line in the authorizer's table. If that names a right for the whole request, the handler runs
-/// only with it; else the answer is that of `Forwarded::refused`, or of `refused_by`, a function of the same signature.
+/// only with it; else the answer is that of `Refusable::refused`, or of the function that `refused_by` names.
 macro_rules! api_table {
     ($(on $served_on:ident { $($kind:ident $name:ident($request:ty) => $handler:path
         $(, advertised_from $from:literal)? $(, up_to $up_to:literal)? $(, refused_by $refused:path)?;)* })*) => {
@@ -127,13 +132,10 @@ macro_rules! api_table {
             Ok(ctx.encode(&$refused(&request, error, ctx.api_version)))
         })
     };
-    (@refuse forwarded $request:ty) => {
-        $crate::api::table::api_table!(@refuse forwarded $request, $crate::api::forwarding::Forwarded::refused)
-    };
-    (@refuse screened $request:ty) => {
-        $crate::api::table::api_table!(@refuse forwarded $request)
-    };
-    (@refuse $kind:ident $request:ty) => { None };
+    (@refuse sync $request:ty) => { None };
+    (@refuse async $request:ty) => { None };
+    (@refuse raw $request:ty) => { None };
+    (@refuse $kind:ident $request:ty) => { Some($crate::api::table::refuse::<$request>) };
     (@dispatch sync $request:ty, $handler:path) => {
         |broker, ctx, body| {
             let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
@@ -157,11 +159,29 @@ macro_rules! api_table {
             Ok($crate::api::table::Dispatched::Running(Box::pin(handled)))
         }
     };
-    (@dispatch screened $request:ty, $handler:path) => {
-        $crate::api::table::api_table!(@dispatch async $request, $handler)
+    (@dispatch query $request:ty, $handler:path) => {
+        |broker, ctx, body| {
+            use $crate::api::refusal::{Refusable, reply};
+            let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
+            let part = $crate::api::from_broker::FromBroker::from_broker(broker);
+            let here = request.answer_here(&broker.parts.cluster, ctx);
+            Ok(here.unwrap_or_else(|| reply(ctx, &request, $handler(part, ctx, &request))).into())
+        }
     };
-    (@dispatch forwarded $request:ty, $handler:path) => {
-        $crate::api::table::api_table!(@dispatch async $request, $handler)
+    (@dispatch $change:ident $request:ty, $handler:path) => {
+        |broker, ctx, body| {
+            use $crate::api::refusal::{Refusable, reply};
+            let request = $crate::api::table::decode::<$request>(ctx.api_version, body)?;
+            if let Some(reply) = request.answer_here(&broker.parts.cluster, ctx) {
+                return Ok(reply.into());
+            }
+            let (broker, ctx) = (::std::sync::Arc::clone(broker), ctx.clone());
+            Ok($crate::api::table::Dispatched::Running(Box::pin(async move {
+                let part = $crate::api::from_broker::FromBroker::from_broker(&broker);
+                let handled = $handler(part, &ctx, &request).await;
+                reply(&ctx, &request, handled)
+            })))
+        }
     };
 }
 pub(crate) use api_table;
@@ -171,4 +191,14 @@ pub use highwater_wire::{DecodeError, Dispatched};
 /// The first number of a list that is not empty.
 pub(crate) const fn first(numbers: &[i16]) -> i16 {
     numbers[0]
+}
+
+/// The [`RefuseFn`] of a request that knows its refusal.
+pub(super) fn refuse<R: Refusable>(
+    ctx: &RequestContext,
+    body: Bytes,
+    error: ResponseError,
+) -> Result<ResponseBody, DecodeError> {
+    let request = decode::<R>(ctx.api_version, body)?;
+    Ok(ctx.encode(&request.refused(&error.into(), ctx.api_version)))
 }

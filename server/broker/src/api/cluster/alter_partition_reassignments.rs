@@ -5,107 +5,87 @@ use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::reassign::{Reassignment, alter_partition_reassignments};
-use highwater_wire::Reply;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
 };
+use kafka_protocol::protocol::StrBytes;
 
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{ChangeError, message, submit_within};
+use crate::api::metadata_change::submit_within;
+use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
-
-/// From this version on the request says whether the number of replicas may change (KIP-860), and the response repeats it.
-const REPLICATION_FACTOR_CHANGE_FROM: i16 = 1;
 
 /// Handles an AlterPartitionReassignments request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: AlterPartitionReassignmentsRequest,
-) -> Reply {
-    let reassignments: Vec<Reassignment> = request
-        .topics
-        .iter()
-        .flat_map(|topic| {
-            topic.partitions.iter().map(|partition| Reassignment {
-                topic: topic.name.to_string(),
-                partition: partition.partition_index,
-                replicas: partition
-                    .replicas
-                    .as_ref()
-                    .map(|ids| ids.iter().map(|id| id.0).collect()),
-            })
+    ctx: &RequestContext,
+    request: &AlterPartitionReassignmentsRequest,
+) -> Result<AlterPartitionReassignmentsResponse, Refusal> {
+    let reassignments = Vec::from_iter(request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| Reassignment {
+            topic: topic.name.to_string(),
+            partition: partition.partition_index,
+            replicas: partition
+                .replicas
+                .as_ref()
+                .map(|ids| ids.iter().map(|id| id.0).collect()),
         })
-        .collect();
+    }));
     let may_change = request.allow_replication_factor_change;
     let defaults = replication_defaults(&part.config.current());
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
         alter_partition_reassignments(image, &defaults, &reassignments, may_change)
     });
-    let mut response = AlterPartitionReassignmentsResponse::default().with_error_message(None);
-    if ctx.api_version >= REPLICATION_FACTOR_CHANGE_FROM {
-        response.allow_replication_factor_change = may_change;
-    }
-    let results = match submitted.await.map_err(ChangeError::into_refusal) {
-        Ok(results) => results,
-        Err((error, text)) => {
-            ctx.count_error(error);
-            let response = response
-                .with_error_code(error.code())
-                .with_error_message(text);
-            return ctx.encode(&response).into();
+    let response = AlterPartitionReassignmentsResponse::default()
+        .with_allow_replication_factor_change(may_change);
+    let mut results = match submitted.await {
+        Ok(results) => results.into_iter(),
+        Err(error) => {
+            let (code, message) = outcome(ctx, Some(error));
+            return Ok(response.with_error_code(code).with_error_message(message));
         }
     };
-    let mut results = results.into_iter();
-    let topics = request.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|partition| {
-            let response = ReassignablePartitionResponse::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_message(None);
-            match results.next() {
-                Some(Err(error)) => {
-                    let code = error.error_code();
-                    ctx.count_error(code);
-                    let text = match error {
-                        // Kafka leaves a text out that says no more than the code.
-                        ClusterError::NoReassignmentInProgress => None,
-                        error => message(&error),
-                    };
-                    response
-                        .with_error_code(code.code())
-                        .with_error_message(text)
-                }
-                Some(Ok(())) | None => response,
-            }
-        });
-        ReassignableTopicResponse::default()
-            .with_partitions(partitions.collect())
-            .with_name(topic.name)
+    let topics = topics(request, || {
+        let refusal = results
+            .next()
+            .and_then(Result::err)
+            .map(|error| match error {
+                // Kafka leaves a text out that says no more than the code.
+                ClusterError::NoReassignmentInProgress => Refusal::from(error.error_code()),
+                error => error.into(),
+            });
+        outcome(ctx, refusal)
     });
-    let response = response.with_responses(topics.collect());
-    ctx.encode(&response).into()
+    Ok(response.with_error_message(None).with_responses(topics))
 }
 
-impl Forwarded for AlterPartitionReassignmentsRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> AlterPartitionReassignmentsResponse {
-        let topics = self.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|partition| {
-                ReassignablePartitionResponse::default()
-                    .with_partition_index(partition.partition_index)
-                    .with_error_code(error.code())
-                    .with_error_message(None)
-            });
-            ReassignableTopicResponse::default()
-                .with_name(topic.name.clone())
-                .with_partitions(partitions.collect())
+/// Answers each partition of the request, in its order, with the next error code and message.
+fn topics(
+    request: &AlterPartitionReassignmentsRequest,
+    mut next: impl FnMut() -> (i16, Option<StrBytes>),
+) -> Vec<ReassignableTopicResponse> {
+    let topics = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|partition| {
+            let (code, message) = next();
+            ReassignablePartitionResponse::default()
+                .with_partition_index(partition.partition_index)
+                .with_error_code(code)
+                .with_error_message(message)
         });
+        ReassignableTopicResponse::default()
+            .with_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    topics.collect()
+}
+
+impl Refusable for AlterPartitionReassignmentsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> AlterPartitionReassignmentsResponse {
         AlterPartitionReassignmentsResponse::default()
-            .with_error_code(error.code())
+            .with_error_code(refusal.code())
             .with_error_message(None)
-            .with_responses(topics.collect())
+            .with_responses(topics(self, || (refusal.code(), None)))
     }
 }

@@ -4,13 +4,13 @@
 use highwater_authorizer::Resource;
 use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::ClusterImage;
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
-use kafka_protocol::protocol::StrBytes;
 
 use crate::api::cluster_nodes::nodes;
+use crate::api::coordinator_answer::text;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
 
 /// From this version on the request names the type of endpoint that it wants.
@@ -24,19 +24,17 @@ const CONTROLLER_ENDPOINT: i8 = 2;
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,
-    request: DescribeClusterRequest,
-) -> Reply {
+    request: &DescribeClusterRequest,
+) -> Result<DescribeClusterResponse, Refusal> {
     let own_type = match ctx.listener.kind {
         ListenerKind::Broker => BROKER_ENDPOINT,
         ListenerKind::Controller => CONTROLLER_ENDPOINT,
     };
     if ctx.api_version >= ENDPOINT_TYPE_FROM && request.endpoint_type != own_type {
-        return refuse(ctx, own_type, request.endpoint_type);
+        return Err(wrong_endpoint(own_type, request.endpoint_type));
     }
     let image = part.controller.image();
-    let mut response = DescribeClusterResponse::default()
-        .with_error_message(None)
-        .with_cluster_id(StrBytes::from_string(image.cluster_id().to_string()));
+    let mut response = DescribeClusterResponse::default().with_cluster_id(text(image.cluster_id()));
     if ctx.api_version >= ENDPOINT_TYPE_FROM {
         response.endpoint_type = own_type;
     }
@@ -54,16 +52,10 @@ pub(super) fn handle(
     if request.include_cluster_authorized_operations {
         response.cluster_authorized_operations = part.authorizer.operations(ctx, Resource::Cluster);
     }
-    ctx.encode(&response).into()
+    Ok(response)
 }
 
-pub(super) fn refused(
-    _: &DescribeClusterRequest,
-    error: ResponseError,
-    _version: i16,
-) -> DescribeClusterResponse {
-    DescribeClusterResponse::default().with_error_code(error.code())
-}
+refused_with!(error_code and message: DescribeClusterRequest);
 
 fn brokers(
     part: &ClusterPart,
@@ -92,7 +84,7 @@ fn controllers(
     let node = |id: i32, host: &str, port: u16| {
         DescribeClusterBroker::default()
             .with_broker_id(BrokerId(id))
-            .with_host(StrBytes::from_string(host.to_owned()))
+            .with_host(text(host))
             .with_port(port.into())
             .with_rack(None)
     };
@@ -108,27 +100,22 @@ fn controllers(
     controllers.collect()
 }
 
-fn refuse(ctx: &RequestContext, own_type: i8, wanted: i8) -> Reply {
+fn wrong_endpoint(own_type: i8, wanted: i8) -> Refusal {
     let name = |endpoint_type| match endpoint_type {
         BROKER_ENDPOINT => Some("BROKER"),
         CONTROLLER_ENDPOINT => Some("CONTROLLER"),
         _ => None,
     };
-    let (error, text) = match (name(own_type), name(wanted)) {
-        (Some(own), Some(wanted)) => (
+    match (name(own_type), name(wanted)) {
+        (Some(own), Some(wanted)) => Refusal::new(
             ResponseError::MismatchedEndpointType,
             format!(
                 "The request was sent to an endpoint of type {own}, but we wanted an endpoint of type {wanted}"
             ),
         ),
-        _ => (
+        _ => Refusal::new(
             ResponseError::UnsupportedEndpointType,
             format!("Unsupported endpoint type {wanted}"),
         ),
-    };
-    ctx.count_error(error);
-    let response = DescribeClusterResponse::default()
-        .with_error_code(error.code())
-        .with_error_message(Some(StrBytes::from_string(text)));
-    ctx.encode(&response).into()
+    }
 }

@@ -4,21 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_controller::replication_defaults;
-use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ReplicationDefaults;
 use highwater_replication::cluster::elect_leaders::{
     ElectionType, TopicElections, elect_leaders_by_log_ends,
 };
-use highwater_wire::Reply;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{ChangeError, Refusal, message, submit_within};
+use crate::api::coordinator_answer::text;
+use crate::api::metadata_change::submit_within;
+use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
 /// From this version on a response has an error of its own.
@@ -29,27 +26,19 @@ const REPORTS_TIMEOUT_MS: i32 = 5000;
 /// Handles an ElectLeaders request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: ElectLeadersRequest,
-) -> Reply {
-    let response = match elect(part, &request).await {
-        Ok(topics) => {
-            let results = topics
-                .into_iter()
-                .map(|topic| response_topic(part, &ctx, topic));
-            ElectLeadersResponse::default().with_replica_election_results(results.collect())
-        }
-        Err(refusal) => refuse(&ctx, request, refusal),
-    };
-    ctx.encode(&response).into()
+    ctx: &RequestContext,
+    request: &ElectLeadersRequest,
+) -> Result<ElectLeadersResponse, Refusal> {
+    let topics = elect(part, request).await?.into_iter();
+    let results = topics.map(|topic| response_topic(part, ctx, topic));
+    Ok(ElectLeadersResponse::default().with_replica_election_results(results.collect()))
 }
 
 async fn elect(
     part: &ClusterPart,
     request: &ElectLeadersRequest,
 ) -> Result<Vec<TopicElections>, Refusal> {
-    let election_type = ElectionType::from_id(request.election_type)
-        .map_err(|error| (error.error_code(), message(&error)))?;
+    let election_type = ElectionType::from_id(request.election_type)?;
     let partitions = request.topic_partitions.as_ref().map(|topics| {
         let topics = topics.iter();
         let topics = topics.map(|topic| (topic.topic.to_string(), topic.partitions.clone()));
@@ -73,7 +62,7 @@ async fn elect(
             elect_leaders_by_log_ends(image, &defaults, recovery, election_type, partitions)
         })
     });
-    submitted.await.map_err(ChangeError::into_refusal)
+    Ok(submitted.await?)
 }
 
 /// Waits until the live replicas of `partitions` have reported their log ends.
@@ -106,60 +95,30 @@ fn response_topic(
     (name, partitions): TopicElections,
 ) -> ReplicaElectionResult {
     let results = partitions.into_iter().map(|(id, result)| {
-        let response = PartitionResult::default().with_partition_id(id);
-        match result {
-            Ok(()) => response.with_error_message(None),
-            Err(error) => {
-                let code = error.error_code();
-                ctx.count_error(code);
-                let (what, now_ms) = (format!("{name}-{id}"), clock::now_ms());
-                part.refusals
-                    .on_cluster_error(&error, &what, &"who asks for an election", now_ms);
-                response
-                    .with_error_code(code.code())
-                    .with_error_message(message(&error))
-            }
+        if let Err(error) = &result {
+            let (what, who) = (format!("{name}-{id}"), "who asks for an election");
+            part.refusals
+                .on_cluster_error(error, &what, &who, clock::now_ms());
         }
+        let (code, message) = outcome(ctx, result.err());
+        PartitionResult::default()
+            .with_partition_id(id)
+            .with_error_code(code)
+            .with_error_message(message)
     });
     ReplicaElectionResult::default()
-        .with_topic(TopicName(StrBytes::from_string(name.clone())))
+        .with_topic(text(&name).into())
         .with_partition_result(results.collect())
 }
 
-/// The error for the request, and for each partition that it names.
-fn refuse(
-    ctx: &RequestContext,
-    request: ElectLeadersRequest,
-    (error, text): Refusal,
-) -> ElectLeadersResponse {
-    ctx.count_error(error);
-    let topics = request.topic_partitions.unwrap_or_default().into_iter();
-    let results = topics.map(|topic| {
-        let partitions = topic.partitions.into_iter().map(|id| {
-            PartitionResult::default()
-                .with_partition_id(id)
-                .with_error_code(error.code())
-                .with_error_message(text.clone())
-        });
-        ReplicaElectionResult::default()
-            .with_topic(topic.topic)
-            .with_partition_result(partitions.collect())
-    });
-    let response = ElectLeadersResponse::default().with_replica_election_results(results.collect());
-    match ctx.api_version >= ERROR_CODE_FROM {
-        true => response.with_error_code(error.code()),
-        false => response,
-    }
-}
-
-impl Forwarded for ElectLeadersRequest {
-    fn refused(&self, error: ResponseError, version: i16) -> ElectLeadersResponse {
+impl Refusable for ElectLeadersRequest {
+    fn refused(&self, refusal: &Refusal, version: i16) -> ElectLeadersResponse {
         let topics = self.topic_partitions.iter().flatten().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
                 PartitionResult::default()
                     .with_partition_id(*partition)
-                    .with_error_code(error.code())
-                    .with_error_message(None)
+                    .with_error_code(refusal.code())
+                    .with_error_message(refusal.message.clone())
             });
             ReplicaElectionResult::default()
                 .with_topic(topic.topic.clone())
@@ -168,7 +127,7 @@ impl Forwarded for ElectLeadersRequest {
         let response =
             ElectLeadersResponse::default().with_replica_election_results(topics.collect());
         match version >= ERROR_CODE_FROM {
-            true => response.with_error_code(error.code()),
+            true => response.with_error_code(refusal.code()),
             false => response,
         }
     }

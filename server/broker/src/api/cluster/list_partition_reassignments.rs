@@ -2,37 +2,35 @@
 
 use highwater_network::RequestContext;
 use highwater_replication::cluster::reassign::list_partition_reassignments;
-use highwater_wire::Reply;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 use kafka_protocol::messages::{
-    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, TopicName,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
 };
-use kafka_protocol::protocol::StrBytes;
 
 use crate::api::cluster_nodes::broker_ids;
-use crate::api::forwarding::Forwarded;
+use crate::api::coordinator_answer::text;
 use crate::api::metadata_change::active_epoch;
+use crate::api::refusal::{Refusable, Refusal};
 use crate::node::ClusterPart;
 
 /// Handles a ListPartitionReassignments request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: ListPartitionReassignmentsRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &ListPartitionReassignmentsRequest,
+) -> Result<ListPartitionReassignmentsResponse, Refusal> {
     let response = ListPartitionReassignmentsResponse::default().with_error_message(None);
     if let Err(error) = active_epoch(&part.controller) {
         ctx.count_error(error);
-        return ctx.encode(&response.with_error_code(error.code())).into();
+        return Ok(response.with_error_code(error.code()));
     }
-    let asked = request.topics.map(|topics| {
-        let topics = topics.into_iter();
-        topics
-            .map(|topic| (topic.name.to_string(), topic.partition_indexes))
-            .collect::<Vec<_>>()
+    let asked = request.topics.as_ref().map(|topics| {
+        let topics = topics.iter();
+        Vec::from_iter(
+            topics.map(|topic| (topic.name.to_string(), topic.partition_indexes.clone())),
+        )
     });
     let ongoing = list_partition_reassignments(&part.controller.image(), asked.as_deref());
     let topics = ongoing.into_iter().map(|(name, _, partitions)| {
@@ -44,14 +42,14 @@ pub(super) async fn handle(
                 .with_removing_replicas(broker_ids(&ongoing.removing_replicas))
         });
         OngoingTopicReassignment::default()
-            .with_name(TopicName(StrBytes::from_string(name)))
+            .with_name(text(&name).into())
             .with_partitions(partitions.collect())
     });
-    ctx.encode(&response.with_topics(topics.collect())).into()
+    Ok(response.with_topics(topics.collect()))
 }
 
-impl Forwarded for ListPartitionReassignmentsRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> ListPartitionReassignmentsResponse {
+impl Refusable for ListPartitionReassignmentsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> ListPartitionReassignmentsResponse {
         let topics = self.topics.iter().flatten().map(|topic| {
             let partitions = topic.partition_indexes.iter().map(|partition| {
                 OngoingPartitionReassignment::default().with_partition_index(*partition)
@@ -61,7 +59,7 @@ impl Forwarded for ListPartitionReassignmentsRequest {
                 .with_partitions(partitions.collect())
         });
         ListPartitionReassignmentsResponse::default()
-            .with_error_code(error.code())
+            .with_error_code(refusal.code())
             .with_error_message(None)
             .with_topics(topics.collect())
     }

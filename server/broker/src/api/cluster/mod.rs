@@ -18,7 +18,7 @@ use super::table::{ApiEntry, api_table};
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
         async AlterReplicaLogDirs(AlterReplicaLogDirsRequest) => alter_replica_log_dirs::handle, refused_by alter_replica_log_dirs::refused;
-        sync DescribeLogDirs(DescribeLogDirsRequest) => describe_log_dirs::handle, refused_by describe_log_dirs::refused;
+        query DescribeLogDirs(DescribeLogDirsRequest) => describe_log_dirs::handle;
     }
     on Both {
         forwarded ElectLeaders(ElectLeadersRequest) => elect_leaders::handle;
@@ -29,6 +29,6 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         forwarded DescribeQuorum(DescribeQuorumRequest) => describe_quorum::handle;
         forwarded AddRaftVoter(AddRaftVoterRequest) => raft_voters::add;
         forwarded RemoveRaftVoter(RemoveRaftVoterRequest) => raft_voters::remove;
-        sync DescribeCluster(DescribeClusterRequest) => describe_cluster::handle, refused_by describe_cluster::refused;
+        query DescribeCluster(DescribeClusterRequest) => describe_cluster::handle;
     }
 };

@@ -6,15 +6,12 @@ use highwater_config::QuorumVoter;
 use highwater_controller::{VoterChange, VoterChangeError};
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
 };
-use kafka_protocol::protocol::StrBytes;
 
-use crate::api::coordinator_answer::error_message;
-use crate::api::forwarding::Forwarded;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
 
 /// The longest wait for a change: the reason is to reach a client before its own timeout, 30 seconds by default.
@@ -23,37 +20,28 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// Handles an AddRaftVoter request.
 pub(super) async fn add(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: AddRaftVoterRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &AddRaftVoterRequest,
+) -> Result<AddRaftVoterResponse, Refusal> {
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let change = addition(part, &request);
-    let (code, text) = submit(
-        part,
-        &ctx,
-        request.cluster_id,
-        change,
-        timeout.min(MAX_WAIT),
-    )
-    .await;
-    let response = AddRaftVoterResponse::default().with_error_code(code);
-    ctx.encode(&response.with_error_message(text)).into()
+    let (change, timeout) = (addition(part, request), timeout.min(MAX_WAIT));
+    submit(part, ctx, request.cluster_id.as_deref(), change, timeout).await?;
+    Ok(AddRaftVoterResponse::default().with_error_message(None))
 }
 
 /// Handles a RemoveRaftVoter request.
 pub(super) async fn remove(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: RemoveRaftVoterRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &RemoveRaftVoterRequest,
+) -> Result<RemoveRaftVoterResponse, Refusal> {
     let (id, directory_id) = (request.voter_id, request.voter_directory_id);
     let change = match id >= 0 {
         true => Ok(VoterChange::Remove { id, directory_id }),
         false => Err(invalid_voter()),
     };
-    let (code, text) = submit(part, &ctx, request.cluster_id, change, MAX_WAIT).await;
-    let response = RemoveRaftVoterResponse::default().with_error_code(code);
-    ctx.encode(&response.with_error_message(text)).into()
+    submit(part, ctx, request.cluster_id.as_deref(), change, MAX_WAIT).await?;
+    Ok(RemoveRaftVoterResponse::default().with_error_message(None))
 }
 
 fn invalid_voter() -> VoterChangeError {
@@ -86,22 +74,17 @@ fn addition(
     })
 }
 
-/// The error code and message of the response.
 async fn submit(
     part: &ClusterPart,
     ctx: &RequestContext,
-    cluster_id: Option<StrBytes>,
+    cluster_id: Option<&str>,
     change: Result<VoterChange, VoterChangeError>,
     timeout: Duration,
-) -> (i16, Option<StrBytes>) {
-    let refuse = |error: ResponseError, text: String| {
-        ctx.count_error(error);
-        (error.code(), Some(error_message(text)))
-    };
+) -> Result<(), Refusal> {
     let own = part.controller.image().cluster_id().to_string();
-    if let Some(given) = cluster_id.filter(|id| id.as_str() != own) {
+    if let Some(given) = cluster_id.filter(|id| *id != own) {
         let text = format!("The request is for cluster {given}, but this is cluster {own}.");
-        return refuse(ResponseError::InconsistentClusterId, text);
+        return Err(Refusal::new(ResponseError::InconsistentClusterId, text));
     }
     let server = part.controller.quorum_server();
     let outcome = match (server.filter(|_| part.controller.is_active()), change) {
@@ -109,28 +92,17 @@ async fn submit(
         (_, Err(error)) => Err(error),
         (Some(server), Ok(change)) => server.change_voters(change, timeout).await,
     };
-    match outcome {
-        Ok(()) => (0, None),
-        // The broker that forwarded it asks the next controller.
-        Err(error @ VoterChangeError::NotLeader) if ctx.not_controller.is_some() => {
-            refuse(ResponseError::NotController, error.to_string())
-        }
-        Err(error) => refuse(error.error_code(), error.to_string()),
-    }
+    outcome.map_err(|error| {
+        let code = match error {
+            // The broker that forwarded it asks the next controller.
+            VoterChangeError::NotLeader if ctx.not_controller.is_some() => {
+                ResponseError::NotController
+            }
+            _ => error.error_code(),
+        };
+        Refusal::new(code, error.to_string())
+    })
 }
 
-impl Forwarded for AddRaftVoterRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> AddRaftVoterResponse {
-        AddRaftVoterResponse::default()
-            .with_error_code(error.code())
-            .with_error_message(None)
-    }
-}
-
-impl Forwarded for RemoveRaftVoterRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> RemoveRaftVoterResponse {
-        RemoveRaftVoterResponse::default()
-            .with_error_code(error.code())
-            .with_error_message(None)
-    }
-}
+refused_with!(error_code and message: AddRaftVoterRequest);
+refused_with!(error_code and message: RemoveRaftVoterRequest);

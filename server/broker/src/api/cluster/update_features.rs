@@ -6,48 +6,37 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::features::{
     ControllerFeatures, FeatureUpdate, UpgradeType, update_features,
 };
-use highwater_wire::Reply;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-use kafka_protocol::protocol::StrBytes;
 
-use crate::api::coordinator_answer::error_message;
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{ChangeError, Refusal, submit_within};
+use crate::api::metadata_change::{ChangeError, submit_within, unless_validating};
+use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
 /// From this version on the direction of a change is named by a number.
 const UPGRADE_TYPE_FROM: i16 = 1;
-/// From this version on a response has one result for all features.
-const ONE_RESULT_FROM: i16 = 2;
 
 /// Handles an UpdateFeatures request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: UpdateFeaturesRequest,
-) -> Reply {
-    let response = UpdateFeaturesResponse::default().with_error_message(None);
-    let updated = update(part, ctx.api_version, &request).await;
-    if let Err((error, _)) = &updated {
-        ctx.count_error(*error);
-    }
-    let response = match updated {
-        Err((error, text)) => response
-            .with_error_code(error.code())
-            .with_error_message(text),
-        Ok(()) if ctx.api_version >= ONE_RESULT_FROM => response,
-        Ok(()) => {
-            let results = request.feature_updates.into_iter().map(|update| {
-                UpdatableFeatureResult::default()
-                    .with_feature(update.feature)
-                    .with_error_message(None)
-            });
-            response.with_results(results.collect())
-        }
-    };
-    ctx.encode(&response).into()
+    ctx: &RequestContext,
+    request: &UpdateFeaturesRequest,
+) -> Result<UpdateFeaturesResponse, Refusal> {
+    let (code, message) = outcome(ctx, update(part, ctx.api_version, request).await.err());
+    // From version 2 on they are not sent.
+    let results = request
+        .feature_updates
+        .iter()
+        .filter(|_| code == 0)
+        .map(|update| {
+            UpdatableFeatureResult::default()
+                .with_feature(update.feature.clone())
+                .with_error_message(None)
+        });
+    Ok(UpdateFeaturesResponse::default()
+        .with_error_code(code)
+        .with_error_message(message)
+        .with_results(results.collect()))
 }
 
 async fn update(
@@ -81,10 +70,7 @@ async fn update(
             quorum: &voters,
         };
         let records = update_features(image, &defaults, controllers, &updates);
-        records.map(|records| match validate_only {
-            true => (Vec::new(), ()),
-            false => (records, ()),
-        })
+        unless_validating(validate_only, records.map(|records| (records, ())))
     });
     match submitted.await {
         // All or none: the first that cannot be changed is named for all.
@@ -92,16 +78,16 @@ async fn update(
             let text = format!(
                 "The update failed for all features since the following feature had an error: {error}"
             );
-            Err((error.error_code(), Some(error_message(text))))
+            Err(Refusal::new(error.error_code(), text))
         }
-        other => other.map_err(ChangeError::into_refusal),
+        other => Ok(other?),
     }
 }
 
-impl Forwarded for UpdateFeaturesRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> UpdateFeaturesResponse {
+impl Refusable for UpdateFeaturesRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> UpdateFeaturesResponse {
         UpdateFeaturesResponse::default()
-            .with_error_code(error.code())
-            .with_error_message(Some(StrBytes::from_string(error.to_string())))
+            .with_error_code(refusal.code())
+            .with_error_message(Some(refusal.error.to_string().into()))
     }
 }

@@ -16,10 +16,8 @@ alter_handler!(
 
 fn resource_change(resource: &AlterConfigsResource) -> ResourceChange {
     let configs = resource.configs.iter().map(|config| {
-        (
-            config.name.to_string(),
-            config.value.as_ref().map(|value| value.to_string()),
-        )
+        let value = config.value.as_ref().map(|value| value.to_string());
+        (config.name.to_string(), value)
     });
     ResourceChange {
         resource_type: resource.resource_type,

@@ -4,24 +4,25 @@
 /// the same fields but no trait in common.
 macro_rules! alter_handler {
     ($request:ty, $response:ty, $resource_response:ty, $to_change:path) => {
+        use $crate::api::refusal::{Refusable, Refusal, outcome};
+
         pub(super) async fn handle(
             part: &$crate::node::ClusterPart,
-            ctx: highwater_network::RequestContext,
-            request: $request,
-        ) -> highwater_wire::Reply {
+            ctx: &highwater_network::RequestContext,
+            request: &$request,
+        ) -> Result<$response, Refusal> {
             use $crate::api::configs::config_changes::alter_configs;
-
             let changes = request.resources.iter().map($to_change).collect();
-            let results = alter_configs(part, &ctx, changes, request.validate_only).await;
-            for (error, _) in results.iter().filter_map(|result| result.as_ref().err()) {
-                ctx.count_error(*error);
-            }
-            ctx.encode(&response(&request, results)).into()
+            let refusals = alter_configs(part, ctx, changes, request.validate_only).await;
+            Ok(response(
+                request,
+                refusals.into_iter().map(|refusal| outcome(ctx, refusal)),
+            ))
         }
 
-        impl $crate::api::forwarding::Forwarded for $request {
-            fn refused(&self, error: kafka_protocol::ResponseError, _version: i16) -> $response {
-                response(self, vec![Err((error, None)); self.resources.len()])
+        impl Refusable for $request {
+            fn refused(&self, refusal: &Refusal, _version: i16) -> $response {
+                response(self, std::iter::repeat(refusal.fields()))
             }
         }
 
@@ -36,13 +37,11 @@ macro_rules! alter_handler {
                 let (mut refused, mut results) = (Self::default(), Vec::new());
                 let resources = std::mem::take(&mut self.resources);
                 for (resource, refusal) in resources.into_iter().zip(refusals) {
-                    match refusal {
-                        Some(refusal) => {
-                            ctx.count_error(refusal.0);
-                            refused.resources.push(resource);
-                            results.push(Err(refusal));
-                        }
-                        None => self.resources.push(resource),
+                    if refusal.is_some() {
+                        refused.resources.push(resource);
+                        results.push(outcome(ctx, refusal));
+                    } else {
+                        self.resources.push(resource);
                     }
                 }
                 (!results.is_empty()).then(|| response(&refused, results))
@@ -55,19 +54,15 @@ macro_rules! alter_handler {
 
         fn response(
             request: &$request,
-            results: Vec<Result<(), $crate::api::configs::config_changes::Refusal>>,
+            outcomes: impl IntoIterator<Item = (i16, Option<kafka_protocol::protocol::StrBytes>)>,
         ) -> $response {
-            let resources = request.resources.iter().zip(results);
-            let responses = resources.map(|(resource, result)| {
-                let (code, text) = match result {
-                    Ok(()) => (0, None),
-                    Err((error, text)) => (error.code(), text),
-                };
+            let resources = request.resources.iter().zip(outcomes);
+            let responses = resources.map(|(resource, (code, message))| {
                 <$resource_response>::default()
                     .with_resource_type(resource.resource_type)
                     .with_resource_name(resource.resource_name.clone())
                     .with_error_code(code)
-                    .with_error_message(text.map($crate::api::coordinator_answer::error_message))
+                    .with_error_message(message)
             });
             <$response>::default().with_responses(responses.collect())
         }

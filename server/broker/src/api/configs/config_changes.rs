@@ -2,26 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use highwater_authorizer::denial_text;
 use highwater_config::{ConfigType, DynamicScope, keys};
 use highwater_controller::ServerConfigRules;
-use highwater_error_code::ErrorCode;
 use highwater_network::{ListenerKind, Proof, RequestContext};
 use highwater_replication::cluster::configs::{
     ConfigOperation, incremental_alter_configs, legacy_alter_configs,
 };
-use highwater_replication::cluster::{ClusterError, ConfigMap, ConfigResource, ResourceType};
+use highwater_replication::cluster::{ConfigMap, ConfigResource, ResourceType};
 use kafka_protocol::ResponseError;
 
 use super::authorization::guarding;
 use super::open_listeners::{check_protocols, check_unscreened};
 use crate::api::config_entries::{BROKER_LOGGER, dynamic_broker_configs};
 use crate::api::metadata_change;
-use crate::api::metadata_change::ChangeError;
+use crate::api::metadata_change::unless_validating;
+use crate::api::refusal::Refusal;
 use crate::node::ClusterPart;
-
-/// An error code and the text that goes with it.
-pub(super) type Refusal = (ResponseError, Option<String>);
 
 /// A change of one resource, whichever API it came with.
 #[derive(Debug, Clone)]
@@ -79,45 +75,39 @@ pub(super) enum Checked {
     Replace(ConfigResource, ConfigMap),
 }
 
-/// Makes the changes (or only validates them) and returns one result for each, in their order.
+/// Makes the changes (or only validates them) and returns for each, in their order, its refusal if there is one.
 pub(super) async fn alter_configs(
     part: &ClusterPart,
     ctx: &RequestContext,
     changes: Vec<ResourceChange>,
     validate_only: bool,
-) -> Vec<Result<(), Refusal>> {
-    let mut results: Vec<Option<Result<(), Refusal>>> = Vec::with_capacity(changes.len());
-    let mut checked = Vec::new();
+) -> Vec<Option<Refusal>> {
     let repeated = repeated_resources(&changes);
-    for change in changes {
+    let mut refusals = vec![None; changes.len()];
+    let (mut places, mut checked) = (Vec::new(), Vec::new());
+    for (place, change) in changes.into_iter().enumerate() {
         let result = match repeated.contains(&(change.resource_type, change.name.clone())) {
             true => Err(invalid("Each resource must appear at most once.")),
             false => check(part, ctx, change),
         };
         match result {
             Ok(Some(change)) => {
+                places.push(place);
                 checked.push(change);
-                results.push(None);
             }
-            Ok(None) => results.push(Some(Ok(()))),
-            Err(refusal) => results.push(Some(Err(refusal))),
+            Ok(None) => {}
+            Err(refusal) => refusals[place] = Some(refusal),
         }
     }
-    let mut decided = submit(part, checked, validate_only).await.into_iter();
-    let or_decided = |result: Option<Result<(), Refusal>>| {
-        result
-            .or_else(|| decided.next())
-            .unwrap_or(Err((ResponseError::UnknownServerError, None)))
-    };
-    results.into_iter().map(or_decided).collect()
+    let decided = submit(part, checked, validate_only).await;
+    for (place, refusal) in places.into_iter().zip(decided) {
+        refusals[place] = refusal;
+    }
+    refusals
 }
 
 pub(super) fn invalid(text: impl Into<String>) -> Refusal {
-    (ResponseError::InvalidRequest, Some(text.into()))
-}
-
-fn refusal(error: &ClusterError) -> Refusal {
-    (error.error_code(), Some(error.to_string()))
+    Refusal::new(ResponseError::InvalidRequest, text)
 }
 
 pub(super) fn repeated_resources(changes: &[ResourceChange]) -> HashSet<(i8, String)> {
@@ -134,7 +124,7 @@ async fn submit(
     part: &ClusterPart,
     changes: Vec<Checked>,
     validate_only: bool,
-) -> Vec<Result<(), Refusal>> {
+) -> Vec<Option<Refusal>> {
     if changes.is_empty() {
         return Vec::new();
     }
@@ -142,32 +132,24 @@ async fn submit(
     let rules = ServerConfigRules::new(part.config.clone());
     let submitted = metadata_change::submit(&part.controller, move |image| {
         let mut records = Vec::new();
-        let results: Vec<Result<(), ClusterError>> = changes
-            .iter()
-            .map(|change| {
-                let changed = match change {
-                    Checked::Incremental(resource, operations) => {
-                        incremental_alter_configs(image, resource, operations, &rules)
-                    }
-                    Checked::Replace(resource, configs) => {
-                        legacy_alter_configs(image, resource, configs, &rules)
-                    }
-                };
-                changed.map(|changed| records.extend(changed))
-            })
-            .collect();
-        if validate_only {
-            records.clear();
-        }
-        Ok((records, results))
+        let refusals = Vec::from_iter(changes.iter().map(|change| {
+            let changed = match change {
+                Checked::Incremental(resource, operations) => {
+                    incremental_alter_configs(image, resource, operations, &rules)
+                }
+                Checked::Replace(resource, configs) => {
+                    legacy_alter_configs(image, resource, configs, &rules)
+                }
+            };
+            changed
+                .map(|changed| records.extend(changed))
+                .err()
+                .map(Refusal::from)
+        }));
+        unless_validating(validate_only, Ok((records, refusals)))
     });
-    match submitted.await.map_err(ChangeError::into_refusal) {
-        Ok(results) => results
-            .into_iter()
-            .map(|result| result.map_err(|error| refusal(&error)))
-            .collect(),
-        Err((error, _)) => vec![Err((error, None)); count],
-    }
+    let all_refused = |error| vec![Some(Refusal::from(error)); count];
+    submitted.await.unwrap_or_else(all_refused)
 }
 
 /// Checks a change as the broker that received it does; `None` when there is nothing left to do.
@@ -194,7 +176,7 @@ pub(super) fn check(
     }
     let authorize = || {
         let checked = part.authorizer.check(ctx, guarding(resource_type, &name));
-        checked.map_err(|error| (error, denial_text(error).map(|text| text.to_string())))
+        checked.map_err(Refusal::denial)
     };
     let Some(kind) = ResourceType::from_id(resource_type) else {
         let is_logger = resource_type == BROKER_LOGGER && matches!(change, Change::Incremental(_));
@@ -232,26 +214,24 @@ pub(super) fn check(
     }))
 }
 
+fn node_id(name: &str) -> Result<i32, Refusal> {
+    name.parse()
+        .map_err(|_| invalid(format!("Node id must be an integer, but it is: {name}")))
+}
+
 /// Log levels cannot be changed at run time: no logger has a name that a client could use.
 fn check_loggers(part: &ClusterPart, name: &str, loggers: &[&str]) -> Result<(), Refusal> {
     let own = part.controller.broker_id().0;
-    match name.parse::<i32>() {
-        Ok(id) if id == own => {}
-        Ok(id) => {
-            return Err(invalid(format!(
-                "Unexpected node id. Expected {own}, but received {id}"
-            )));
-        }
-        Err(_) => {
-            return Err(invalid(format!(
-                "Node id must be an integer, but it is: {name}"
-            )));
-        }
+    let id = node_id(name)?;
+    if id != own {
+        return Err(invalid(format!(
+            "Unexpected node id. Expected {own}, but received {id}"
+        )));
     }
     match loggers.first() {
-        Some(logger) => Err((
+        Some(logger) => Err(Refusal::new(
             ResponseError::InvalidConfig,
-            Some(format!("Logger {logger} does not exist!")),
+            format!("Logger {logger} does not exist!"),
         )),
         None => Ok(()),
     }
@@ -272,7 +252,7 @@ fn parse_operations(
             other if kind == ResourceType::Broker => {
                 return Err(invalid(format!("Unknown operations type {other}")));
             }
-            _ => return Err((ResponseError::UnknownServerError, None)),
+            _ => return Err(ResponseError::UnknownServerError.into()),
         };
         Ok((key, operation))
     };
@@ -292,32 +272,21 @@ fn check_broker_change(
         true => DynamicScope::AllBrokers,
         false => DynamicScope::Broker,
     };
-    if !name.is_empty() {
-        match name.parse::<i32>() {
-            Ok(id) if any_broker || id == own => {}
-            Ok(_) => {
-                return Err(invalid(format!(
-                    "Unexpected broker id, expected {own}, but received {name}"
-                )));
-            }
-            Err(_) => {
-                return Err(invalid(format!(
-                    "Node id must be an integer, but it is: {name}"
-                )));
-            }
-        }
+    if !name.is_empty() && node_id(name)? != own && !any_broker {
+        return Err(invalid(format!(
+            "Unexpected broker id, expected {own}, but received {name}"
+        )));
     }
     let image = part.controller.image();
-    let current = image
-        .configs(resource)
-        .map(|configs| ConfigMap::clone(configs))
-        .unwrap_or_default();
+    let current = image.configs(resource).cloned().unwrap_or_default();
     let entries: BTreeMap<String, String> = match change {
         Change::Replace(configs) => configs
             .iter()
             .filter_map(|(key, value)| Some((key.clone(), value.clone()?)))
             .collect(),
-        Change::Incremental(operations) => after_operations(current, operations)?,
+        Change::Incremental(operations) => {
+            after_operations(ConfigMap::clone(&current), operations)?
+        }
     };
     let changed: BTreeSet<String> = change.keys().into_iter().map(str::to_owned).collect();
     part.config
@@ -394,5 +363,5 @@ fn check_is_list(key: &str, operation: i8) -> Result<(), Refusal> {
         Some(_) => format!("Config value {verb} is not allowed for config key: {key}"),
         None => format!("Unknown config name: {key}"),
     };
-    Err((ResponseError::InvalidConfig, Some(text)))
+    Err(Refusal::new(ResponseError::InvalidConfig, text))
 }

@@ -4,13 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use highwater_authorizer::denial_text;
 use highwater_config::{BrokerConfigEntry, ConfigType, GROUP_KEYS};
-use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
-use highwater_replication::cluster::{
-    ClusterError, ClusterImage, ConfigResource, ResourceType, topic_name,
-};
+use highwater_replication::cluster::{ClusterImage, ConfigResource, ResourceType, topic_name};
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -21,16 +17,21 @@ use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::guarding;
+use super::config_changes::invalid;
 use crate::api::config_entries::{
     BROKER_LOGGER, Synonym, TopicConfigEntry, dynamic_broker_configs, topic_config_entries,
 };
-use crate::api::coordinator_answer::error_message;
+use crate::api::coordinator_answer::text;
+use crate::api::refusal::{Refusal, outcome};
 use crate::node::ClusterPart;
 
 /// Type of a key that is not in any table.
 const UNKNOWN_TYPE: i8 = 0;
 /// The source of a value that was set on the group itself.
 const GROUP_CONFIG_SOURCE: i8 = 8;
+
+/// The keys of one resource, or why it is not described.
+type Entries = Result<Vec<DescribeConfigsResourceResult>, Refusal>;
 
 /// Handles a DescribeConfigs request.
 pub(super) fn handle(
@@ -44,23 +45,16 @@ pub(super) fn handle(
         .iter()
         .find(|resource| !is_known_type(resource.resource_type))
     {
-        let error = ClusterError::InvalidRequest(
-            // The text of Kafka's code: it sends no other here.
-            "This most likely occurs because of a request being malformed by the client library or the message was \
-             sent to an incompatible broker. See the broker logs for more details."
-                .to_owned(),
-        );
         tracing::debug!(
             resource_type = unknown.resource_type,
             "configurations of an unknown type were asked for"
         );
-        let results = request
-            .resources
-            .iter()
-            .map(|resource| failed(ctx, resource, &error));
-        return ctx
-            .encode(&DescribeConfigsResponse::default().with_results(results.collect()))
-            .into();
+        // The text of Kafka's code: it sends no other here.
+        let refusal = invalid(
+            "This most likely occurs because of a request being malformed by the client library or the message was \
+             sent to an incompatible broker. See the broker logs for more details.",
+        );
+        return respond(ctx, &request, |_| Err(refusal.clone()));
     }
     let view = View {
         part,
@@ -69,59 +63,43 @@ pub(super) fn handle(
         with_documentation: request.include_documentation,
     };
     let mut repeats = Repeats::default();
-    let results = request.resources.iter().map(|resource| {
+    respond(ctx, &request, |resource| {
         let guard = guarding(resource.resource_type, &resource.resource_name);
-        if let Err(error) = part.authorizer.check(ctx, guard) {
-            ctx.count_error(error);
-            return result(resource)
-                .with_error_code(error.code())
-                .with_error_message(denial_text(error));
-        }
+        part.authorizer.check(ctx, guard).map_err(Refusal::denial)?;
         // A broker's id has many spellings, and only one broker is described here.
         let is_broker = ResourceType::from_id(resource.resource_type) == Some(ResourceType::Broker);
         let name = resource.resource_name.as_str();
         let id = name.parse::<i32>().ok().filter(|_| is_broker);
-        if repeats
-            .admit((resource.resource_type, id.ok_or(name)))
-            .is_err()
-        {
-            let text = "The request names this resource more than twice.".to_owned();
-            return failed(ctx, resource, &ClusterError::InvalidRequest(text));
-        }
-        match view.describe(resource) {
-            Ok(configs) => result(resource).with_configs(configs),
-            Err(error) => failed(ctx, resource, &error),
-        }
-    });
-    ctx.encode(&DescribeConfigsResponse::default().with_results(results.collect()))
-        .into()
+        let admitted = repeats.admit((resource.resource_type, id.ok_or(name)));
+        admitted.map_err(|_| invalid("The request names this resource more than twice."))?;
+        view.describe(resource)
+    })
 }
 
 fn is_known_type(resource_type: i8) -> bool {
     resource_type == BROKER_LOGGER || ResourceType::from_id(resource_type).is_some()
 }
 
-fn result(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
-    DescribeConfigsResult::default()
-        .with_resource_type(resource.resource_type)
-        .with_resource_name(resource.resource_name.clone())
-}
-
-fn failed(
+/// Answers each resource of the request with what `describe` says of it.
+fn respond<'a>(
     ctx: &RequestContext,
-    resource: &DescribeConfigsResource,
-    error: &ClusterError,
-) -> DescribeConfigsResult {
-    let code = error.error_code();
-    ctx.count_error(code);
-    // Kafka leaves the text of an unknown topic empty.
-    let text = match code {
-        ResponseError::UnknownTopicOrPartition => String::new(),
-        _ => error.to_string(),
-    };
-    result(resource)
-        .with_error_code(code.code())
-        .with_error_message(Some(error_message(text)))
+    request: &'a DescribeConfigsRequest,
+    mut describe: impl FnMut(&'a DescribeConfigsResource) -> Entries,
+) -> Reply {
+    let results = request.resources.iter().map(|resource| {
+        let result = DescribeConfigsResult::default()
+            .with_resource_type(resource.resource_type)
+            .with_resource_name(resource.resource_name.clone());
+        match describe(resource) {
+            Ok(configs) => result.with_configs(configs),
+            Err(refusal) => {
+                let (code, message) = outcome(ctx, Some(refusal));
+                result.with_error_code(code).with_error_message(message)
+            }
+        }
+    });
+    let response = DescribeConfigsResponse::default().with_results(results.collect());
+    ctx.encode(&response).into()
 }
 
 /// What one request wants to know.
@@ -133,10 +111,7 @@ struct View<'a> {
 }
 
 impl View<'_> {
-    fn describe(
-        &self,
-        resource: &DescribeConfigsResource,
-    ) -> Result<Vec<DescribeConfigsResourceResult>, ClusterError> {
+    fn describe(&self, resource: &DescribeConfigsResource) -> Entries {
         let name = resource.resource_name.as_str();
         let entries = match ResourceType::from_id(resource.resource_type) {
             Some(ResourceType::Topic) => self.topic(name)?,
@@ -150,21 +125,16 @@ impl View<'_> {
                 self.broker_entries(self.part.config.describe(&all_brokers, &this_broker))
             }
             Some(ResourceType::ClientMetrics) if name.is_empty() => {
-                let text = "Client metrics subscription name must not be empty";
-                return Err(ClusterError::InvalidRequest(text.to_owned()));
+                return Err(invalid(
+                    "Client metrics subscription name must not be empty",
+                ));
             }
             Some(ResourceType::Group) if name.is_empty() => {
-                return Err(ClusterError::InvalidRequest(
-                    "Group name must not be empty".to_owned(),
-                ));
+                return Err(invalid("Group name must not be empty"));
             }
             Some(ResourceType::Group) => self.group(name),
             Some(ResourceType::ClientMetrics) => Vec::new(),
-            None if name.is_empty() => {
-                return Err(ClusterError::InvalidRequest(
-                    "Broker id must not be empty".to_owned(),
-                ));
-            }
+            None if name.is_empty() => return Err(invalid("Broker id must not be empty")),
             None => {
                 self.check_broker_id(name, "but")?;
                 Vec::new()
@@ -176,23 +146,24 @@ impl View<'_> {
         Ok(entries.into_iter().filter(is_asked).collect())
     }
 
-    fn check_broker_id(&self, name: &str, conjunction: &str) -> Result<(), ClusterError> {
+    fn check_broker_id(&self, name: &str, conjunction: &str) -> Result<(), Refusal> {
         let own = self.part.controller.broker_id().0;
         match name.parse::<i32>() {
             Ok(id) if id == own => Ok(()),
-            Ok(_) => Err(ClusterError::InvalidRequest(format!(
+            Ok(_) => Err(invalid(format!(
                 "Unexpected broker id, expected {own} {conjunction} received {name}"
             ))),
-            Err(_) => Err(ClusterError::InvalidRequest(format!(
+            Err(_) => Err(invalid(format!(
                 "Broker id must be an integer, but it is: {name}"
             ))),
         }
     }
 
-    fn topic(&self, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, ClusterError> {
+    fn topic(&self, name: &str) -> Entries {
         topic_name::validate(name)?;
         if self.image.topic(name).is_none() {
-            return Err(ClusterError::unknown_topic());
+            // Kafka leaves the text of an unknown topic empty.
+            return Err(Refusal::new(ResponseError::UnknownTopicOrPartition, ""));
         }
         let overrides = self.image.topic_configs(name).cloned().unwrap_or_default();
         let entries = topic_config_entries(self.part, self.image, &overrides).into_iter();
@@ -202,7 +173,7 @@ impl View<'_> {
     fn topic_entry(&self, entry: TopicConfigEntry) -> DescribeConfigsResourceResult {
         DescribeConfigsResourceResult::default()
             .with_name(StrBytes::from_static_str(entry.name))
-            .with_value(Some(StrBytes::from_string(entry.value)))
+            .with_value(Some(entry.value.into()))
             .with_config_source(entry.source)
             .with_config_type(entry.config_type)
             .with_synonyms(self.synonyms(entry.synonyms))
@@ -221,14 +192,13 @@ impl View<'_> {
         names.extend(own.keys().map(String::as_str));
         let entry = |name: &str| {
             let key = GROUP_KEYS.iter().find(|key| key.name == name);
-            let set = own.get(name).map(|text| Synonym {
-                name: name.to_owned(),
-                value: Some(
-                    text.trim()
-                        .parse::<i32>()
-                        .map_or_else(|_| text.clone(), |number| number.to_string()),
-                ),
-                source: GROUP_CONFIG_SOURCE,
+            let set = own.get(name).map(|text| {
+                let number = text.trim().parse::<i32>();
+                Synonym {
+                    name: name.to_owned(),
+                    value: Some(number.map_or_else(|_| text.clone(), |n| n.to_string())),
+                    source: GROUP_CONFIG_SOURCE,
+                }
             });
             let of_broker = self
                 .part
@@ -240,7 +210,7 @@ impl View<'_> {
                 .collect();
             let strongest = synonyms.first()?;
             let entry = DescribeConfigsResourceResult::default()
-                .with_name(StrBytes::from_string(name.to_owned()))
+                .with_name(text(name))
                 .with_value(strongest.value.clone().map(StrBytes::from_string))
                 .with_config_source(strongest.source)
                 .with_config_type(key.map_or(UNKNOWN_TYPE, |_| ConfigType::Int.describe_code()))
@@ -257,7 +227,7 @@ impl View<'_> {
         let entry = |entry: BrokerConfigEntry| {
             let synonyms = entry.synonyms.into_iter().map(Synonym::from).collect();
             DescribeConfigsResourceResult::default()
-                .with_name(StrBytes::from_string(entry.name))
+                .with_name(entry.name.into())
                 .with_value(entry.value.map(StrBytes::from_string))
                 .with_read_only(entry.read_only)
                 .with_config_source(entry.source.code())
@@ -279,7 +249,7 @@ impl View<'_> {
         }
         let synonym = |synonym: Synonym| {
             DescribeConfigsSynonym::default()
-                .with_name(StrBytes::from_string(synonym.name))
+                .with_name(synonym.name.into())
                 .with_value(synonym.value.map(StrBytes::from_string))
                 .with_source(synonym.source)
         };

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, ResourceType};
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
-use kafka_protocol::protocol::StrBytes;
 
 use crate::api::config_entries::BROKER_LOGGER;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
 
 /// From this version on other types than client metrics are listed.
@@ -22,45 +21,28 @@ const CLIENT_METRICS: i8 = 16;
 pub(super) fn handle(
     part: &ClusterPart,
     ctx: &RequestContext,
-    request: ListConfigResourcesRequest,
-) -> Reply {
-    let types: BTreeSet<i8> = match (
-        ctx.api_version < ALL_TYPES_FROM,
-        request.resource_types.is_empty(),
-    ) {
-        (true, _) => BTreeSet::from([CLIENT_METRICS]),
-        (false, true) => BTreeSet::from(SUPPORTED),
-        (false, false) => request.resource_types.iter().copied().collect(),
+    request: &ListConfigResourcesRequest,
+) -> Result<ListConfigResourcesResponse, Refusal> {
+    let types: BTreeSet<i8> = match &request.resource_types[..] {
+        _ if ctx.api_version < ALL_TYPES_FROM => [CLIENT_METRICS].into(),
+        [] => SUPPORTED.into(),
+        asked => asked.iter().copied().collect(),
     };
-    if types
-        .iter()
-        .any(|resource_type| !SUPPORTED.contains(resource_type))
-    {
-        let error = ResponseError::UnsupportedVersion;
-        ctx.count_error(error);
-        return ctx
-            .encode(&refused(&request, error, ctx.api_version))
-            .into();
+    if !types.is_subset(&SUPPORTED.into()) {
+        return Err(ResponseError::UnsupportedVersion.into());
     }
     let image = part.controller.image();
     let resources = types.into_iter().flat_map(|resource_type| {
         names(&image, resource_type).into_iter().map(move |name| {
             ConfigResource::default()
                 .with_resource_type(resource_type)
-                .with_resource_name(StrBytes::from_string(name))
+                .with_resource_name(name.into())
         })
     });
-    ctx.encode(&ListConfigResourcesResponse::default().with_config_resources(resources.collect()))
-        .into()
+    Ok(ListConfigResourcesResponse::default().with_config_resources(resources.collect()))
 }
 
-pub(super) fn refused(
-    _: &ListConfigResourcesRequest,
-    error: ResponseError,
-    _version: i16,
-) -> ListConfigResourcesResponse {
-    ListConfigResourcesResponse::default().with_error_code(error.code())
-}
+refused_with!(error_code: ListConfigResourcesRequest);
 
 fn names(image: &ClusterImage, resource_type: i8) -> Vec<String> {
     match ResourceType::from_id(resource_type) {

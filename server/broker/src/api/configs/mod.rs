@@ -16,7 +16,7 @@ use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
-        sync ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle, refused_by list_config_resources::refused;
+        query ListConfigResources(ListConfigResourcesRequest) => list_config_resources::handle;
     }
     on Both {
         screened AlterConfigs(AlterConfigsRequest) => alter_configs::handle;

@@ -4,7 +4,8 @@ use highwater_config::{BrokerConfig, keys};
 use highwater_controller::ScramNotes;
 use highwater_storage::BrokerId;
 
-use super::config_changes::{Refusal, invalid};
+use super::config_changes::invalid;
+use crate::api::refusal::Refusal;
 use crate::node::ClusterPart;
 
 /// A listener keeps its protocol, as in Kafka. It may be removed, and then added with another.

@@ -7,7 +7,8 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::ResourceType;
 use tokio::time::timeout;
 
-use super::config_changes::{Refusal, ResourceChange, check, repeated_resources};
+use super::config_changes::{ResourceChange, check, repeated_resources};
+use crate::api::refusal::Refusal;
 use crate::node::ClusterPart;
 
 /// How long a refusal is held back. A change may build on the one before it, which the controller has acknowledged

@@ -8,8 +8,6 @@ use highwater_replication::cluster::alter_partition::{
     IsrProposal, IsrProposalResult, alter_partition,
 };
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
-use highwater_wire::Reply;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::PartitionData as Proposed;
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
@@ -17,106 +15,71 @@ use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
 use super::broker_requests::{count_refusal, refuse};
 use crate::api::cluster_nodes::broker_ids;
 use crate::api::metadata_change::submit;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
-/// From this version on each member of the ISR comes with its broker epoch (KIP-903).
-const BROKER_EPOCHS_FROM: i16 = 3;
 const RECOVERED: i8 = 0;
 const RECOVERING: i8 = 1;
 
 /// Handles an AlterPartition request.
 pub(super) async fn handle(
     part: &ControllerPart,
-    ctx: RequestContext,
-    request: AlterPartitionRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &AlterPartitionRequest,
+) -> Result<AlterPartitionResponse, Refusal> {
     let sender = BrokerId(request.broker_id.0);
     let sender_epoch = BrokerEpoch(request.broker_epoch);
-    let proposals: Vec<Result<IsrProposal, ClusterError>> = request
-        .topics
-        .iter()
-        .flat_map(|topic| {
-            let proposals = topic.partitions.iter();
-            proposals.map(|partition| proposal(ctx.api_version, topic.topic_id, partition))
-        })
-        .collect();
-    let sound: Vec<IsrProposal> = proposals
-        .iter()
-        .filter_map(|one| one.clone().ok())
-        .collect();
+    let proposals = Vec::from_iter(request.topics.iter().flat_map(|topic| {
+        let proposals = topic.partitions.iter();
+        proposals.map(|partition| proposal(topic.topic_id, partition))
+    }));
+    let sound = Vec::from_iter(proposals.iter().flatten().cloned());
     let defaults = replication_defaults(&part.config.current());
     let submitted = submit(&part.controller, move |image| {
         alter_partition(image, &defaults, sender, sender_epoch, &sound)
     });
-    let decided = match submitted
-        .await
-        .map_err(|error| refuse(part, error, "in-sync replicas", sender))
-    {
-        Ok(decided) => decided,
-        Err((error, text)) => {
-            ctx.count_error(error);
-            tracing::info!(
-                broker_id = sender.0,
-                ?error,
-                reason = text.as_deref(),
-                "refused to alter partitions"
-            );
-            let response = AlterPartitionResponse::default().with_error_code(error.code());
-            return ctx.encode(&response).into();
-        }
-    };
-    let mut decided = decided.into_iter();
-    let mut results = proposals.into_iter().map(|proposal| match proposal {
-        Ok(_) => decided
-            .next()
-            .unwrap_or_else(|| Err(ClusterError::UnknownServerError("no result".to_owned()))),
-        Err(error) => Err(error),
+    let decided = submitted.await.map_err(|error| {
+        let refusal = refuse(part, error, "in-sync replicas", sender);
+        let (error, reason) = (refusal.error, refusal.message.as_deref());
+        tracing::info!(
+            broker_id = sender.0,
+            ?error,
+            reason,
+            "refused to alter partitions"
+        );
+        refusal
     });
+    let mut decided = decided?.into_iter();
+    let no_result = || Err(ClusterError::UnknownServerError("no result".to_owned()));
+    let mut results = proposals
+        .into_iter()
+        .map(|proposal| proposal.and_then(|_| decided.next().unwrap_or_else(no_result)));
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
             let result = results.next().unwrap_or(Err(ClusterError::UnknownTopicId));
-            let result = result.inspect_err(|error| {
-                let (id, index) = (TopicId(topic.topic_id), partition.partition_index);
-                count_refusal(part, error, &format!("{id}-{index}"), sender);
-            });
-            response_partition(
-                &ctx,
-                sender,
-                topic.topic_id,
-                partition.partition_index,
-                result,
-            )
+            let index = partition.partition_index;
+            if let Err(error) = &result {
+                let what = format!("{}-{index}", TopicId(topic.topic_id));
+                count_refusal(part, error, &what, sender);
+            }
+            response_partition(ctx, sender, topic.topic_id, index, result)
         });
         TopicData::default()
             .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
-    let response = AlterPartitionResponse::default().with_topics(topics.collect());
-    ctx.encode(&response).into()
+    Ok(AlterPartitionResponse::default().with_topics(topics.collect()))
 }
 
-fn proposal(
-    api_version: i16,
-    topic_id: uuid::Uuid,
-    partition: &Proposed,
-) -> Result<IsrProposal, ClusterError> {
-    let new_isr = match api_version < BROKER_EPOCHS_FROM {
-        true => partition
-            .new_isr
-            .iter()
-            .map(|id| (BrokerId(id.0), None))
-            .collect(),
-        false => {
-            let members = partition.new_isr_with_epochs.iter();
-            members
-                .map(|member| {
-                    let epoch =
-                        (member.broker_epoch >= 0).then_some(BrokerEpoch(member.broker_epoch));
-                    (BrokerId(member.broker_id.0), epoch)
-                })
-                .collect()
-        }
-    };
+refused_with!(error_code: AlterPartitionRequest);
+
+fn proposal(topic_id: uuid::Uuid, partition: &Proposed) -> Result<IsrProposal, ClusterError> {
+    // Up to version 2 a request has the first list, and from then on the second, with broker epochs (KIP-903).
+    let without_epochs = partition.new_isr.iter().map(|id| (BrokerId(id.0), None));
+    let with_epochs = partition.new_isr_with_epochs.iter().map(|member| {
+        let epoch = (member.broker_epoch >= 0).then_some(BrokerEpoch(member.broker_epoch));
+        (BrokerId(member.broker_id.0), epoch)
+    });
     let recovering = match partition.leader_recovery_state {
         RECOVERED => false,
         RECOVERING => true,
@@ -131,7 +94,7 @@ fn proposal(
         partition: partition.partition_index,
         leader_epoch: LeaderEpoch(partition.leader_epoch),
         partition_epoch: PartitionEpoch(partition.partition_epoch),
-        new_isr,
+        new_isr: without_epochs.chain(with_epochs).collect(),
         recovering,
     })
 }
@@ -152,7 +115,7 @@ fn response_partition(
             .with_leader_recovery_state(i8::from(state.recovering))
             .with_partition_epoch(state.partition_epoch.0),
         Err(error) => {
-            let code: ResponseError = error.error_code();
+            let code = error.error_code();
             ctx.count_error(code);
             tracing::info!(
                 broker_id = sender.0,

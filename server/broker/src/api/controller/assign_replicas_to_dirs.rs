@@ -5,7 +5,6 @@ use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::assign_dirs::{DirectoryAssignment, assign_replicas_to_dirs};
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
-use highwater_wire::Reply;
 use kafka_protocol::messages::assign_replicas_to_dirs_response::{
     DirectoryData, PartitionData, TopicData,
 };
@@ -13,21 +12,21 @@ use kafka_protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirs
 
 use super::broker_requests::{count_refusal, refuse};
 use crate::api::metadata_change::submit;
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
 /// Handles an AssignReplicasToDirs request.
 pub(super) async fn handle(
     part: &ControllerPart,
-    ctx: RequestContext,
-    request: AssignReplicasToDirsRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &AssignReplicasToDirsRequest,
+) -> Result<AssignReplicasToDirsResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
     let epoch = BrokerEpoch(request.broker_epoch);
-    let assignments: Vec<DirectoryAssignment> = request
-        .directories
-        .iter()
-        .flat_map(|directory| {
-            directory.topics.iter().flat_map(|topic| {
+    let mut assignments = Vec::new();
+    for directory in &request.directories {
+        for topic in &directory.topics {
+            assignments.extend(
                 topic
                     .partitions
                     .iter()
@@ -35,26 +34,16 @@ pub(super) async fn handle(
                         directory: directory.id,
                         topic_id: TopicId(topic.topic_id),
                         partition: partition.partition_index,
-                    })
-            })
-        })
-        .collect();
+                    }),
+            );
+        }
+    }
     let defaults = replication_defaults(&part.config.current());
     let submitted = submit(&part.controller, move |image| {
         assign_replicas_to_dirs(image, &defaults, id, epoch, &assignments)
     });
-    let results = match submitted
-        .await
-        .map_err(|error| refuse(part, error, "log directories", id))
-    {
-        Ok(results) => results,
-        Err((error, _)) => {
-            ctx.count_error(error);
-            let response = AssignReplicasToDirsResponse::default().with_error_code(error.code());
-            return ctx.encode(&response).into();
-        }
-    };
-    let mut results = results.into_iter();
+    let refused = |error| refuse(part, error, "log directories", id);
+    let mut results = submitted.await.map_err(refused)?.into_iter();
     let mut response_partition = |partition: i32| {
         let response = PartitionData::default().with_partition_index(partition);
         match results.next() {
@@ -68,26 +57,18 @@ pub(super) async fn handle(
             Some(Ok(())) | None => response,
         }
     };
-    let mut directories = Vec::with_capacity(request.directories.len());
-    for directory in &request.directories {
-        let mut topics = Vec::with_capacity(directory.topics.len());
-        for topic in &directory.topics {
-            let partitions = topic.partitions.iter();
-            let partitions = partitions
-                .map(|partition| response_partition(partition.partition_index))
-                .collect();
-            topics.push(
-                TopicData::default()
-                    .with_topic_id(topic.topic_id)
-                    .with_partitions(partitions),
-            );
-        }
-        directories.push(
-            DirectoryData::default()
-                .with_id(directory.id)
-                .with_topics(topics),
-        );
-    }
-    let response = AssignReplicasToDirsResponse::default().with_directories(directories);
-    ctx.encode(&response).into()
+    let directories = request.directories.iter().map(|directory| {
+        let topics = directory.topics.iter().map(|topic| {
+            let indexes = topic.partitions.iter().map(|one| one.partition_index);
+            TopicData::default()
+                .with_topic_id(topic.topic_id)
+                .with_partitions(indexes.map(&mut response_partition).collect())
+        });
+        DirectoryData::default()
+            .with_id(directory.id)
+            .with_topics(topics.collect())
+    });
+    Ok(AssignReplicasToDirsResponse::default().with_directories(directories.collect()))
 }
+
+refused_with!(error_code: AssignReplicasToDirsRequest);

@@ -5,64 +5,43 @@ use std::sync::Arc;
 use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::heartbeat::{
-    BrokerControlState, BrokerHeartbeat, HeartbeatReply, broker_heartbeat,
+    BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
 use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, decode_reports};
 use highwater_storage::{BrokerEpoch, BrokerId};
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
 use super::broker_requests::{refuse, with_sessions};
-use crate::api::metadata_change::{Refusal, active_epoch, submit};
+use crate::api::metadata_change::{active_epoch, submit};
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
 /// Handles a BrokerHeartbeat request.
 pub(super) async fn handle(
     part: &ControllerPart,
-    ctx: RequestContext,
-    request: BrokerHeartbeatRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &BrokerHeartbeatRequest,
+) -> Result<BrokerHeartbeatResponse, Refusal> {
     let heartbeat = BrokerHeartbeat {
         id: BrokerId(request.broker_id.0),
         epoch: BrokerEpoch(request.broker_epoch),
         current_metadata_offset: request.current_metadata_offset,
         want_fence: request.want_fence,
         want_shut_down: request.want_shut_down,
-        offline_log_dirs: request.offline_log_dirs,
+        offline_log_dirs: request.offline_log_dirs.clone(),
     };
     let log_ends = request.unknown_tagged_fields.get(&LOG_ENDS_TAG);
     let log_ends = log_ends.map_or(&[][..], |field| field);
-    let response = match beat(part, &ctx, heartbeat, log_ends).await {
-        Ok(reply) => BrokerHeartbeatResponse::default()
-            .with_is_caught_up(reply.is_caught_up)
-            .with_is_fenced(reply.is_fenced())
-            .with_should_shut_down(reply.should_shut_down()),
-        Err((error, _)) => {
-            ctx.count_error(error);
-            BrokerHeartbeatResponse::default()
-                .with_error_code(error.code())
-                .with_is_fenced(true)
-        }
-    };
-    ctx.encode(&response).into()
-}
 
-async fn beat(
-    part: &ControllerPart,
-    ctx: &RequestContext,
-    heartbeat: BrokerHeartbeat,
-    log_ends: &[u8],
-) -> Result<HeartbeatReply, Refusal> {
-    let controller_epoch = active_epoch(&part.controller).map_err(|error| (error, None))?;
-    let reports = decode_reports(log_ends).map_err(|_| (ResponseError::InvalidRequest, None))?;
+    let controller_epoch = active_epoch(&part.controller)?;
+    let reports = decode_reports(log_ends).map_err(|_| ResponseError::InvalidRequest)?;
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // At once: a controller that is busy must not take its brokers for dead.
-    let sessions = with_sessions(part, |liveness, image, now_ms| {
+    with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
-    });
-    sessions.map_err(|error| (error, None))?;
+    })?;
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = submit(&part.controller, move |image| {
@@ -85,5 +64,11 @@ async fn beat(
             liveness.on_session_end(id, epoch);
         }
     });
-    Ok(reply)
+    Ok(BrokerHeartbeatResponse::default()
+        .with_is_caught_up(reply.is_caught_up)
+        .with_is_fenced(reply.is_fenced())
+        .with_should_shut_down(reply.should_shut_down()))
 }
+
+// The response says that the broker is fenced, which is the field's default.
+refused_with!(error_code: BrokerHeartbeatRequest);

@@ -7,48 +7,41 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::records::{Endpoint, FeatureRange};
 use highwater_replication::cluster::registration::{self, register_broker};
 use highwater_storage::{BrokerEpoch, BrokerId};
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use tokio::sync::oneshot;
 
 use super::broker_requests::{refuse, with_sessions};
-use crate::api::metadata_change::{Refusal, active_epoch, submit};
+use crate::api::metadata_change::{active_epoch, submit};
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
 /// Handles a BrokerRegistration request.
 pub(super) async fn handle(
     part: &ControllerPart,
-    ctx: RequestContext,
-    request: BrokerRegistrationRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &BrokerRegistrationRequest,
+) -> Result<BrokerRegistrationResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
-    let response = match register(part, request).await {
-        Ok(epoch) => {
-            // A process that dies before its first heartbeat must not keep the next one out.
-            part.broker_sessions
-                .on_heartbeat_over(ctx.connection_id, id, epoch);
-            BrokerRegistrationResponse::default().with_broker_epoch(epoch.0)
-        }
-        Err((error, text)) => {
-            ctx.count_error(error);
-            // Brokers ask around until one controller is active.
-            if error != ResponseError::NotController {
-                tracing::info!(broker_id = id.0, ?error, reason = text.as_deref(), peer = %ctx.peer, "refused to register a broker");
-            }
-            BrokerRegistrationResponse::default()
-                .with_broker_epoch(-1)
-                .with_error_code(error.code())
-        }
-    };
-    ctx.encode(&response).into()
+    let epoch = register(part, request).await.inspect_err(|Refusal { error, message }| {
+// Brokers ask around until one controller is active.
+if *error != ResponseError::NotController {
+tracing::info!(broker_id = id.0, ?error, reason = message.as_deref(), peer = %ctx.peer, "refused to register a broker");
 }
+})?;
+    // A process that dies before its first heartbeat must not keep the next one out.
+    part.broker_sessions
+        .on_heartbeat_over(ctx.connection_id, id, epoch);
+    Ok(BrokerRegistrationResponse::default().with_broker_epoch(epoch.0))
+}
+
+refused_with!(error_code: BrokerRegistrationRequest);
 
 async fn register(
     part: &ControllerPart,
-    request: BrokerRegistrationRequest,
+    request: &BrokerRegistrationRequest,
 ) -> Result<BrokerEpoch, Refusal> {
-    let epoch = active_epoch(&part.controller).map_err(|error| (error, None))?;
+    let epoch = active_epoch(&part.controller)?;
     let registration = registration_of(request);
     let id = registration.id;
     let defaults = replication_defaults(&part.config.current());
@@ -91,14 +84,14 @@ async fn register(
     Ok(broker_epoch)
 }
 
-fn registration_of(request: BrokerRegistrationRequest) -> registration::BrokerRegistrationRequest {
-    let end_points = request.listeners.into_iter().map(|listener| Endpoint {
+fn registration_of(request: &BrokerRegistrationRequest) -> registration::BrokerRegistrationRequest {
+    let end_points = request.listeners.iter().map(|listener| Endpoint {
         name: listener.name.to_string(),
         host: listener.host.to_string(),
         port: listener.port,
         security_protocol: listener.security_protocol,
     });
-    let features = request.features.into_iter().map(|feature| FeatureRange {
+    let features = request.features.iter().map(|feature| FeatureRange {
         name: feature.name.to_string(),
         min_supported_version: feature.min_supported_version,
         max_supported_version: feature.max_supported_version,
@@ -109,8 +102,8 @@ fn registration_of(request: BrokerRegistrationRequest) -> registration::BrokerRe
         incarnation_id: request.incarnation_id,
         end_points: end_points.collect(),
         features: features.collect(),
-        rack: request.rack.map(|rack| rack.to_string()),
-        log_dirs: request.log_dirs,
+        rack: request.rack.as_deref().map(str::to_owned),
+        log_dirs: request.log_dirs.clone(),
         previous_broker_epoch: (request.previous_broker_epoch >= 0)
             .then_some(BrokerEpoch(request.previous_broker_epoch)),
     }

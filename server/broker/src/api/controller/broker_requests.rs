@@ -8,7 +8,8 @@ use highwater_replication::cluster::{ClusterError, ClusterImage};
 use highwater_storage::BrokerId;
 use kafka_protocol::ResponseError;
 
-use crate::api::metadata_change::{ChangeError, Refusal, active_epoch};
+use crate::api::metadata_change::{ChangeError, active_epoch};
+use crate::api::refusal::Refusal;
 use crate::node::ControllerPart;
 
 /// Turns the error of a request of broker `who` into its refusal, and counts it if a rule rejected the request.
@@ -21,7 +22,7 @@ pub(super) fn refuse(
     if let ChangeError::Rejected(error) = &error {
         count_refusal(part, error, &what, who);
     }
-    error.into_refusal()
+    error.into()
 }
 
 /// Counts and logs what is refused to a broker.

@@ -84,6 +84,10 @@ fn refuse(ctx: &RequestContext, error: ResponseError) -> ResponseBody {
     ctx.encode(&FetchResponse::default().with_error_code(error.code()))
 }
 
+pub(super) fn refused(_: &FetchRequest, error: ResponseError, _version: i16) -> FetchResponse {
+    FetchResponse::default().with_error_code(error.code())
+}
+
 struct MetadataFetch {
     part: Arc<ControllerPart>,
     ctx: RequestContext,
@@ -151,16 +155,13 @@ impl MetadataFetch {
         let leader = Leader::of(&self.part);
         let log = self.part.controller.metadata_log().log();
         let mut partition = PartitionData::default()
-            .with_partition_index(0)
             .with_high_watermark(log.high_watermark())
-            .with_last_stable_offset(-1)
             .with_log_start_offset(log.log_start_offset())
             .with_current_leader(
                 LeaderIdAndEpoch::default()
                     .with_leader_id(leader.id.into())
                     .with_leader_epoch(leader.epoch),
-            )
-            .with_records(Some(bytes::Bytes::new()));
+            );
         match evaluated {
             Evaluated::Refused(error) => {
                 self.ctx.count_error(error);

@@ -7,16 +7,15 @@ use highwater_metadata as metadata;
 use highwater_metadata::SnapshotSlice;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_snapshot_request::PartitionSnapshot as Asked;
 use kafka_protocol::messages::fetch_snapshot_response::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionSnapshot, SnapshotId, TopicSnapshot,
 };
-use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
 
 use super::metadata_quorum::{Leader, MAX_RESPONSE_BYTES, check_cluster_id};
+use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
 /// From this version on the response reports where leaders are.
@@ -25,17 +24,15 @@ const NODE_ENDPOINTS_FROM: i16 = 1;
 /// Handles a FetchSnapshot request.
 pub(super) async fn handle(
     part: &ControllerPart,
-    ctx: RequestContext,
-    request: FetchSnapshotRequest,
-) -> Reply {
-    if let Err(error) = check_cluster_id(part, request.cluster_id.as_ref()) {
-        return refuse(&ctx, error);
-    }
+    ctx: &RequestContext,
+    request: &FetchSnapshotRequest,
+) -> Result<FetchSnapshotResponse, Refusal> {
+    check_cluster_id(part, request.cluster_id.as_ref())?;
     let [topic] = request.topics.as_slice() else {
-        return refuse(&ctx, ResponseError::InvalidRequest);
+        return Err(ResponseError::InvalidRequest.into());
     };
     let [asked] = topic.partitions.as_slice() else {
-        return refuse(&ctx, ResponseError::InvalidRequest);
+        return Err(ResponseError::InvalidRequest.into());
     };
     let is_metadata = *topic.name.0 == *CLUSTER_METADATA_TOPIC && asked.partition == 0;
     let read = match is_metadata {
@@ -65,7 +62,7 @@ pub(super) async fn handle(
         }
     }
     let topic = TopicSnapshot::default()
-        .with_name(TopicName(StrBytes::from_string(topic.name.to_string())))
+        .with_name(topic.name.clone())
         .with_partitions(vec![partition]);
     let mut response = FetchSnapshotResponse::default().with_topics(vec![topic]);
     if ctx.api_version >= NODE_ENDPOINTS_FROM
@@ -78,14 +75,10 @@ pub(super) async fn handle(
                 .with_port(port),
         ];
     }
-    ctx.encode(&response).into()
+    Ok(response)
 }
 
-fn refuse(ctx: &RequestContext, error: ResponseError) -> Reply {
-    ctx.count_error(error);
-    let response = FetchSnapshotResponse::default().with_error_code(error.code());
-    ctx.encode(&response).into()
-}
+refused_with!(error_code: FetchSnapshotRequest);
 
 async fn read(
     part: &ControllerPart,

@@ -17,29 +17,17 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 
+use super::replayed::is_awaited;
 use crate::api::forwarded_principal;
+use crate::api::refusal::Refusable;
 use crate::api::replayed::until_replayed;
 use crate::node::{Broker, ClusterPart};
 
 /// Bytes of the correlation id, with which a response begins.
 const CORRELATION_ID_BYTES: usize = 4;
 
-/// A request that only the active controller can answer.
-pub(crate) trait Forwarded: Request {
-    /// Whether the forwarding broker answers only once its own metadata has the change.
-    const AWAITS_REPLAY: bool = false;
-
-    /// The response that says `error` of everything that the request of `version` asks for.
-    fn refused(&self, error: ResponseError, version: i16) -> Self::Response;
-
-    /// The answer, if the node that is asked gives it without the controller. A handler begins with it too.
-    fn answer_here(&self, _part: &ClusterPart, _ctx: &RequestContext) -> Option<Reply> {
-        None
-    }
-}
-
 /// A forwarded request with parts that the receiving broker has to judge.
-pub(crate) trait Screened: Forwarded {
+pub(crate) trait Screened: Refusable {
     /// Removes the parts that this broker refuses; the response for those, if there are any.
     fn take_refused(
         &mut self,
@@ -51,6 +39,9 @@ pub(crate) trait Screened: Forwarded {
     fn merge(response: &mut Self::Response, other: Self::Response);
 }
 
+/// Answers a request that could not be forwarded.
+type Refuse = dyn FnOnce(&RequestContext, ResponseError) -> ResponseBody + Send;
+
 /// How a request gets to the controller and back.
 struct Route<'a> {
     channel: &'a ControllerChannel,
@@ -61,17 +52,17 @@ struct Route<'a> {
 }
 
 impl<'a> Route<'a> {
-    fn of<R: Forwarded>(broker: &'a Broker, ctx: &RequestContext) -> Self {
+    fn of(broker: &'a Broker, ctx: &RequestContext) -> Self {
         Route {
             channel: &broker.forwarding,
             needs_judge: !broker.authorizer.is_unrestricted(ctx),
-            replaying: R::AWAITS_REPLAY.then_some(&broker.controller),
+            replaying: is_awaited(ctx.api_key).then_some(&broker.controller),
         }
     }
 }
 
 /// Forwards the request `frame` (header and body), if it parses.
-pub(super) fn forward<R: Forwarded + Send + 'static>(
+pub(super) fn forward<R: Refusable + Send + 'static>(
     broker: &Arc<Broker>,
     ctx: &RequestContext,
     frame: Bytes,
@@ -81,12 +72,22 @@ pub(super) fn forward<R: Forwarded + Send + 'static>(
     if let Some(reply) = request.answer_here(&broker.parts.cluster, ctx) {
         return Ok(Dispatched::Done(reply));
     }
+    let refuse = move |ctx: &RequestContext, error| ctx.encode(&refuse(ctx, &request, error));
+    Ok(forward_frame(broker, ctx, frame, Box::new(refuse)))
+}
+
+/// The part of [`forward`] that is compiled once for all APIs.
+fn forward_frame(
+    broker: &Arc<Broker>,
+    ctx: &RequestContext,
+    frame: Bytes,
+    refuse: Box<Refuse>,
+) -> Dispatched {
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
-    let forwarded = async move {
-        let answered = send_envelope(Route::of::<R>(&broker, &ctx), &ctx, frame).await;
-        Reply::from(answered.unwrap_or_else(|error| ctx.encode(&refuse(&ctx, &request, error))))
-    };
-    Ok(Dispatched::Running(Box::pin(forwarded)))
+    Dispatched::Running(Box::pin(async move {
+        let answered = send_envelope(Route::of(&broker, &ctx), &ctx, frame).await;
+        answered.unwrap_or_else(|error| refuse(&ctx, error)).into()
+    }))
 }
 
 /// As [`forward`], without the parts that this broker refuses.
@@ -101,7 +102,7 @@ pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'st
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     let forwarded = async move {
         let refused = request.take_refused(&broker.parts.cluster, &ctx).await;
-        let answered = call(Route::of::<R>(&broker, &ctx), &ctx, header, &request).await;
+        let answered = call(Route::of(&broker, &ctx), &ctx, header, &request).await;
         let mut response = answered.unwrap_or_else(|error| refuse(&ctx, &request, error));
         if let Some(refused) = refused {
             R::merge(&mut response, refused);
@@ -111,9 +112,9 @@ pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'st
     Ok(Dispatched::Running(Box::pin(forwarded)))
 }
 
-fn refuse<R: Forwarded>(ctx: &RequestContext, request: &R, error: ResponseError) -> R::Response {
+fn refuse<R: Refusable>(ctx: &RequestContext, request: &R, error: ResponseError) -> R::Response {
     ctx.count_error(error);
-    request.refused(error, ctx.api_version)
+    request.refused(&error.into(), ctx.api_version)
 }
 
 /// Forwards `request` behind the client's header, which `frame` holds, and decodes the response.

@@ -126,9 +126,9 @@ async fn a_request_that_no_controller_takes_times_out() {
 }
 
 /// Every version of a request is refused with a response that has an encoding in it, with the error in it.
-fn check_refusals<R: Forwarded>(make: impl Fn(i16) -> R) {
+fn check_refusals<R: Refusable>(make: impl Fn(i16) -> R) {
     for version in R::VERSIONS.min..=R::VERSIONS.max {
-        let refused = make(version).refused(ResponseError::RequestTimedOut, version);
+        let refused = make(version).refused(&ResponseError::RequestTimedOut.into(), version);
         let mut encoded = BytesMut::new();
         let result = refused.encode(&mut encoded, version);
         let name = std::any::type_name::<R>();

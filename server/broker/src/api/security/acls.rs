@@ -12,20 +12,21 @@ use highwater_wire::{CloseReason, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
-use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::delete_acls_response::{
     DeleteAclsFilterResult, DeleteAclsMatchingAcl,
 };
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::*;
+use kafka_protocol::protocol::StrBytes;
 
-use super::text;
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{Refusal, entry_results, submit};
+use crate::api::coordinator_answer::text;
+use crate::api::metadata_change::submit;
+use crate::api::refusal::{Refusable, Refusal, outcome, reply};
 use crate::node::ClusterPart;
 
 /// As a resource type, pattern type, operation or permission, it makes a request malformed.
 const UNKNOWN: i8 = 0;
+const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
 /// The filter of a DescribeAcls request, or one of DeleteAcls: they have the same fields.
 macro_rules! filter {
@@ -52,34 +53,28 @@ fn is_malformed(filter: &AclFilter) -> bool {
     codes.contains(&UNKNOWN)
 }
 
-/// What each of `entries` changes is answered with on a node without an authorizer.
-fn disabled<T>(ctx: &RequestContext, entries: usize) -> impl Iterator<Item = Result<T, Refusal>> {
-    (0..entries).map(|_| {
-        ctx.count_error(ResponseError::SecurityDisabled);
-        Err((
-            ResponseError::SecurityDisabled,
-            Some(text("No Authorizer is configured.")),
-        ))
-    })
+/// Closes the connection for a malformed request, and refuses any other with `text` on a node without an authorizer.
+fn answer_here<R: Refusable>(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    request: &R,
+    is_malformed: bool,
+    text: &str,
+) -> Option<Reply> {
+    if is_malformed {
+        return Some(Reply::Close(CloseReason::MalformedRequest));
+    }
+    let disabled = || Err(Refusal::new(ResponseError::SecurityDisabled, text));
+    (!part.authorizer.is_enabled()).then(|| reply(ctx, request, disabled()))
 }
 
 /// Handles a DescribeAcls request.
 pub(super) fn describe(
     part: &ClusterPart,
-    ctx: &RequestContext,
-    request: DescribeAclsRequest,
-) -> Reply {
+    _: &RequestContext,
+    request: &DescribeAclsRequest,
+) -> Result<DescribeAclsResponse, Refusal> {
     let filter = filter!(request);
-    if is_malformed(&filter) {
-        return Reply::Close(CloseReason::MalformedRequest);
-    }
-    if !part.authorizer.is_enabled() {
-        ctx.count_error(ResponseError::SecurityDisabled);
-        let response = DescribeAclsResponse::default()
-            .with_error_code(ResponseError::SecurityDisabled.code())
-            .with_error_message(Some(text("No Authorizer is configured on the broker")));
-        return ctx.encode(&response).into();
-    }
     let image = part.controller.image();
     let mut by_pattern: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
     for (_, acl) in image.acls().select(&filter) {
@@ -100,35 +95,37 @@ pub(super) fn describe(
                 .with_pattern_type(pattern_type.code())
                 .with_acls(acls)
         });
-    ctx.encode(&DescribeAclsResponse::default().with_resources(resources.collect()))
-        .into()
+    Ok(DescribeAclsResponse::default().with_resources(resources.collect()))
 }
 
-pub(super) fn describe_refused(
-    _: &DescribeAclsRequest,
-    error: ResponseError,
-    _version: i16,
-) -> DescribeAclsResponse {
-    DescribeAclsResponse::default()
-        .with_error_code(error.code())
-        .with_error_message(None)
+impl Refusable for DescribeAclsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> DescribeAclsResponse {
+        DescribeAclsResponse::default()
+            .with_error_code(refusal.code())
+            .with_error_message(refusal.message.clone())
+    }
+
+    fn answer_here(&self, part: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
+        let text = "No Authorizer is configured on the broker";
+        answer_here(part, ctx, self, is_malformed(&filter!(self)), text)
+    }
 }
 
 /// Handles a CreateAcls request.
 pub(super) async fn create(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: CreateAclsRequest,
-) -> Reply {
-    if let Some(reply) = request.answer_here(part, &ctx) {
-        return reply;
-    }
+    ctx: &RequestContext,
+    request: &CreateAclsRequest,
+) -> Result<CreateAclsResponse, Refusal> {
     let wanted: Vec<Acl> = request.creations.iter().map(acl).collect();
     let submitted = submit(&part.controller, move |image| {
         create_acls(image.acls(), &wanted, random::uuid)
     });
-    let results = entry_results(&ctx, submitted.await, request.creations.len());
-    ctx.encode(&created(results)).into()
+    let results = submitted.await?.into_iter().map(|result| match result {
+        Ok(()) => AclCreationResult::default(),
+        Err(error) => not_created(outcome(ctx, Some(error))),
+    });
+    Ok(CreateAclsResponse::default().with_results(results.collect()))
 }
 
 fn acl(creation: &AclCreation) -> Acl {
@@ -143,111 +140,78 @@ fn acl(creation: &AclCreation) -> Acl {
     }
 }
 
-fn created(results: impl IntoIterator<Item = Result<(), Refusal>>) -> CreateAclsResponse {
-    let results = results.into_iter().map(|result| match result {
-        Ok(()) => AclCreationResult::default(),
-        Err((error, message)) => AclCreationResult::default()
-            .with_error_code(error.code())
-            .with_error_message(message),
-    });
-    CreateAclsResponse::default().with_results(results.collect())
+fn not_created((code, message): (i16, Option<StrBytes>)) -> AclCreationResult {
+    AclCreationResult::default()
+        .with_error_code(code)
+        .with_error_message(message)
 }
 
-impl Forwarded for CreateAclsRequest {
-    const AWAITS_REPLAY: bool = true;
+impl Refusable for CreateAclsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> CreateAclsResponse {
+        CreateAclsResponse::default()
+            .with_results(vec![not_created(refusal.fields()); self.entries()])
+    }
 
-    fn refused(&self, error: ResponseError, _version: i16) -> CreateAclsResponse {
-        created(self.creations.iter().map(|_| Err((error, None))))
+    fn entries(&self) -> usize {
+        self.creations.len()
     }
 
     fn answer_here(&self, part: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
-        let codes = |acl: &AclCreation| {
-            [
-                acl.resource_type,
-                acl.resource_pattern_type,
-                acl.operation,
-                acl.permission_type,
-            ]
-        };
-        if self
-            .creations
-            .iter()
-            .flat_map(codes)
-            .any(|code| code == UNKNOWN)
-        {
-            return Some(Reply::Close(CloseReason::MalformedRequest));
-        }
-        let refuse = || {
-            ctx.encode(&created(disabled(ctx, self.creations.len())))
-                .into()
-        };
-        (!part.authorizer.is_enabled()).then(refuse)
+        let is_malformed = self.creations.iter().any(|acl| {
+            let (resource, pattern) = (acl.resource_type, acl.resource_pattern_type);
+            [resource, pattern, acl.operation, acl.permission_type].contains(&UNKNOWN)
+        });
+        answer_here(part, ctx, self, is_malformed, NO_AUTHORIZER)
     }
 }
 
 /// Handles a DeleteAcls request.
 pub(super) async fn delete(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: DeleteAclsRequest,
-) -> Reply {
-    if let Some(reply) = request.answer_here(part, &ctx) {
-        return reply;
-    }
-    let filters: Vec<AclFilter> = request.filters.iter().map(delete_filter).collect();
+    ctx: &RequestContext,
+    request: &DeleteAclsRequest,
+) -> Result<DeleteAclsResponse, Refusal> {
+    let filters = Vec::from_iter(request.filters.iter().map(|wire| filter!(wire)));
     let submitted = submit(&part.controller, move |image| {
         delete_acls(image.acls(), &filters)
     });
-    let results = entry_results(&ctx, submitted.await, request.filters.len());
-    ctx.encode(&deleted(results)).into()
-}
-
-fn delete_filter(wire: &DeleteAclsFilter) -> AclFilter {
-    filter!(wire)
-}
-
-fn deleted(results: impl IntoIterator<Item = Result<Vec<Acl>, Refusal>>) -> DeleteAclsResponse {
-    let matching = |acl: Acl| {
-        DeleteAclsMatchingAcl::default()
-            .with_error_message(None)
-            .with_resource_type(acl.resource_type.code())
-            .with_resource_name(acl.resource_name.into())
-            .with_pattern_type(acl.pattern_type.code())
-            .with_principal(acl.principal.into())
-            .with_host(acl.host.into())
-            .with_operation(acl.operation.code())
-            .with_permission_type(acl.permission.code())
-    };
-    let results = results.into_iter().map(|result| match result {
-        Ok(acls) => DeleteAclsFilterResult::default()
-            .with_error_message(None)
-            .with_matching_acls(acls.into_iter().map(matching).collect()),
-        Err((error, message)) => DeleteAclsFilterResult::default()
-            .with_error_code(error.code())
-            .with_error_message(message),
+    let results = submitted.await?.into_iter().map(|result| match result {
+        Ok(acls) => deleted((0, None)).with_matching_acls(acls.into_iter().map(matching).collect()),
+        Err(error) => deleted(outcome(ctx, Some(error))),
     });
-    DeleteAclsResponse::default().with_filter_results(results.collect())
+    Ok(DeleteAclsResponse::default().with_filter_results(results.collect()))
 }
 
-impl Forwarded for DeleteAclsRequest {
-    const AWAITS_REPLAY: bool = true;
+fn matching(acl: Acl) -> DeleteAclsMatchingAcl {
+    DeleteAclsMatchingAcl::default()
+        .with_error_message(None)
+        .with_resource_type(acl.resource_type.code())
+        .with_resource_name(acl.resource_name.into())
+        .with_pattern_type(acl.pattern_type.code())
+        .with_principal(acl.principal.into())
+        .with_host(acl.host.into())
+        .with_operation(acl.operation.code())
+        .with_permission_type(acl.permission.code())
+}
 
-    fn refused(&self, error: ResponseError, _version: i16) -> DeleteAclsResponse {
-        deleted(self.filters.iter().map(|_| Err((error, None))))
+fn deleted((code, message): (i16, Option<StrBytes>)) -> DeleteAclsFilterResult {
+    DeleteAclsFilterResult::default()
+        .with_error_code(code)
+        .with_error_message(message)
+}
+
+impl Refusable for DeleteAclsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> DeleteAclsResponse {
+        DeleteAclsResponse::default()
+            .with_filter_results(vec![deleted(refusal.fields()); self.entries()])
+    }
+
+    fn entries(&self) -> usize {
+        self.filters.len()
     }
 
     fn answer_here(&self, part: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
-        if self
-            .filters
-            .iter()
-            .any(|wire| is_malformed(&delete_filter(wire)))
-        {
-            return Some(Reply::Close(CloseReason::MalformedRequest));
-        }
-        let refuse = || {
-            ctx.encode(&deleted(disabled(ctx, self.filters.len())))
-                .into()
-        };
-        (!part.authorizer.is_enabled()).then(refuse)
+        let is_malformed = self.filters.iter().any(|wire| is_malformed(&filter!(wire)));
+        answer_here(part, ctx, self, is_malformed, NO_AUTHORIZER)
     }
 }

@@ -20,8 +20,8 @@ use kafka_protocol::messages::describe_delegation_token_response::{
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
 
-use super::text;
-use crate::api::forwarding::Forwarded;
+use crate::api::coordinator_answer::text;
+use crate::api::refusal::{Refusable, Refusal, refused_with};
 use crate::node::ClusterPart;
 
 /// From this version on, responses name the requester beside the owner.
@@ -78,16 +78,13 @@ async fn submit<R: Send + 'static>(
 /// Handles a CreateDelegationToken request.
 pub(super) async fn create(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: CreateDelegationTokenRequest,
-) -> Reply {
-    if let Some(reply) = request.answer_here(part, &ctx) {
-        return reply;
-    }
+    ctx: &RequestContext,
+    request: &CreateDelegationTokenRequest,
+) -> Result<CreateDelegationTokenResponse, Refusal> {
     let renewers = request.renewers.iter();
     let token = NewToken {
         token_id: TopicId::random().to_string(),
-        owner: owner(&request, &ctx),
+        owner: owner(request, ctx),
         requester: ctx.session.principal().to_owned(),
         renewers: renewers
             .map(|one| principal(&one.principal_type, &one.principal_name))
@@ -116,7 +113,7 @@ pub(super) async fn create(
             response.with_error_code(error.code())
         }
     };
-    ctx.encode(&response).into()
+    Ok(response)
 }
 
 fn owner(request: &CreateDelegationTokenRequest, ctx: &RequestContext) -> String {
@@ -153,40 +150,28 @@ fn not_created(
         .with_max_timestamp_ms(NO_TIME)
 }
 
-impl Forwarded for CreateDelegationTokenRequest {
-    const AWAITS_REPLAY: bool = true;
-
-    fn refused(&self, error: ResponseError, version: i16) -> CreateDelegationTokenResponse {
-        not_created(naming(ANONYMOUS, ANONYMOUS, version), error)
+impl Refusable for CreateDelegationTokenRequest {
+    fn refused(&self, refusal: &Refusal, version: i16) -> CreateDelegationTokenResponse {
+        not_created(naming(ANONYMOUS, ANONYMOUS, version), refusal.error)
     }
 
     fn answer_here(&self, part: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
         let (owner, requester) = (owner(self, ctx), ctx.session.principal());
+        let may_create =
+            || (part.authorizer).allows(ctx, Operation::CreateTokens, ResourceType::User, &owner);
+        let mut renewers = self.renewers.iter();
         let error = if let Err(error) = check_login(ctx) {
             error
-        } else if owner != requester
-            && !part
-                .authorizer
-                .allows(ctx, Operation::CreateTokens, ResourceType::User, &owner)
-        {
+        } else if owner != requester && !may_create() {
             ResponseError::DelegationTokenAuthorizationFailed
-        } else if self
-            .renewers
-            .iter()
-            .any(|renewer| &*renewer.principal_type != "User")
-        {
+        } else if renewers.any(|renewer| &*renewer.principal_type != "User") {
             ResponseError::InvalidPrincipalType
         } else {
             return None;
         };
         ctx.count_error(error);
-        Some(
-            ctx.encode(&not_created(
-                naming(&owner, requester, ctx.api_version),
-                error,
-            ))
-            .into(),
-        )
+        let response = naming(&owner, requester, ctx.api_version);
+        Some(ctx.encode(&not_created(response, error)).into())
     }
 }
 
@@ -214,97 +199,72 @@ async fn change_expiry(
     // Also without an id: only the active controller knows that there is no such token.
     submit(part, move |image, now_ms| {
         let token = id.and_then(|id| image.delegation_token(&id));
-        rule(
-            token.ok_or(TokenError::NotFound)?,
-            &principal,
-            times,
-            now_ms,
-        )
+        let token = token.ok_or(TokenError::NotFound)?;
+        rule(token, &principal, times, now_ms)
     })
     .await
 }
 
-/// Defines the handler and the refusals of RenewDelegationToken or ExpireDelegationToken, whose messages have no trait
-/// in common.
-macro_rules! expiry_api {
-    ($handler:ident, $request:ty, $response:ty, $period:ident, $rule:expr) => {
-        pub(super) async fn $handler(
-            part: &ClusterPart,
-            ctx: RequestContext,
-            request: $request,
-        ) -> Reply {
-            if let Some(reply) = request.answer_here(part, &ctx) {
-                return reply;
-            }
-            let period_ms = request.$period;
-            let changed = change_expiry(
-                part,
-                &ctx,
-                &request.hmac,
-                move |token, principal, times, now_ms| {
-                    $rule(token, principal, period_ms, times, now_ms)
-                },
-            );
-            let response = match changed.await {
-                Ok(expiry) => <$response>::default().with_expiry_timestamp_ms(expiry),
-                Err(error) => {
-                    ctx.count_error(error);
-                    request.refused(error, ctx.api_version)
-                }
-            };
-            ctx.encode(&response).into()
-        }
+/// Handles a RenewDelegationToken request.
+pub(super) async fn renew(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    request: &RenewDelegationTokenRequest,
+) -> Result<RenewDelegationTokenResponse, Refusal> {
+    let period_ms = request.renew_period_ms;
+    let changed = change_expiry(
+        part,
+        ctx,
+        &request.hmac,
+        move |token, who, times, now_ms| renew_token(token, who, period_ms, times, now_ms),
+    );
+    Ok(RenewDelegationTokenResponse::default().with_expiry_timestamp_ms(changed.await?))
+}
 
-        impl Forwarded for $request {
-            const AWAITS_REPLAY: bool = true;
+/// Handles an ExpireDelegationToken request.
+pub(super) async fn expire(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    request: &ExpireDelegationTokenRequest,
+) -> Result<ExpireDelegationTokenResponse, Refusal> {
+    let period_ms = request.expiry_time_period_ms;
+    let changed = change_expiry(part, ctx, &request.hmac, move |token, who, _, now_ms| {
+        expire_token(token, who, period_ms, now_ms)
+    });
+    Ok(ExpireDelegationTokenResponse::default().with_expiry_timestamp_ms(changed.await?))
+}
 
-            fn refused(&self, error: ResponseError, _version: i16) -> $response {
-                <$response>::default().with_error_code(error.code())
+/// Defines the refusals of RenewDelegationToken or ExpireDelegationToken, whose responses have no trait in common.
+macro_rules! expiry_refusals {
+    ($request:ty) => {
+        impl Refusable for $request {
+            fn refused(&self, refusal: &Refusal, _version: i16) -> Self::Response {
+                Self::Response::default().with_error_code(refusal.code())
             }
 
             fn answer_here(&self, _: &ClusterPart, ctx: &RequestContext) -> Option<Reply> {
                 let error = check_login(ctx).err()?;
                 ctx.count_error(error);
-                let response = self.refused(error, ctx.api_version);
-                Some(
-                    ctx.encode(&response.with_expiry_timestamp_ms(NO_TIME))
-                        .into(),
-                )
+                let response = Self::Response::default().with_expiry_timestamp_ms(NO_TIME);
+                Some(ctx.encode(&response.with_error_code(error.code())).into())
             }
         }
     };
 }
 
-expiry_api!(
-    renew,
-    RenewDelegationTokenRequest,
-    RenewDelegationTokenResponse,
-    renew_period_ms,
-    renew_token
-);
-expiry_api!(
-    expire,
-    ExpireDelegationTokenRequest,
-    ExpireDelegationTokenResponse,
-    expiry_time_period_ms,
-    |token, principal, period_ms, _, now_ms| expire_token(token, principal, period_ms, now_ms)
-);
+expiry_refusals!(RenewDelegationTokenRequest);
+expiry_refusals!(ExpireDelegationTokenRequest);
+refused_with!(error_code: DescribeDelegationTokenRequest);
 
 /// Handles a DescribeDelegationToken request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,
-    request: DescribeDelegationTokenRequest,
-) -> Reply {
-    let response = DescribeDelegationTokenResponse::default();
-    let secret = match check_login(ctx).and_then(|()| settings(part)) {
-        Ok((secret, _)) => secret,
-        Err(error) => {
-            ctx.count_error(error);
-            return ctx.encode(&response.with_error_code(error.code())).into();
-        }
-    };
-    let owners: Option<Vec<String>> = request.owners.map(|owners| {
+    request: &DescribeDelegationTokenRequest,
+) -> Result<DescribeDelegationTokenResponse, Refusal> {
+    check_login(ctx)?;
+    let (secret, _) = settings(part)?;
+    let owners: Option<Vec<String>> = request.owners.as_ref().map(|owners| {
         owners
             .iter()
             .map(|one| principal(&one.principal_type, &one.principal_name))
@@ -333,7 +293,7 @@ pub(super) fn describe(
         .delegation_tokens()
         .filter(|token| is_asked_for(token) && is_visible(token));
     let tokens = tokens.map(|token| description(token, &secret, ctx.api_version));
-    ctx.encode(&response.with_tokens(tokens.collect())).into()
+    Ok(DescribeDelegationTokenResponse::default().with_tokens(tokens.collect()))
 }
 
 fn description(

@@ -7,28 +7,23 @@ mod scram_credentials;
 mod scram_objections;
 
 use kafka_protocol::messages::*;
-use kafka_protocol::protocol::StrBytes;
 
 use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
-        sync DescribeClientQuotas(DescribeClientQuotasRequest) => client_quotas::describe, refused_by client_quotas::describe_refused;
+        query DescribeClientQuotas(DescribeClientQuotasRequest) => client_quotas::describe;
     }
     on Both {
-        sync DescribeAcls(DescribeAclsRequest) => acls::describe, refused_by acls::describe_refused;
+        query DescribeAcls(DescribeAclsRequest) => acls::describe;
         forwarded CreateAcls(CreateAclsRequest) => acls::create;
         forwarded DeleteAcls(DeleteAclsRequest) => acls::delete;
         forwarded AlterClientQuotas(AlterClientQuotasRequest) => client_quotas::alter;
-        sync DescribeUserScramCredentials(DescribeUserScramCredentialsRequest) => scram_credentials::describe, refused_by scram_credentials::describe_refused;
+        query DescribeUserScramCredentials(DescribeUserScramCredentialsRequest) => scram_credentials::describe;
         screened AlterUserScramCredentials(AlterUserScramCredentialsRequest) => scram_credentials::alter;
         forwarded CreateDelegationToken(CreateDelegationTokenRequest) => delegation_tokens::create;
         forwarded RenewDelegationToken(RenewDelegationTokenRequest) => delegation_tokens::renew;
         forwarded ExpireDelegationToken(ExpireDelegationTokenRequest) => delegation_tokens::expire;
-        sync DescribeDelegationToken(DescribeDelegationTokenRequest) => delegation_tokens::describe;
+        query DescribeDelegationToken(DescribeDelegationTokenRequest) => delegation_tokens::describe;
     }
 };
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}

@@ -15,7 +15,6 @@ use highwater_replication::cluster::scram::{
     ScramCredentials, ScramError, ScramMechanism, alter_scram_credentials,
 };
 use highwater_sasl::scram::{Algorithm, ScramCredential};
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -25,18 +24,18 @@ use kafka_protocol::messages::describe_user_scram_credentials_response::{
 use kafka_protocol::messages::*;
 
 use super::scram_objections::take_objected;
-use super::text;
-use crate::api::coordinator_answer::error_message;
-use crate::api::forwarding::{Forwarded, Screened};
-use crate::api::metadata_change::{ChangeError, Refusal, submit};
+use crate::api::coordinator_answer::{error_message, text};
+use crate::api::forwarding::Screened;
+use crate::api::metadata_change::submit;
+use crate::api::refusal::{Refusable, Refusal};
 use crate::node::ClusterPart;
 
 /// Handles a DescribeUserScramCredentials request.
 pub(super) fn describe(
     part: &ClusterPart,
     ctx: &RequestContext,
-    request: DescribeUserScramCredentialsRequest,
-) -> Reply {
+    request: &DescribeUserScramCredentialsRequest,
+) -> Result<DescribeUserScramCredentialsResponse, Refusal> {
     let image = part.controller.image();
     let credentials = image.scram_credentials();
     let mut is_repeated: BTreeMap<&str, bool> = BTreeMap::new();
@@ -68,8 +67,7 @@ pub(super) fn describe(
             .with_error_code(error.code())
             .with_error_message(Some(error_message(format!("{reason}: {user}"))))
     });
-    ctx.encode(&DescribeUserScramCredentialsResponse::default().with_results(results.collect()))
-        .into()
+    Ok(DescribeUserScramCredentialsResponse::default().with_results(results.collect()))
 }
 
 fn infos(credentials: &ScramCredentials, user: &str) -> Vec<CredentialInfo> {
@@ -84,26 +82,25 @@ fn infos(credentials: &ScramCredentials, user: &str) -> Vec<CredentialInfo> {
     .collect()
 }
 
-pub(super) fn describe_refused(
-    request: &DescribeUserScramCredentialsRequest,
-    error: ResponseError,
-    _version: i16,
-) -> DescribeUserScramCredentialsResponse {
-    let result = DescribeUserScramCredentialsResult::default()
-        .with_error_code(error.code())
-        .with_error_message(None);
-    DescribeUserScramCredentialsResponse::default()
-        .with_error_code(error.code())
-        .with_error_message(None)
-        .with_results(vec![result; request.users.as_ref().map_or(0, Vec::len)])
+impl Refusable for DescribeUserScramCredentialsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> DescribeUserScramCredentialsResponse {
+        let result = DescribeUserScramCredentialsResult::default()
+            .with_error_code(refusal.code())
+            .with_error_message(None);
+        DescribeUserScramCredentialsResponse::default()
+            .with_error_code(refusal.code())
+            .with_error_message(None)
+            .with_results(vec![result; self.users.as_ref().map_or(0, Vec::len)])
+    }
 }
 
 /// Handles an AlterUserScramCredentials request.
 pub(super) async fn alter(
     part: &ClusterPart,
-    ctx: RequestContext,
-    mut request: AlterUserScramCredentialsRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &AlterUserScramCredentialsRequest,
+) -> Result<AlterUserScramCredentialsResponse, Refusal> {
+    let mut request = request.clone();
     let objected = take_objected(part, &mut request).await;
     let deletions = request
         .deletions
@@ -112,10 +109,8 @@ pub(super) async fn alter(
             name: deletion.name.to_string(),
             mechanism: deletion.mechanism,
         });
-    let (deletions, upsertions) = (
-        deletions.collect(),
-        request.upsertions.iter().map(record).collect(),
-    );
+    let deletions = deletions.collect();
+    let upsertions = request.upsertions.iter().map(record).collect();
     let submitted = submit(&part.controller, move |image| {
         let (mut records, results) =
             alter_scram_credentials(image.scram_credentials(), deletions, upsertions)?;
@@ -129,24 +124,18 @@ pub(super) async fn alter(
         records.extend(Vec::from_iter(noted));
         Ok((records, results))
     });
-    let mut results: Results = match submitted.await.map_err(ChangeError::into_refusal) {
+    let mut results: Results = match submitted.await {
         Ok(results) => {
             let explained = |(user, result): (String, Result<(), ScramError>)| {
-                let result = result.map_err(|error| refusal(part, &user, error));
-                (user, result)
+                let refusal = result.err().map(|error| refusal(part, &user, error));
+                (user, refusal)
             };
             results.into_iter().map(explained).collect()
         }
-        Err(refusal) => all_refused(&request, &refusal),
+        Err(error) => all_refused(&request, &error.into()),
     };
     results.extend(objected);
-    for (error, _) in results
-        .iter()
-        .filter_map(|(_, result)| result.as_ref().err())
-    {
-        ctx.count_error(*error);
-    }
-    ctx.encode(&response(results)).into()
+    Ok(counted_response(ctx, results))
 }
 
 fn refusal(part: &ClusterPart, user: &str, error: ScramError) -> Refusal {
@@ -154,7 +143,7 @@ fn refusal(part: &ClusterPart, user: &str, error: ScramError) -> Refusal {
     if error == ScramError::NothingToDelete && part.security.source_of(user).is_some() {
         text += ": the user is an option of a JAAS entry. Remove it there, or set a password first and delete that";
     }
-    (error.error_code(), Some(text.into()))
+    Refusal::new(error.error_code(), text)
 }
 
 /// What is stored in place of the salted password. For an unknown mechanism, which the rule refuses, it has no keys.
@@ -185,7 +174,8 @@ fn record(upsertion: &ScramCredentialUpsertion) -> UserScramCredentialRecord {
     }
 }
 
-pub(super) type Results = Vec<(String, Result<(), Refusal>)>;
+/// Each user, with the refusal of its change if there is one.
+pub(super) type Results = Vec<(String, Option<Refusal>)>;
 
 fn all_refused(request: &AlterUserScramCredentialsRequest, refusal: &Refusal) -> Results {
     let deleted = request.deletions.iter().map(|deletion| &*deletion.name);
@@ -194,14 +184,19 @@ fn all_refused(request: &AlterUserScramCredentialsRequest, refusal: &Refusal) ->
         .collect();
     users
         .into_iter()
-        .map(|user| (user.to_owned(), Err(refusal.clone())))
+        .map(|user| (user.to_owned(), Some(refusal.clone())))
         .collect()
 }
 
+fn counted_response(ctx: &RequestContext, results: Results) -> AlterUserScramCredentialsResponse {
+    let refusals = results.iter().filter_map(|(_, refusal)| refusal.as_ref());
+    refusals.for_each(|refusal| ctx.count_error(refusal.error));
+    response(results)
+}
+
 fn response(results: Results) -> AlterUserScramCredentialsResponse {
-    let results = results.into_iter().map(|(user, result)| {
-        let (code, message) =
-            result.map_or_else(|(error, message)| (error.code(), message), |()| (0, None));
+    let results = results.into_iter().map(|(user, refusal)| {
+        let (code, message) = refusal.as_ref().map_or((0, None), Refusal::fields);
         AlterUserScramCredentialsResult::default()
             .with_user(user.into())
             .with_error_code(code)
@@ -210,11 +205,9 @@ fn response(results: Results) -> AlterUserScramCredentialsResponse {
     AlterUserScramCredentialsResponse::default().with_results(results.collect())
 }
 
-impl Forwarded for AlterUserScramCredentialsRequest {
-    const AWAITS_REPLAY: bool = true;
-
-    fn refused(&self, error: ResponseError, _version: i16) -> AlterUserScramCredentialsResponse {
-        response(all_refused(self, &(error, None)))
+impl Refusable for AlterUserScramCredentialsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> AlterUserScramCredentialsResponse {
+        response(all_refused(self, refusal))
     }
 }
 
@@ -235,13 +228,7 @@ impl Screened for AlterUserScramCredentialsRequest {
             return None;
         }
         let objected = take_objected(part, self).await;
-        for (error, _) in objected
-            .iter()
-            .filter_map(|(_, result)| result.as_ref().err())
-        {
-            ctx.count_error(*error);
-        }
-        (!objected.is_empty()).then(|| response(objected))
+        (!objected.is_empty()).then(|| counted_response(ctx, objected))
     }
 
     fn merge(response: &mut Self::Response, other: Self::Response) {

@@ -11,6 +11,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 
 use super::scram_credentials::Results;
+use crate::api::refusal::Refusal;
 use crate::node::ClusterPart;
 use crate::security::NodeSecurity;
 
@@ -36,8 +37,8 @@ pub(super) async fn take_objected(
     (request.deletions).retain(|one| !objections.contains_key(&*one.name));
     (request.upsertions).retain(|one| !objections.contains_key(&*one.name));
     let refused = |(user, reason): (String, &'static str)| {
-        let refusal = (ResponseError::UnacceptableCredential, Some(reason.into()));
-        (user, Err(refusal))
+        let refusal = Refusal::new(ResponseError::UnacceptableCredential, reason);
+        (user, Some(refusal))
     };
     objections.into_iter().map(refused).collect()
 }

@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
-use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics_within};
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{
@@ -22,8 +20,9 @@ use kafka_protocol::protocol::StrBytes;
 use super::authorization::take_denied;
 use super::mutation_quota;
 use crate::api::config_entries::topic_config_entries;
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{ChangeError, message, submit_within};
+use crate::api::coordinator_answer::text;
+use crate::api::metadata_change::{submit_within, unless_validating};
+use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
 /// From this version on the response reports what the topic got.
@@ -34,9 +33,9 @@ const QUOTA_REFUSALS_FROM: i16 = 6;
 /// Handles a CreateTopics request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: CreateTopicsRequest,
-) -> Reply {
+    ctx: &RequestContext,
+    request: &CreateTopicsRequest,
+) -> Result<CreateTopicsResponse, Refusal> {
     let mut topics: Vec<NewTopic> = request.topics.iter().map(new_topic).collect();
     let denied = take_denied(
         &part.authorizer,
@@ -46,7 +45,7 @@ pub(super) async fn handle(
             // The rules refuse that one to everybody.
             let name =
                 Some(&topic.name).filter(|name| *name != topic_name::CLUSTER_METADATA_TOPIC)?;
-            let checked = part.authorizer.check(&ctx, Resource::Topic(name));
+            let checked = part.authorizer.check(ctx, Resource::Topic(name));
             Some((name.clone(), checked.err()?))
         },
     );
@@ -54,29 +53,17 @@ pub(super) async fn handle(
     let (requested, validate_only) = (topics.clone(), request.validate_only);
     let defaults = topic_defaults(&part.config.current());
     let rules = ServerConfigRules::new(part.config.clone());
-    let mut admit = mutation_quota::admitter(&ctx, QUOTA_REFUSALS_FROM);
+    let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
-        let (mut records, results) = create_topics_within(
-            image,
-            &requested,
-            defaults,
-            &rules,
-            &mut TopicId::random,
-            &mut admit,
-        )?;
-        if validate_only {
-            records.clear();
-        }
-        Ok((records, results))
+        let new_id = &mut TopicId::random;
+        let decided = create_topics_within(image, &requested, defaults, &rules, new_id, &mut admit);
+        unless_validating(validate_only, decided)
     });
-    let results = match submitted.await.map_err(ChangeError::into_refusal) {
-        Ok(results) => results,
-        Err((error, text)) => return refuse(&ctx, &request, error, text),
-    };
+    let results = submitted.await?;
     let errors = results
         .iter()
         .filter_map(|(_, result)| result.as_ref().err());
-    let throttle_ms = mutation_quota::throttle(&ctx, QUOTA_REFUSALS_FROM, errors);
+    let throttle_ms = mutation_quota::throttle(ctx, QUOTA_REFUSALS_FROM, errors);
     let image = part.controller.image();
     let by_name: HashMap<&str, &NewTopic> = topics
         .iter()
@@ -85,39 +72,27 @@ pub(super) async fn handle(
     let responses = results.into_iter().map(|(name, result)| match result {
         Ok(created) => {
             let configs = configs_of(by_name.get(name.as_str()));
-            created_topic(part, &ctx, &image, name, &created, &configs)
+            created_topic(part, ctx, &image, name, &created, &configs)
         }
-        Err(error) => failed_topic(
-            &ctx,
-            StrBytes::from_string(name),
-            error.error_code(),
-            message(&error),
-        ),
+        Err(error) => failed_topic(&name, outcome(ctx, Some(error))),
     });
     let denied = denied.into_iter().map(|(name, error)| {
-        let text = StrBytes::from_static_str("Authorization failed.");
-        failed_topic(&ctx, StrBytes::from_string(name), error, Some(text))
+        let refusal = Refusal::new(error, "Authorization failed.");
+        failed_topic(&name, outcome(ctx, Some(refusal)))
     });
-    ctx.encode(
-        &CreateTopicsResponse::default()
-            .with_throttle_time_ms(throttle_ms)
-            .with_topics(responses.chain(denied).collect()),
-    )
-    .into()
+    Ok(CreateTopicsResponse::default()
+        .with_throttle_time_ms(throttle_ms)
+        .with_topics(responses.chain(denied).collect()))
 }
 
 fn new_topic(topic: &CreatableTopic) -> NewTopic {
     let assignment = topic.assignments.iter().map(|assignment| {
-        (
-            assignment.partition_index,
-            assignment.broker_ids.iter().map(|id| id.0).collect(),
-        )
+        let brokers = assignment.broker_ids.iter().map(|id| id.0);
+        (assignment.partition_index, brokers.collect())
     });
     let configs = topic.configs.iter().map(|config| {
-        (
-            config.name.to_string(),
-            config.value.as_ref().map(|value| value.to_string()),
-        )
+        let value = config.value.as_deref().map(str::to_owned);
+        (config.name.to_string(), value)
     });
     NewTopic {
         name: topic.name.to_string(),
@@ -145,7 +120,7 @@ fn created_topic(
     configs: &ConfigMap,
 ) -> CreatableTopicResult {
     let mut result = CreatableTopicResult::default()
-        .with_name(TopicName(StrBytes::from_string(name)))
+        .with_name(TopicName(name.into()))
         .with_topic_id(created.topic_id.0)
         .with_error_message(None)
         .with_configs(None);
@@ -174,43 +149,21 @@ fn created_topic(
     result
 }
 
-fn failed_topic(
-    ctx: &RequestContext,
-    name: StrBytes,
-    error: ResponseError,
-    message: Option<StrBytes>,
-) -> CreatableTopicResult {
-    ctx.count_error(error);
+fn failed_topic(name: &str, (code, message): (i16, Option<StrBytes>)) -> CreatableTopicResult {
     CreatableTopicResult::default()
-        .with_name(TopicName(name))
-        .with_error_code(error.code())
+        .with_name(text(name).into())
+        .with_error_code(code)
         .with_error_message(message)
-        .with_configs(Some(Vec::new()))
 }
 
-/// Answers every topic of the request with the same error.
-fn refuse(
-    ctx: &RequestContext,
-    request: &CreateTopicsRequest,
-    error: ResponseError,
-    message: Option<StrBytes>,
-) -> Reply {
-    let topics = request.topics.iter();
-    let results =
-        topics.map(|topic| failed_topic(ctx, topic.name.0.clone(), error, message.clone()));
-    ctx.encode(&CreateTopicsResponse::default().with_topics(results.collect()))
-        .into()
-}
+impl Refusable for CreateTopicsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> CreateTopicsResponse {
+        let topics = self.topics.iter();
+        let results = topics.map(|topic| failed_topic(&topic.name, refusal.fields()));
+        CreateTopicsResponse::default().with_topics(results.collect())
+    }
 
-impl Forwarded for CreateTopicsRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> CreateTopicsResponse {
-        let topics = self.topics.iter().map(|topic| {
-            CreatableTopicResult::default()
-                .with_name(topic.name.clone())
-                .with_error_code(error.code())
-                .with_error_message(None)
-                .with_configs(Some(Vec::new()))
-        });
-        CreateTopicsResponse::default().with_topics(topics.collect())
+    fn entries(&self) -> usize {
+        self.topics.len()
     }
 }

@@ -1,96 +1,69 @@
 //! DeleteTopics: by name or, from version 6, by id.
 
-use highwater_authorizer::{Purpose, Resource, denial_text};
-use highwater_error_code::ErrorCode;
+use highwater_authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
-use highwater_replication::cluster::delete_topics::{
-    DeleteTopicResult, TopicToDelete, delete_topics_within,
-};
+use highwater_replication::cluster::delete_topics::{TopicToDelete, delete_topics_within};
 use highwater_storage::TopicId;
-use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use uuid::Uuid;
 
 use super::authorization::take_denied;
 use super::mutation_quota;
-use crate::api::forwarding::Forwarded;
-use crate::api::metadata_change::{ChangeError, message, submit_within};
+use crate::api::metadata_change::submit_within;
+use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
 /// From this version on TOPIC_DELETION_DISABLED is known to clients.
 const DELETION_DISABLED_FROM: i16 = 3;
-/// From this version on topics are listed with name and id.
-const BY_ID_FROM: i16 = 6;
 /// From this version on THROTTLING_QUOTA_EXCEEDED is known to clients.
 const QUOTA_REFUSALS_FROM: i16 = 5;
 
 /// Handles a DeleteTopics request.
 pub(super) async fn handle(
     part: &ClusterPart,
-    ctx: RequestContext,
-    request: DeleteTopicsRequest,
-) -> Reply {
-    let topics = topics_to_delete(&request);
+    ctx: &RequestContext,
+    request: &DeleteTopicsRequest,
+) -> Result<DeleteTopicsResponse, Refusal> {
     if !part.config.current().delete_topic_enable {
         let error = match ctx.api_version < DELETION_DISABLED_FROM {
             true => ResponseError::InvalidRequest,
             false => ResponseError::TopicDeletionDisabled,
         };
-        return refuse(&ctx, topics, error, None);
+        return Err(error.into());
     }
-    let mut requested = topics.clone();
+    let mut requested = topics_to_delete(request);
     let denied = take_denied(
         &part.authorizer,
         &mut requested,
         |topic| (topic.name.clone(), topic.id),
-        |topic| denial(part, &ctx, topic),
+        |topic| denial(part, ctx, topic),
     );
-    let mut admit = mutation_quota::admitter(&ctx, QUOTA_REFUSALS_FROM);
+    let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
         delete_topics_within(image, &requested, &mut admit)
     });
-    let results = match submitted.await.map_err(ChangeError::into_refusal) {
-        Ok(results) => results,
-        Err((error, text)) => return refuse(&ctx, topics, error, text),
-    };
+    let results = submitted.await?;
     let errors = results
         .iter()
         .filter_map(|topic| topic.result.as_ref().err());
-    let throttle_ms = mutation_quota::throttle(&ctx, QUOTA_REFUSALS_FROM, errors);
-    let responses =
-        results
-            .into_iter()
-            .map(|DeleteTopicResult { name, id, result }| match result {
-                Ok(()) => response_topic(name, id),
-                Err(error) => {
-                    let code = error.error_code();
-                    ctx.count_error(code);
-                    response_topic(name, id)
-                        .with_error_code(code.code())
-                        .with_error_message(message(&error))
-                }
-            });
+    let throttle_ms = mutation_quota::throttle(ctx, QUOTA_REFUSALS_FROM, errors);
+    let decided = results
+        .into_iter()
+        .map(|topic| response_topic(topic.name, topic.id, outcome(ctx, topic.result.err())));
     let denied = denied.into_iter().map(|(topic, error)| {
-        ctx.count_error(error);
-        let text = match error {
-            ResponseError::UnknownTopicId => message(&ClusterError::UnknownTopicId),
-            ResponseError::UnknownTopicOrPartition => message(&ClusterError::unknown_topic()),
-            _ => denial_text(error),
+        let refusal = match error {
+            ResponseError::UnknownTopicId => ClusterError::UnknownTopicId.into(),
+            ResponseError::UnknownTopicOrPartition => ClusterError::unknown_topic().into(),
+            _ => Refusal::denial(error),
         };
-        response_topic(topic.name, topic.id)
-            .with_error_code(error.code())
-            .with_error_message(text)
+        response_topic(topic.name, topic.id, outcome(ctx, Some(refusal)))
     });
-    ctx.encode(
-        &DeleteTopicsResponse::default()
-            .with_throttle_time_ms(throttle_ms)
-            .with_responses(denied.chain(responses).collect()),
-    )
-    .into()
+    Ok(DeleteTopicsResponse::default()
+        .with_throttle_time_ms(throttle_ms)
+        .with_responses(denied.chain(decided).collect()))
 }
 
 /// The topic as far as the client may know it, and why it stays. Only who may describe a topic learns whether it
@@ -136,45 +109,26 @@ fn topics_to_delete(request: &DeleteTopicsRequest) -> Vec<TopicToDelete> {
     named.chain(listed).collect()
 }
 
-fn response_topic(name: Option<String>, id: TopicId) -> DeletableTopicResult {
+fn response_topic(
+    name: Option<String>,
+    id: TopicId,
+    (code, message): (i16, Option<StrBytes>),
+) -> DeletableTopicResult {
     DeletableTopicResult::default()
-        .with_name(name.map(|name| TopicName(StrBytes::from_string(name))))
+        .with_name(name.map(|name| TopicName(name.into())))
         .with_topic_id(id.0)
-        .with_error_message(None)
+        .with_error_code(code)
+        .with_error_message(message)
 }
 
-/// Answers every topic of the request with the same error.
-fn refuse(
-    ctx: &RequestContext,
-    topics: Vec<TopicToDelete>,
-    error: ResponseError,
-    message: Option<StrBytes>,
-) -> Reply {
-    let responses = topics.into_iter().map(|topic| {
-        ctx.count_error(error);
-        let name = topic
-            .name
-            .or_else(|| (ctx.api_version < BY_ID_FROM).then(String::new));
-        response_topic(name, topic.id)
-            .with_error_code(error.code())
-            .with_error_message(message.clone())
-    });
-    ctx.encode(&DeleteTopicsResponse::default().with_responses(responses.collect()))
-        .into()
-}
+impl Refusable for DeleteTopicsRequest {
+    fn refused(&self, refusal: &Refusal, _version: i16) -> DeleteTopicsResponse {
+        let topics = topics_to_delete(self).into_iter();
+        let results = topics.map(|topic| response_topic(topic.name, topic.id, refusal.fields()));
+        DeleteTopicsResponse::default().with_responses(results.collect())
+    }
 
-impl Forwarded for DeleteTopicsRequest {
-    fn refused(&self, error: ResponseError, _version: i16) -> DeleteTopicsResponse {
-        let result = |name: Option<TopicName>, topic_id| {
-            DeletableTopicResult::default()
-                .with_name(name)
-                .with_topic_id(topic_id)
-                .with_error_code(error.code())
-        };
-        let states = self.topics.iter();
-        let states = states.map(|topic| result(topic.name.clone(), topic.topic_id));
-        let names = self.topic_names.iter();
-        let names = names.map(|name| result(Some(name.clone()), Uuid::nil()));
-        DeleteTopicsResponse::default().with_responses(states.chain(names).collect())
+    fn entries(&self) -> usize {
+        self.topic_names.len() + self.topics.len()
     }
 }

@@ -12,11 +12,11 @@ use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use kafka_protocol::messages::{
-    BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
+    BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
 };
-use kafka_protocol::protocol::StrBytes;
 
 use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
+use crate::api::coordinator_answer::text;
 use crate::node::ClusterPart;
 
 /// Handles a DescribeTopicPartitions request.
@@ -93,9 +93,7 @@ fn refuse(ctx: &RequestContext, request: &DescribeTopicPartitionsRequest) -> Rep
         .topics
         .iter()
         .map(|topic| refused_topic(ctx, &topic.name, error));
-    let response = DescribeTopicPartitionsResponse::default()
-        .with_topics(topics.collect())
-        .with_next_cursor(None);
+    let response = DescribeTopicPartitionsResponse::default().with_topics(topics.collect());
     ctx.encode(&response).into()
 }
 
@@ -107,7 +105,7 @@ fn refused_topic(
     ctx.count_error(error);
     DescribeTopicPartitionsResponseTopic::default()
         .with_error_code(error.code())
-        .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
+        .with_name(Some(text(name).into()))
 }
 
 /// A response that fills up.
@@ -131,7 +129,7 @@ impl Page<'_> {
             return false;
         }
         let response = DescribeTopicPartitionsResponseTopic::default()
-            .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
+            .with_name(Some(text(name).into()))
             .with_is_internal(topic_name::is_internal(name))
             .with_topic_authorized_operations(
                 self.authorizer.operations(self.ctx, Resource::Topic(name)),
@@ -145,19 +143,10 @@ impl Page<'_> {
             self.topics.push(response.with_error_code(error.code()));
             return true;
         };
-        let end = topic
-            .partitions
-            .len()
-            .min(first_partition.saturating_add(self.remaining));
-        let described = topic
-            .partitions
-            .get(first_partition..end)
-            .unwrap_or_default();
-        let partitions: Vec<_> = described
-            .iter()
-            .enumerate()
-            .map(|(index, partition)| self.partition((first_partition + index) as i32, partition))
-            .collect();
+        let numbered = (0..).zip(&topic.partitions);
+        let described = numbered.skip(first_partition).take(self.remaining);
+        let partitions = Vec::from_iter(described.map(|(index, one)| self.partition(index, one)));
+        let end = first_partition + partitions.len();
         self.remaining -= partitions.len();
         self.topics.push(
             response
@@ -199,6 +188,6 @@ impl Page<'_> {
 
 fn cursor(topic: &str, partition_index: i32) -> Cursor {
     Cursor::default()
-        .with_topic_name(TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_topic_name(text(topic).into())
         .with_partition_index(partition_index)
 }

@@ -13,11 +13,11 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 
 use super::mutation_quota;
 use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
+use crate::api::coordinator_answer::text;
 use crate::node::ClusterPart;
 
 /// From this version on null asks for all topics and an empty list for none.
@@ -26,8 +26,6 @@ const NULL_IS_ALL_FROM: i16 = 1;
 const LISTENER_NOT_FOUND_FROM: i16 = 6;
 /// From this version on topics may be asked for by id; versions 10 and 11 have the field and refuse it.
 const BY_ID_FROM: i16 = 12;
-/// The version that has an error of the whole response.
-const TOP_LEVEL_ERROR_FROM: i16 = 13;
 const CLUSTER_OPERATIONS_VERSIONS: std::ops::RangeInclusive<i16> = 8..=10;
 
 /// Handles a Metadata request. One that has topics created waits for them, where Apache Kafka answers that they are
@@ -120,7 +118,7 @@ fn describe(
     });
     let mut response = MetadataResponse::default()
         .with_brokers(brokers.collect())
-        .with_cluster_id(Some(StrBytes::from_string(image.cluster_id().to_string())))
+        .with_cluster_id(Some(text(image.cluster_id())))
         .with_controller_id(BrokerId(part.controller.broker_id().0))
         .with_topics(topics);
     if request.include_cluster_authorized_operations
@@ -156,13 +154,8 @@ fn refuse(ctx: &RequestContext, request: &MetadataRequest, error: ResponseError)
             .with_name(Some(topic.name.clone().unwrap_or_default()))
             .with_topic_id(topic.topic_id)
     });
-    let mut response = MetadataResponse::default()
-        .with_cluster_id(None)
-        .with_topics(topics.collect());
-    if ctx.api_version >= TOP_LEVEL_ERROR_FROM {
-        response.error_code = error.code();
-    }
-    ctx.encode(&response).into()
+    let response = MetadataResponse::default().with_error_code(error.code());
+    ctx.encode(&response.with_topics(topics.collect())).into()
 }
 
 /// The image as one client sees it.
@@ -273,18 +266,13 @@ impl View<'_> {
     }
 
     fn topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let partitions = topic.partitions.iter().enumerate();
+        let numbered = (0..).zip(&topic.partitions);
+        let partitions = numbered.map(|(index, partition)| self.partition(index, partition));
         let response = MetadataResponseTopic::default()
-            .with_name(Some(TopicName(StrBytes::from_string(
-                topic.name.to_string(),
-            ))))
+            .with_name(Some(text(&topic.name).into()))
             .with_topic_id(topic.id.0)
             .with_is_internal(topic_name::is_internal(&topic.name))
-            .with_partitions(
-                partitions
-                    .map(|(index, partition)| self.partition(index as i32, partition))
-                    .collect(),
-            );
+            .with_partitions(partitions.collect());
         self.with_operations(&topic.name, response)
     }
 

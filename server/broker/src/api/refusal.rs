@@ -1,0 +1,110 @@
+//! Refusing a request, or one entry of it.
+
+use highwater_authorizer::denial_text;
+use highwater_error_code::ErrorCode;
+use highwater_network::RequestContext;
+use highwater_replication::cluster::ClusterError;
+use highwater_wire::Reply;
+use kafka_protocol::ResponseError;
+use kafka_protocol::protocol::{Request, StrBytes};
+
+use super::coordinator_answer::error_message;
+use crate::node::ClusterPart;
+
+/// The error code and the error message of a response, or of an entry in it.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal {
+    pub(super) error: ResponseError,
+    pub(super) message: Option<StrBytes>,
+}
+
+impl Refusal {
+    pub(super) fn new(error: ResponseError, message: impl Into<String>) -> Self {
+        let message = Some(error_message(message.into()));
+        Self { error, message }
+    }
+
+    /// The authorizer's `error`, with Kafka's text for it.
+    pub(super) fn denial(error: ResponseError) -> Self {
+        let message = denial_text(error);
+        Self { error, message }
+    }
+
+    pub(super) fn code(&self) -> i16 {
+        self.error.code()
+    }
+
+    /// The error code and the error message, as [`outcome`] gives them, without counting the error.
+    pub(super) fn fields(&self) -> (i16, Option<StrBytes>) {
+        (self.code(), self.message.clone())
+    }
+}
+
+impl From<ResponseError> for Refusal {
+    fn from(error: ResponseError) -> Self {
+        Self {
+            error,
+            message: None,
+        }
+    }
+}
+
+impl From<ClusterError> for Refusal {
+    fn from(error: ClusterError) -> Self {
+        Self::new(error.error_code(), error.to_string())
+    }
+}
+
+/// The error code and the error message of one entry of a response. An error is counted.
+pub(super) fn outcome(
+    ctx: &RequestContext,
+    error: Option<impl Into<Refusal>>,
+) -> (i16, Option<StrBytes>) {
+    let Some(refusal) = error.map(Into::<Refusal>::into) else {
+        return (0, None);
+    };
+    ctx.count_error(refusal.error);
+    (refusal.code(), refusal.message)
+}
+
+/// A request that can be refused as a whole: by its handler, by the authorizer, or because it cannot be forwarded.
+pub(crate) trait Refusable: Request {
+    /// The response that gives `refusal` for everything that the request of `version` asks for.
+    fn refused(&self, refusal: &Refusal, version: i16) -> Self::Response;
+
+    /// How many errors a refusal by the handler counts as.
+    fn entries(&self) -> usize {
+        1
+    }
+
+    /// The answer, if the node that is asked gives it before the request is forwarded or handled.
+    fn answer_here(&self, _part: &ClusterPart, _ctx: &RequestContext) -> Option<Reply> {
+        None
+    }
+}
+
+/// Encodes what the handler of `request` has returned.
+pub(super) fn reply<R: Refusable>(
+    ctx: &RequestContext,
+    request: &R,
+    handled: Result<R::Response, Refusal>,
+) -> Reply {
+    let response = handled.unwrap_or_else(|refusal| {
+        (0..request.entries()).for_each(|_| ctx.count_error(refusal.error));
+        request.refused(&refusal, ctx.api_version)
+    });
+    ctx.encode(&response).into()
+}
+
+/// Implements [`Refusable`] for requests whose refusal is an error code, or that and a message, and nothing else. It is
+/// a macro because the responses have no trait in common.
+macro_rules! refused_with {
+    (error_code $(and $message:ident)?: $request:ty) => {
+        impl $crate::api::refusal::Refusable for $request {
+            fn refused(&self, refusal: &$crate::api::refusal::Refusal, _version: i16) -> Self::Response {
+                Self::Response::default().with_error_code(refusal.code())$(.with_error_message(refusal.$message.clone()))?
+            }
+        }
+    };
+}
+pub(super) use refused_with;

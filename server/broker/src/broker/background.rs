@@ -9,7 +9,6 @@ use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_storage::LogManager;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
@@ -22,7 +21,7 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The periodic work of a broker.
 pub(super) struct Background {
-    logs: Arc<LogManager>,
+    replicas: Arc<ReplicaManager>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
@@ -32,83 +31,51 @@ impl Background {
     /// tokio runtime.
     pub(super) fn start(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> Self {
         let mut background = Background {
-            logs: Arc::clone(replicas.logs()),
+            replicas: Arc::clone(replicas),
             stop: watch::Sender::new(false),
             tasks: JoinSet::new(),
         };
         let first = millis(config.log_initial_task_delay_ms);
-        let logs = replicas.logs();
-        background.every(
-            "retention",
-            first,
-            millis(config.log_retention_check_interval_ms),
-            {
-                let logs = Arc::clone(logs);
-                move || {
-                    for topic_partition in logs.run_retention(now_ms()) {
-                        tracing::debug!(%topic_partition, "retention moved the log start");
-                    }
-                }
-            },
-        );
+        let interval = millis(config.log_retention_check_interval_ms);
+        background.every("retention", first, interval, |replicas| {
+            for topic_partition in replicas.logs().run_retention(now_ms()) {
+                tracing::debug!(%topic_partition, "retention moved the log start");
+            }
+        });
         let checkpoints = [
             i64::from(config.log_flush_offset_checkpoint_interval_ms),
             i64::from(config.log_flush_start_offset_checkpoint_interval_ms),
             config.replica_high_watermark_checkpoint_interval_ms,
         ];
-        let checkpoint_interval = millis(checkpoints.into_iter().min().unwrap_or(i64::MAX));
-        let replica_created = {
-            let replicas = Arc::clone(replicas);
-            move || {
-                let replicas = Arc::clone(&replicas);
-                async move { replicas.replica_created().await }
+        let interval = millis(checkpoints.into_iter().min().unwrap_or(i64::MAX));
+        let created =
+            |replicas: Arc<ReplicaManager>| async move { replicas.replica_created().await };
+        background.every_and_on("checkpoints", interval, interval, created, |replicas| {
+            if let Err(error) = replicas.logs().write_checkpoints() {
+                tracing::error!(%error, "checkpoints cannot be written");
             }
-        };
-        background.every_and_on(
-            "checkpoints",
-            checkpoint_interval,
-            checkpoint_interval,
-            replica_created,
-            {
-                let logs = Arc::clone(logs);
-                move || {
-                    if let Err(error) = logs.write_checkpoints() {
-                        tracing::error!(%error, "checkpoints cannot be written");
-                    }
-                }
-            },
-        );
-        background.move_replicas(replicas);
-        background.start_upkeep(config);
-        let flush_interval =
-            millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
-        background.every("flush", flush_interval, flush_interval, {
-            let logs = Arc::clone(logs);
-            move || logs.run_flush(now_ms())
         });
-        background.every(
-            "deletion of files",
-            HOUSEKEEPING_INTERVAL,
-            HOUSEKEEPING_INTERVAL,
-            {
-                let logs = Arc::clone(logs);
-                move || logs.delete_renamed(now_ms())
-            },
-        );
-        background.every(
-            "partitions that had no space",
-            HOUSEKEEPING_INTERVAL,
-            HOUSEKEEPING_INTERVAL,
-            {
-                let replicas = Arc::clone(replicas);
-                move || {
-                    if replicas.offline_count() > 0 {
-                        replicas.reopen_offline(now_ms());
-                    }
-                    replicas.look_for_space();
-                }
-            },
-        );
+        // Between log directories: those that the last run left, and then whenever there are new ones.
+        let started = |replicas: Arc<ReplicaManager>| async move { replicas.move_started().await };
+        background.every_and_on("moves", Duration::ZERO, YEAR, started, |replicas| {
+            replicas.run_moves()
+        });
+        background.start_upkeep(config);
+        let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
+        background.every("flush", interval, interval, |replicas| {
+            replicas.logs().run_flush(now_ms())
+        });
+        let interval = HOUSEKEEPING_INTERVAL;
+        background.every("deletion of files", interval, interval, |replicas| {
+            replicas.logs().delete_renamed(now_ms())
+        });
+        let name = "partitions that had no space";
+        background.every(name, interval, interval, |replicas| {
+            if replicas.offline_count() > 0 {
+                replicas.reopen_offline(now_ms());
+            }
+            replicas.look_for_space();
+        });
         background
     }
 
@@ -131,37 +98,27 @@ impl Background {
         });
         publisher.join(&publisher.image(), vec![subscriber]);
         let config = Arc::clone(config);
-        let rested = move || cleaner_rest(Arc::clone(&config), Arc::clone(&changed));
-        let (logs, stop) = (Arc::clone(&self.logs), self.stop.subscribe());
-        self.every_and_on("cleaner", YEAR, YEAR, rested, move || {
-            while !*stop.borrow() && logs.run_cleaner(now_ms()) {}
+        let rested = move |_| cleaner_rest(Arc::clone(&config), Arc::clone(&changed));
+        let stop = self.stop.subscribe();
+        self.every_and_on("cleaner", YEAR, YEAR, rested, move |replicas| {
+            while !*stop.borrow() && replicas.logs().run_cleaner(now_ms()) {}
         });
     }
 
     /// Does what appends ask for. Each queue has its own task, so that a slow disk holds up no other.
     fn start_upkeep(&mut self, config: &BrokerConfig) {
-        for queue in self.logs.start_upkeep(config.log_upkeep()) {
+        for queue in self.replicas.logs().start_upkeep(config.log_upkeep()) {
             let due = Arc::new(Notify::new());
             let notify = Arc::clone(&due);
             queue.watch(Box::new(move || notify.notify_one()));
-            let asked = move || {
+            let asked = move |_| {
                 let due = Arc::clone(&due);
                 async move { due.notified().await }
             };
-            let logs = Arc::clone(&self.logs);
-            self.every_and_on("upkeep", YEAR, YEAR, asked, move || logs.run_upkeep(&queue));
+            self.every_and_on("upkeep", YEAR, YEAR, asked, move |replicas| {
+                replicas.logs().run_upkeep(&queue)
+            });
         }
-    }
-
-    /// Moves replicas between log directories: those that the last run left, and then whenever there are new ones.
-    fn move_replicas(&mut self, replicas: &Arc<ReplicaManager>) {
-        let (waiting, working) = (Arc::clone(replicas), Arc::clone(replicas));
-        let started = move || {
-            let replicas = Arc::clone(&waiting);
-            async move { replicas.move_started().await }
-        };
-        let work = move || working.run_moves();
-        self.every_and_on("moves", Duration::ZERO, YEAR, started, work);
     }
 
     /// Runs `work` first after `first`, then every `interval`; a run that takes longer delays the next.
@@ -170,9 +127,9 @@ impl Background {
         name: &'static str,
         first: Duration,
         interval: Duration,
-        work: impl Fn() + Send + Sync + 'static,
+        work: impl Fn(&Arc<ReplicaManager>) + Send + Sync + 'static,
     ) {
-        self.every_and_on(name, first, interval, std::future::pending, work);
+        self.every_and_on(name, first, interval, |_| std::future::pending(), work);
     }
 
     /// As [`every`](Self::every), and also each time that `event` comes.
@@ -181,11 +138,11 @@ impl Background {
         name: &'static str,
         first: Duration,
         interval: Duration,
-        event: impl Fn() -> E + Send + 'static,
-        work: impl Fn() + Send + Sync + 'static,
+        event: impl Fn(Arc<ReplicaManager>) -> E + Send + 'static,
+        work: impl Fn(&Arc<ReplicaManager>) + Send + Sync + 'static,
     ) {
         let mut stop = self.stop.subscribe();
-        let work = Arc::new(work);
+        let (work, replicas) = (Arc::new(work), Arc::clone(&self.replicas));
         self.tasks.spawn(async move {
             let start = clock::now() + first;
             let mut ticks = interval_at(start, interval.max(Duration::from_millis(1)));
@@ -193,11 +150,11 @@ impl Background {
             loop {
                 tokio::select! {
                     _ = ticks.tick() => {}
-                    () = event() => {}
+                    () = event(Arc::clone(&replicas)) => {}
                     _ = stop.wait_for(|stop| *stop) => return,
                 }
-                let work = Arc::clone(&work);
-                let run: JoinHandle<()> = task::spawn_blocking(move || work());
+                let (work, replicas) = (Arc::clone(&work), Arc::clone(&replicas));
+                let run: JoinHandle<()> = task::spawn_blocking(move || work(&replicas));
                 if let Err(error) = run.await {
                     // The panic hook has logged the place; the next run tries again.
                     tracing::error!(name, %error, "periodic work failed");
@@ -209,8 +166,8 @@ impl Background {
     /// Stops all periodic work and waits for what is running.
     pub(super) async fn stop(mut self) {
         self.stop.send_replace(true);
-        self.logs.stop_cleaner();
-        self.logs.stop_moves();
+        self.replicas.logs().stop_cleaner();
+        self.replicas.logs().stop_moves();
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
         if timeout(STOP_TIMEOUT, all_ended).await.is_err() {
             tracing::warn!("periodic work is still running, stopping without it");

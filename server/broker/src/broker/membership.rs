@@ -27,13 +27,6 @@ const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long it waits while no controller is active: the others may be stopping too.
 const NO_CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a membership is made from.
-pub(super) struct MembershipParts<'a> {
-    pub(super) broker: &'a Arc<Broker>,
-    pub(super) config: &'a BrokerConfig,
-    pub(super) registration: BrokerRegistration,
-}
-
 /// The broker's place in the cluster.
 pub(super) struct Membership {
     lifecycle: Arc<BrokerLifecycle>,
@@ -45,14 +38,11 @@ pub(super) struct Membership {
 impl Membership {
     /// Begins to register, fenced. `controller` is that of this process, if there is one.
     pub(super) async fn enter(
-        parts: MembershipParts<'_>,
+        broker: &Arc<Broker>,
+        config: &BrokerConfig,
+        registration: BrokerRegistration,
         controller: Option<&Controller>,
     ) -> Result<Self, StartError> {
-        let MembershipParts {
-            broker,
-            config,
-            registration,
-        } = parts;
         let incarnation_id = registration.request.incarnation_id;
         let handle = broker.controller.clone();
         let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
@@ -177,19 +167,15 @@ fn is_alone(broker: &Broker) -> bool {
 /// The ways to other brokers and to the active controller.
 fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
     let controller = broker.controller.clone();
-    let image = {
-        let controller = controller.clone();
-        move || controller.image()
-    };
+    let metadata = controller.clone();
     let endpoints = PeerEndpoints::new(
         controller.broker_id(),
         config.inter_broker_listener_name.clone(),
         config.replica_client(),
-        image,
+        move || metadata.image(),
     );
-    let request_timeout = Duration::from_millis(u64::from(
-        config.controller_socket_timeout_ms.unsigned_abs(),
-    ));
+    let timeout_ms = config.controller_socket_timeout_ms.unsigned_abs();
+    let request_timeout = Duration::from_millis(timeout_ms.into());
     let channel = broker
         .controllers
         .channel("alter-partition", request_timeout);

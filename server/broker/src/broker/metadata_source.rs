@@ -8,7 +8,7 @@ use highwater_authorizer::Authorizer;
 use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
-    QuorumSettings, QuorumView,
+    QuorumSettings, QuorumView, replication_defaults,
 };
 use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
@@ -20,7 +20,6 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::start_error::StartError;
-use super::wiring::min_insync_replicas;
 use crate::node::Broker;
 
 /// How long one registration of a controller is tried.
@@ -52,51 +51,50 @@ impl MetadataSource {
         directory_id: Uuid,
     ) -> Result<Self, StartError> {
         let failure = watch::Sender::new(None);
-        if config.quorum.roles.controller {
+        let (handle, part) = if config.quorum.roles.controller {
             let settings = ControllerSettings {
                 quorum: QuorumSettings {
                     directory_id,
                     ..config.quorum_settings(own)
                 },
-                min_insync_replicas: min_insync_replicas(config),
+                min_insync_replicas: replication_defaults(config).min_insync_replicas,
             };
             let controller = Controller::start(replica, settings, Vec::new())?;
-            return Ok(Self {
-                handle: controller.handle().clone(),
-                part: Part::Controller(controller),
-                background: None,
-                registering: JoinSet::new(),
-                failure,
-            });
-        }
-        let image = Arc::clone(replica.image());
-        let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&image), Vec::new()));
-        let view = Arc::new(QuorumView::new(
-            config.node_id,
-            config.quorum.voters.clone(),
-            Arc::clone(replica.metadata_log()),
-        ));
-        let settings = config.observer(directory_id, image.cluster_id().to_string());
-        let dir = replica.dir().to_owned();
-        let on_failure = {
-            let failure = failure.clone();
-            move |error: highwater_peer::observer::ObserverError| {
-                failure.send_replace(Some(error.to_string().into()));
-            }
+            (controller.handle().clone(), Part::Controller(controller))
+        } else {
+            let image = Arc::clone(replica.image());
+            let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&image), Vec::new()));
+            let view = Arc::new(QuorumView::new(
+                config.node_id,
+                config.quorum.voters.clone(),
+                Arc::clone(replica.metadata_log()),
+            ));
+            let settings = config.observer(directory_id, image.cluster_id().to_string());
+            let dir = replica.dir().to_owned();
+            let on_failure = {
+                let failure = failure.clone();
+                move |error: highwater_peer::observer::ObserverError| {
+                    failure.send_replace(Some(error.to_string().into()));
+                }
+            };
+            let observer = MetadataObserver::start(
+                replica,
+                Arc::clone(&publisher),
+                Arc::clone(&view),
+                settings,
+                on_failure,
+            );
+            let observer = observer.map_err(|error| {
+                highwater_storage::StorageError::io("start a thread for", &dir, error)
+            })?;
+            (
+                ControllerHandle::without_controller(publisher, view),
+                Part::Observer(observer),
+            )
         };
-        let observer = MetadataObserver::start(
-            replica,
-            Arc::clone(&publisher),
-            Arc::clone(&view),
-            settings,
-            on_failure,
-        );
-        let observer = observer.map_err(|error| {
-            highwater_storage::StorageError::io("start a thread for", &dir, error)
-        })?;
         Ok(Self {
-            handle: ControllerHandle::without_controller(publisher, view),
-            part: Part::Observer(observer),
+            handle,
+            part,
             background: None,
             registering: JoinSet::new(),
             failure,

@@ -30,7 +30,7 @@ use highwater_storage::{BrokerId, LogManager, StorageError};
 use highwater_transactions::TransactionCoordinator;
 
 use super::background::Background;
-use super::membership::{Membership, MembershipParts};
+use super::membership::Membership;
 use super::metadata_source::MetadataSource;
 use super::start_error::StartError;
 use super::wiring::{
@@ -244,14 +244,8 @@ impl RunningBroker {
     ) -> Result<(), StartError> {
         let broker = &self.broker;
         let id = broker.controller.broker_id();
-        let parts = MembershipParts {
-            broker,
-            config: current,
-            registration,
-        };
-        let membership = self
-            .membership
-            .insert(Membership::enter(parts, self.metadata.controller()).await?);
+        let entering = Membership::enter(broker, current, registration, self.metadata.controller());
+        let membership = self.membership.insert(entering.await?);
         let image = membership.until_caught_up(broker).await?;
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);

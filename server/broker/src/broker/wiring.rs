@@ -195,24 +195,13 @@ fn end_points(
         .collect()
 }
 
-/// `min.insync.replicas` of the configuration.
-pub(super) fn min_insync_replicas(config: &BrokerConfig) -> i32 {
-    let configured = config.topic_defaults.get("min.insync.replicas");
-    configured.and_then(|text| text.parse().ok()).unwrap_or(1)
-}
-
 /// Puts the broker's configuration in the metadata into effect.
 pub(super) fn apply_dynamic_config(
     config: &DynamicConfig,
     image: &ClusterImage,
     id: BrokerId,
 ) -> Arc<BrokerConfig> {
-    let entries = |resource| {
-        image
-            .configs(&resource)
-            .map(|entries| (*entries).clone())
-            .unwrap_or_default()
-    };
+    let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
     config.apply(
         &entries(ConfigResource::default_broker()),
         &entries(ConfigResource::broker(id)),
@@ -265,17 +254,11 @@ pub(super) fn broker_subscribers(
     groups: &Arc<GroupCoordinator>,
     transactions: &Arc<TransactionCoordinator>,
 ) -> Vec<MetadataSubscriber> {
-    let follow_partitions: MetadataSubscriber = {
-        let replicas = Arc::clone(replicas);
-        Box::new(move |image, delta| replicas.apply(image, delta, now_ms()))
-    };
-    let follow_groups: MetadataSubscriber = {
-        let groups = Arc::clone(groups);
-        Box::new(move |image, delta| groups.on_metadata(image, delta, id))
-    };
-    let follow_transactions: MetadataSubscriber = {
-        let transactions = Arc::clone(transactions);
-        Box::new(move |image, delta| transactions.on_metadata(image, delta, id))
-    };
-    vec![follow_partitions, follow_groups, follow_transactions]
+    let (replicas, groups) = (Arc::clone(replicas), Arc::clone(groups));
+    let transactions = Arc::clone(transactions);
+    vec![
+        Box::new(move |image, delta| replicas.apply(image, delta, now_ms())),
+        Box::new(move |image, delta| groups.on_metadata(image, delta, id)),
+        Box::new(move |image, delta| transactions.on_metadata(image, delta, id)),
+    ]
 }

@@ -62,25 +62,13 @@ pub(super) async fn of_coordinator(client: &Client) -> Result<Vec<GroupRow>, Cli
     let mut rows = Vec::new();
     if !classic.is_empty() {
         let request = DescribeGroupsRequest::default().with_groups(classic);
-        rows.extend(
-            client
-                .call(&request)
-                .await?
-                .groups
-                .iter()
-                .map(GroupRow::of_classic),
-        );
+        let described = client.call(&request).await?.groups;
+        rows.extend(described.iter().map(GroupRow::of_classic));
     }
     if !consumer.is_empty() {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(consumer);
-        rows.extend(
-            client
-                .call(&request)
-                .await?
-                .groups
-                .iter()
-                .map(GroupRow::of_consumer),
-        );
+        let described = client.call(&request).await?.groups;
+        rows.extend(described.iter().map(GroupRow::of_consumer));
     }
     let (_, fetched) = client
         .call_within(OFFSET_FETCH_VERSIONS, |_| {

@@ -68,23 +68,19 @@ pub async fn for_consumers(
 }
 
 fn list_offsets(replica: BrokerId, partitions: &TopicPartitions) -> ListOffsetsRequest {
-    let mut topics: Vec<ListOffsetsTopic> = Vec::new();
-    for (topic, number) in partitions {
-        let partition = ListOffsetsPartition::default()
-            .with_partition_index(*number)
-            .with_timestamp(LATEST);
-        match topics.last_mut() {
-            Some(last) if *last.name.0 == **topic => last.partitions.push(partition),
-            _ => topics.push(
-                ListOffsetsTopic::default()
-                    .with_name(name(topic))
-                    .with_partitions(vec![partition]),
-            ),
-        }
-    }
+    let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|of_topic| {
+        let partitions = of_topic.iter().map(|(_, number)| {
+            ListOffsetsPartition::default()
+                .with_partition_index(*number)
+                .with_timestamp(LATEST)
+        });
+        ListOffsetsTopic::default()
+            .with_name(name(&of_topic[0].0))
+            .with_partitions(partitions.collect())
+    });
     ListOffsetsRequest::default()
         .with_replica_id(replica)
-        .with_topics(topics)
+        .with_topics(topics.collect())
 }
 
 fn log_ends(response: &ListOffsetsResponse) -> Answer {

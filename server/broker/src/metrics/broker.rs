@@ -1,7 +1,6 @@
 //! Partitions, logs and the cluster as this broker sees it.
 
 use std::fmt;
-use std::sync::Arc;
 
 use highwater_records::refusals::RefusalReason;
 use highwater_replication::runtime::partition::{Partition, RoleView};
@@ -41,11 +40,8 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
 
 fn cluster(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     let image = broker.image();
-    let active = image
-        .brokers()
-        .values()
-        .filter(|registered| registered.is_active())
-        .count();
+    let brokers = image.brokers().values();
+    let active = brokers.filter(|broker| broker.is_active()).count();
     let prefix = "kafka_controller_kafkacontroller";
     let is_active = broker.controller.is_active();
     // Only the active controller counts them, so that the sum over all nodes is right.
@@ -231,15 +227,10 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
 }
 
 fn logs(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
-    let partitions: Vec<(Arc<Partition>, String)> = broker
-        .replicas
-        .partitions()
-        .into_iter()
-        .map(|partition| {
-            let number = partition.topic_partition().partition.to_string();
-            (partition, number)
-        })
-        .collect();
+    let partitions = Vec::from_iter(broker.replicas.partitions().into_iter().map(|partition| {
+        let number = partition.topic_partition().partition.to_string();
+        (partition, number)
+    }));
     let mut family = |name: &str, help: &str, value: fn(&Partition) -> i64| {
         families.gauges(
             name,

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use prometheus_client::encoding::{
-    DescriptorEncoder, EncodeLabelSet, EncodeMetric as _, MetricEncoder,
+    DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, EncodeMetric as _, MetricEncoder,
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
@@ -16,36 +16,33 @@ pub(super) type Labels<'a, const N: usize> = [(&'static str, &'a str); N];
 pub(super) struct Families<'a>(pub(super) DescriptorEncoder<'a>);
 
 impl Families<'_> {
+    fn begin<'s>(
+        &'s mut self,
+        name: &'s str,
+        help: &str,
+        kind: MetricType,
+    ) -> Result<MetricEncoder<'s>, fmt::Error> {
+        self.0.encode_descriptor(name, help, None, kind)
+    }
+
     /// A count that only grows, without labels; `_total` is added to its name.
-    pub(super) fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
-        let encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Counter)?;
-        ConstCounter::new(value).encode(encoder)
+    pub(super) fn counter<N: EncodeCounterValue>(
+        &mut self,
+        name: &str,
+        help: &str,
+        value: N,
+    ) -> fmt::Result {
+        ConstCounter::new(value).encode(self.begin(name, help, MetricType::Counter)?)
     }
 
     /// A value that goes up and down, without labels.
-    pub(super) fn gauge(&mut self, name: &str, help: &str, value: i64) -> fmt::Result {
-        let encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Gauge)?;
-        ConstGauge::new(value).encode(encoder)
-    }
-
-    /// As `gauge`, with a fraction.
-    pub(super) fn real_gauge(&mut self, name: &str, help: &str, value: f64) -> fmt::Result {
-        let encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Gauge)?;
-        ConstGauge::new(value).encode(encoder)
-    }
-
-    /// As `counter`, with a fraction.
-    pub(super) fn real_counter(&mut self, name: &str, help: &str, value: f64) -> fmt::Result {
-        let encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Counter)?;
-        ConstCounter::new(value).encode(encoder)
+    pub(super) fn gauge<N: EncodeGaugeValue>(
+        &mut self,
+        name: &str,
+        help: &str,
+        value: N,
+    ) -> fmt::Result {
+        ConstGauge::new(value).encode(self.begin(name, help, MetricType::Gauge)?)
     }
 
     /// Facts that do not change; `_info` is added to its name.
@@ -55,8 +52,7 @@ impl Families<'_> {
         help: &str,
         labels: Labels<'_, N>,
     ) -> fmt::Result {
-        self.0
-            .encode_descriptor(name, help, None, MetricType::Info)?
+        self.begin(name, help, MetricType::Info)?
             .encode_info(&labels)
     }
 
@@ -67,11 +63,9 @@ impl Families<'_> {
         help: &str,
         samples: impl IntoIterator<Item = (Labels<'l, N>, u64)>,
     ) -> fmt::Result {
-        let mut encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Counter)?;
+        let mut encoder = self.begin(name, help, MetricType::Counter)?;
         for (labels, value) in samples {
-            ConstCounter::new(value).encode(labelled(&mut encoder, &labels)?)?;
+            ConstCounter::new(value).encode(encoder.encode_family(&labels)?)?;
         }
         Ok(())
     }
@@ -83,11 +77,9 @@ impl Families<'_> {
         help: &str,
         samples: impl IntoIterator<Item = (Labels<'l, N>, i64)>,
     ) -> fmt::Result {
-        let mut encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Gauge)?;
+        let mut encoder = self.begin(name, help, MetricType::Gauge)?;
         for (labels, value) in samples {
-            ConstGauge::new(value).encode(labelled(&mut encoder, &labels)?)?;
+            ConstGauge::new(value).encode(encoder.encode_family(&labels)?)?;
         }
         Ok(())
     }
@@ -99,23 +91,15 @@ impl Families<'_> {
         help: &str,
         samples: impl IntoIterator<Item = (Labels<'l, N>, f64, Vec<(f64, u64)>)>,
     ) -> fmt::Result {
-        let mut encoder = self
-            .0
-            .encode_descriptor(name, help, None, MetricType::Histogram)?;
+        let mut encoder = self.begin(name, help, MetricType::Histogram)?;
         for (labels, sum, buckets) in samples {
             let count = buckets.iter().map(|(_, count)| count).sum();
-            labelled(&mut encoder, &labels)?
+            encoder
+                .encode_family(&labels)?
                 .encode_histogram::<[(&str, &str); 0]>(sum, count, &buckets, None)?;
         }
         Ok(())
     }
-}
-
-fn labelled<'s, S: EncodeLabelSet>(
-    encoder: &'s mut MetricEncoder<'_>,
-    labels: &'s S,
-) -> Result<MetricEncoder<'s>, fmt::Error> {
-    encoder.encode_family(labels)
 }
 
 /// A count as the value of a gauge.

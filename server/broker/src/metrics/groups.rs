@@ -44,7 +44,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     )?;
     let times = broker.groups.load_times();
     for (name, time) in [("max", times.max), ("avg", times.average)] {
-        families.real_gauge(
+        families.gauge(
             &format!("{PREFIX}_partition_load_time_{name}"),
             "Milliseconds for loading a partition of __consumer_offsets.",
             time.as_secs_f64() * 1_000.0,

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_network::{ApiCounters, NetworkMetrics};
+use highwater_network::NetworkMetrics;
 use highwater_wire::{API_KEYS, CloseReason, kafka_names};
 use kafka_protocol::messages::ApiKey;
 
@@ -19,15 +19,12 @@ fn bucket_bound_ms(index: usize, buckets: usize) -> f64 {
 }
 
 pub(super) fn encode(families: &mut Families<'_>, metrics: &NetworkMetrics) -> fmt::Result {
-    let apis = || {
-        (0..API_KEYS).filter_map(|key| {
-            let key = i16::try_from(key).ok()?;
-            let counters = metrics.api(key)?;
-            let used = counters.requests.load(Relaxed) > 0;
-            Some((api_name(key)?, counters)).filter(|_| used)
-        })
-    };
-    let names: Vec<(String, &ApiCounters)> = apis().collect();
+    let names = Vec::from_iter((0..API_KEYS as i16).filter_map(|key| {
+        let used = metrics
+            .api(key)
+            .filter(|api| api.requests.load(Relaxed) > 0)?;
+        Some((api_name(key)?, used))
+    }));
     families.counters(
         "kafka_network_requestmetrics_requests",
         "Requests, by API.",

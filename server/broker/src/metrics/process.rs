@@ -30,10 +30,10 @@ pub(super) fn encode(families: &mut Families<'_>) -> fmt::Result {
     )?;
     let stats = ProcessStats::read();
     if let Some(seconds) = stats.cpu_seconds {
-        families.real_counter("process_cpu_seconds", "Processor time used.", seconds)?;
+        families.counter("process_cpu_seconds", "Processor time used.", seconds)?;
     }
     if let Some(seconds) = stats.start_seconds {
-        families.real_gauge(
+        families.gauge(
             "process_start_time_seconds",
             "When the process began, in seconds since 1970.",
             seconds,

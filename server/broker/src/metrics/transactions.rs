@@ -31,7 +31,7 @@ fn coordinator(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         ("max", metrics.load_time_max),
         ("avg", metrics.load_time_avg),
     ] {
-        families.real_gauge(
+        families.gauge(
             &format!("kafka_server_transaction_coordinator_metrics_partition_load_time_{name}"),
             "Milliseconds for loading a partition of __transaction_state.",
             millis(time),
@@ -68,7 +68,7 @@ fn verification(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
         "Partitions that a coordinator did not confirm as part of a transaction.",
         metrics.failures,
     )?;
-    families.real_counter(
+    families.counter(
         &format!("{prefix}_verificationtimems"),
         "Milliseconds that writes waited for a coordinator.",
         millis(metrics.total_time),

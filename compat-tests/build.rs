@@ -1,7 +1,5 @@
-//! Tells the test runner how many tests run at a time, and whether there are example programs to run. Warns of missing
-//! programs, so that nobody learns of them only after all is compiled.
-
-const TEST_THREADS: usize = 8;
+//! Tells the tests whether there are example programs to run. Warns of missing programs, so that nobody learns of them
+//! only after all is compiled.
 
 fn variable(name: &str) -> Option<String> {
     println!("cargo::rerun-if-env-changed={name}");
@@ -32,12 +30,6 @@ fn warn_of_missing_programs() {
 fn main() {
     if variable("CARGO_FEATURE_SUITES").is_some() {
         warn_of_missing_programs();
-    }
-
-    // These tests mostly wait for other processes, so one test per core leaves a small machine idle. Cargo passes
-    // `rustc-env` variables to the tests that it runs; `[env]` in `.cargo/config.toml` would change all packages.
-    if variable("RUST_TEST_THREADS").is_none() {
-        println!("cargo::rustc-env=RUST_TEST_THREADS={TEST_THREADS}");
     }
 
     // Known at build time, so that without a folder the test is listed as ignored and not as passed.

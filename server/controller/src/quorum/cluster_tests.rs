@@ -8,7 +8,7 @@ mod voters;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use support::{Cluster, wait_until};
+use support::{Cluster, long_timeouts, wait_until};
 
 use crate::ControllerError;
 
@@ -16,13 +16,12 @@ const NODES: [i32; 3] = [1, 2, 3];
 
 #[test]
 fn three_controllers_elect_one_and_agree() {
-    let cluster = Cluster::start();
-    let leader = cluster.leader();
-    for (name, node) in [("a", leader), ("b", leader)] {
-        cluster.create(node, name).expect("the active controller");
-    }
+    let cluster = Cluster::start_with(long_timeouts);
+    cluster.create("a");
+    let leader = cluster.create("b");
+    cluster.until_alike(&["a", "b"]);
     for node in NODES.into_iter().filter(|node| *node != leader) {
-        let refused = cluster.create(node, "c").expect_err("not active");
+        let refused = cluster.create_at(node, "c").expect_err("not active");
         assert!(
             matches!(refused, ControllerError::NotController { leader: Some(id) } if id == leader),
             "{refused}"
@@ -44,25 +43,22 @@ fn three_controllers_elect_one_and_agree() {
 #[test]
 fn another_takes_over_from_a_leader_that_is_killed_and_it_comes_back_as_a_follower() {
     let mut cluster = Cluster::start();
-    let first = cluster.leader();
+    let first = cluster.create("a");
     let epoch = cluster.handle(first).image().epoch();
-    cluster.create(first, "a").expect("created");
     cluster.kill(first);
-    let second = cluster.leader();
+    let second = cluster.create("b");
     assert_ne!(second, first);
-    cluster.create(second, "b").expect("created");
     assert!(cluster.handle(second).image().epoch() > epoch);
     cluster.restart(first);
     cluster.until_alike(&["a", "b"]);
     // Without a majority there is no leader, whoever is left.
     cluster.kill(cluster.leader());
-    let third = cluster.leader();
-    cluster.create(third, "c").expect("created");
+    let third = cluster.create("c");
     cluster.kill(third);
     let alone = cluster.running()[0];
     std::thread::sleep(Duration::from_secs(2));
     assert!(!cluster.handle(alone).is_active());
-    cluster.create(alone, "d").expect_err("nobody agrees");
+    cluster.create_at(alone, "d").expect_err("nobody agrees");
     for node in NODES {
         if !cluster.running().contains(&node) {
             cluster.restart(node);
@@ -76,16 +72,14 @@ fn a_controller_that_was_away_for_long_takes_over_a_snapshot() {
     let mut cluster = Cluster::start_with(|settings| {
         settings.quorum.max_bytes_between_snapshots = 4_000;
     });
-    let leader = cluster.leader();
+    let leader = cluster.create("first");
     let away = NODES.into_iter().find(|node| *node != leader);
     let away = away.expect("two followers");
-    cluster.create(leader, "first").expect("created");
     cluster.kill(away);
     let mut names = vec!["first".to_owned()];
     for number in 0..150 {
         let name = format!("topic-{number:03}");
-        let leader = cluster.leader();
-        cluster.create(leader, &name).expect("created");
+        cluster.create(&name);
         names.push(name);
     }
     // Not before nothing is sent to the one that is away: a moment comes when a try has failed.
@@ -105,8 +99,7 @@ fn a_controller_that_was_away_for_long_takes_over_a_snapshot() {
     );
     // It leads on from there.
     cluster.kill(cluster.leader());
-    let leader = cluster.leader();
-    cluster.create(leader, "last").expect("created");
+    cluster.create("last");
 }
 
 #[test]
@@ -116,11 +109,10 @@ fn a_controller_whose_log_was_purged_for_a_snapshot_that_it_never_wrote_catches_
     use super::log_store::{Durability, LogStore};
 
     let mut cluster = Cluster::start();
-    let killed = cluster.leader();
-    cluster.create(killed, "a").expect("created");
+    let killed = cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.kill(killed);
-    cluster.create(cluster.leader(), "b").expect("created");
+    cluster.create("b");
     let mut store =
         LogStore::open(&cluster.quorum_log(killed), Durability::Always).expect("opened");
     let last = store.last_log_id().expect("entries");
@@ -133,9 +125,9 @@ fn a_controller_whose_log_was_purged_for_a_snapshot_that_it_never_wrote_catches_
 #[test]
 fn voters_without_space_elect_nobody_until_there_is_some() {
     let mut cluster = Cluster::start();
-    let first = cluster.leader();
-    cluster.create(first, "a").expect("created");
+    cluster.create("a");
     cluster.until_alike(&["a"]);
+    let first = cluster.leader();
     let others: Vec<i32> = NODES.into_iter().filter(|node| *node != first).collect();
     let servers: Vec<_> = others
         .iter()
@@ -154,7 +146,7 @@ fn voters_without_space_elect_nobody_until_there_is_some() {
     });
     for node in &others {
         assert!(!cluster.handle(*node).is_active(), "node {node}");
-        let refused = cluster.create(*node, "b").expect_err("nobody is active");
+        let refused = cluster.create_at(*node, "b").expect_err("nobody is active");
         assert!(
             matches!(refused, ControllerError::NotController { .. }),
             "it has not failed: {refused}"
@@ -163,8 +155,7 @@ fn voters_without_space_elect_nobody_until_there_is_some() {
     for server in &servers {
         server.full_disk().set(false);
     }
-    let second = cluster.leader();
-    cluster.create(second, "b").expect("created");
+    cluster.create("b");
     cluster.restart(first);
     cluster.until_alike(&["a", "b"]);
 }
@@ -172,11 +163,10 @@ fn voters_without_space_elect_nobody_until_there_is_some() {
 #[test]
 fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
     let cluster = Cluster::start();
-    let first = cluster.leader();
-    cluster.create(first, "a").expect("created");
+    let first = cluster.create("a");
     cluster.isolate(first);
     // On its way when the lease ends: nobody knows what becomes of it.
-    let error = cluster.create(first, "lost").expect_err("no majority");
+    let error = cluster.create_at(first, "lost").expect_err("no majority");
     assert!(
         matches!(error, ControllerError::NotController { .. }),
         "{error}"
@@ -184,14 +174,13 @@ fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
     wait_until("it is not active", || !cluster.handle(first).is_active());
     let known = cluster.handle(first).active_controller().borrow().clone();
     assert_eq!(known, None);
-    let error = cluster.create(first, "also").expect_err("not active");
+    let error = cluster.create_at(first, "also").expect_err("not active");
     assert!(matches!(
         error,
         ControllerError::NotController { leader: None }
     ));
 
-    let second = cluster.leader_but(first);
-    cluster.create(second, "b").expect("created");
+    assert_ne!(cluster.create("b"), first);
     cluster.heal();
     // Without a new request the old one learns who leads, and drops what it had alone.
     wait_until("it follows", || {
@@ -204,7 +193,7 @@ fn a_leader_that_is_cut_off_refuses_and_follows_when_it_is_back() {
 fn a_leader_is_active_again_after_a_short_gap_in_its_lease() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1], &[]);
-    cluster.create(cluster.leader(), "a").expect("created");
+    cluster.create("a");
     let server = cluster.handle(1).quorum_server().expect("a controller");
     cluster.block_on(async {
         let refused = cluster
@@ -212,45 +201,52 @@ fn a_leader_is_active_again_after_a_short_gap_in_its_lease() {
             .submit(|_, _| crate::Decision::unchanged(()));
         assert!(server.without_lease(refused).await.is_err());
     });
-    cluster.create(cluster.leader(), "c").expect("created");
+    cluster.create("c");
 }
 
 #[test]
 fn a_follower_that_was_cut_off_unseats_nobody_when_it_is_back() {
-    let cluster = Cluster::start();
-    let leader = cluster.leader();
-    cluster.create(leader, "a").expect("created");
+    const FOLLOWER: i32 = 3;
+    // Only the follower has short timeouts, and it comes after the election, so a busy machine causes no other one.
+    let mut cluster = Cluster::stopped(|settings| {
+        if settings.quorum.node_id != FOLLOWER {
+            long_timeouts(settings);
+        }
+    });
+    for node in NODES {
+        cluster.format(node, &NODES);
+    }
+    cluster.run_with(&[1, 2], &[]);
+    let leader = cluster.create("a");
+    cluster.restart(FOLLOWER);
     cluster.until_alike(&["a"]);
+    cluster.until_all_vote();
     let epoch = cluster.handle(leader).image().epoch();
-    let follower = NODES.into_iter().find(|node| *node != leader);
-    let follower = follower.expect("two followers");
-    cluster.isolate(follower);
+    cluster.isolate(FOLLOWER);
     // It would like to lead, several times over, and nobody answers.
     std::thread::sleep(Duration::from_secs(3));
-    cluster.create(leader, "b").expect("created");
+    cluster.create("b");
     cluster.heal();
     cluster.until_alike(&["a", "b"]);
     // Had it begun an epoch of its own, the leader would have had to go.
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(cluster.leader(), leader);
-    cluster.create(leader, "c").expect("created");
+    cluster.create("c");
     cluster.until_alike(&["a", "b", "c"]);
-    assert_eq!(cluster.handle(follower).image().epoch(), epoch);
+    assert_eq!(cluster.handle(FOLLOWER).image().epoch(), epoch);
 }
 
 #[test]
 fn a_leader_that_is_heard_but_hears_nobody_is_replaced() {
     let cluster = Cluster::start();
-    let first = cluster.leader();
-    cluster.create(first, "a").expect("created");
+    let first = cluster.create("a");
     for other in NODES.into_iter().filter(|node| *node != first) {
         cluster.block_one_way(other, first);
     }
     wait_until("it is not active", || !cluster.handle(first).is_active());
-    cluster.create(first, "lost").expect_err("not active");
+    cluster.create_at(first, "lost").expect_err("not active");
     // Its signs of life get through as before.
-    let leader = cluster.leader_but(first);
-    cluster.create(leader, "b").expect("created");
+    assert_ne!(cluster.create("b"), first);
     cluster.heal();
     cluster.until_alike(&["a", "b"]);
 }
@@ -258,16 +254,15 @@ fn a_leader_that_is_heard_but_hears_nobody_is_replaced() {
 #[test]
 fn a_leader_that_nobody_follows_votes_for_another() {
     let mut cluster = Cluster::start();
-    let first = cluster.leader();
-    cluster.create(first, "a").expect("created");
+    cluster.create("a");
     cluster.until_alike(&["a"]);
+    let first = cluster.leader();
     let mut others = NODES.into_iter().filter(|node| *node != first);
     let (dead, other) = (others.next().expect("two"), others.next().expect("two"));
     cluster.kill(dead);
     cluster.block_requests(first, other);
-    let second = cluster.leader_but(first);
-    assert_eq!(second, other);
-    cluster.create(second, "b").expect("created");
+    assert_eq!(cluster.leader_but(first), other);
+    cluster.create("b");
     cluster.heal();
     cluster.restart(dead);
     cluster.until_alike(&["a", "b"]);
@@ -276,13 +271,12 @@ fn a_leader_that_nobody_follows_votes_for_another() {
 #[test]
 fn a_voter_whose_disk_was_emptied_makes_nobody_leader_who_lacks_what_it_had() {
     let mut cluster = Cluster::start();
-    let leader = cluster.leader();
-    cluster.create(leader, "a").expect("created");
+    let leader = cluster.create("a");
     cluster.until_alike(&["a"]);
     let mut others = NODES.into_iter().filter(|node| *node != leader);
     let (behind, emptied) = (others.next().expect("two"), others.next().expect("two"));
     cluster.kill(behind);
-    cluster.create(leader, "b").expect("two of three have it");
+    cluster.create("b");
     cluster.kill(leader);
     cluster.kill(emptied);
     cluster.wipe(emptied);
@@ -299,14 +293,11 @@ fn a_voter_whose_disk_was_emptied_makes_nobody_leader_who_lacks_what_it_had() {
     cluster.restart(leader);
     cluster.until_alike(&["a", "b"]);
     cluster.until_all_vote();
-    let second = cluster.leader();
-    assert_ne!(second, emptied);
-    cluster.create(second, "c").expect("created");
+    cluster.create("c");
     cluster.until_alike(&["a", "b", "c"]);
-    cluster.kill(second);
-    let third = cluster.leader();
-    cluster.create(third, "d").expect("created");
-    cluster.restart(second);
+    cluster.kill(leader);
+    cluster.create("d");
+    cluster.restart(leader);
     cluster.until_alike(&["a", "b", "c", "d"]);
 }
 

@@ -3,30 +3,21 @@
 use std::time::Duration;
 
 use super::NODES;
-use super::support::{Cluster, wait_until};
-
-fn create(cluster: &Cluster, name: &str) {
-    wait_until("it is created", || {
-        cluster.create(cluster.leader(), name).is_ok()
-    });
-}
+use super::support::{Cluster, long_timeouts};
 
 /// All are stopped. Node 1 has topics a and b; the others are restored to before the epoch of b,
 /// in a way that they cannot see.
 fn restored() -> Cluster {
     // Short timeouts would cut the wait for a veto short on a busy machine.
-    let mut cluster = Cluster::start_with(|settings| {
-        settings.quorum.election_timeout = Duration::from_secs(3);
-        settings.quorum.fetch_timeout = Duration::from_secs(6);
-    });
-    create(&cluster, "a");
+    let mut cluster = Cluster::start_with(long_timeouts);
+    cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.stop_all();
     let backups = [2, 3].map(|node| (node, cluster.backup(node)));
     for node in NODES {
         cluster.restart(node);
     }
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     cluster.stop_all();
     for (node, backup) in backups {
@@ -48,7 +39,7 @@ fn assert_refuses(mut cluster: Cluster) {
     cluster.restart(2);
     cluster.restart(3);
     for number in 0..10 {
-        create(&cluster, &format!("new-{number}"));
+        cluster.create(&format!("new-{number}"));
     }
     cluster.isolate(1);
     cluster.restart(1);
@@ -57,7 +48,7 @@ fn assert_refuses(mut cluster: Cluster) {
     let reason = cluster.until_failed(1);
     assert!(reason.contains("highwater recover-metadata"), "{reason}");
     assert_eq!(cluster.handle(1).image(), before);
-    create(&cluster, "the others go on");
+    cluster.create("the others go on");
 }
 
 #[test]
@@ -103,7 +94,7 @@ fn an_epoch_that_is_used_twice_is_refused() {
 #[test]
 fn a_metadata_log_that_lost_its_tail_after_a_clean_stop_is_filled_again() {
     let mut cluster = Cluster::start();
-    create(&cluster, "a");
+    cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.stop_all();
     cluster.lose_metadata_from(1, 1);

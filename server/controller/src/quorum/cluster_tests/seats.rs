@@ -7,15 +7,9 @@ use highwater_replication::cluster::records::RegisterControllerRecord;
 use super::NODES;
 use super::support::{Cluster, wait_until};
 
-fn create(cluster: &Cluster, name: &str) {
-    wait_until("it is created", || {
-        cluster.create(cluster.leader(), name).is_ok()
-    });
-}
-
 /// The leader and the two others, all voters and with topic a.
 fn three_with_a(cluster: &Cluster) -> [i32; 3] {
-    create(cluster, "a");
+    cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.until_all_vote();
     let leader = cluster.leader();
@@ -40,7 +34,7 @@ fn a_deposed_leader_decides_nothing_with_an_emptied_or_restored_voter() {
         let backup = cluster.backup(lost);
         cluster.isolate(deposed);
         wait_until("the others go on", || {
-            cluster.create(cluster.leader_but(deposed), "b").is_ok()
+            cluster.create_at(cluster.leader_but(deposed), "b").is_ok()
         });
         cluster.kill(complete);
         cluster.kill(lost);
@@ -67,7 +61,7 @@ fn a_backup_that_is_laid_over_a_voter_elects_nobody_who_lacks_what_it_had() {
     let [_, restored, behind] = three_with_a(&cluster);
     cluster.kill(behind);
     let backup = cluster.backup(restored);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     cluster.stop_all();
     cluster.lay_over(restored, &backup);
@@ -82,12 +76,12 @@ fn a_backup_that_is_laid_over_a_voter_elects_nobody_who_lacks_what_it_had() {
 fn a_backup_of_the_only_voter_follows_the_second_that_it_got_since() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1], &[]);
-    create(&cluster, "a");
+    cluster.create("a");
     let backup = cluster.backup(1);
     cluster.format(2, &[]);
     cluster.restart(2);
     wait_until("it is added", || cluster.add(2).is_ok());
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.kill(1);
     cluster.restore(1, backup);
     cluster.restart(1);
@@ -123,7 +117,7 @@ fn a_broker_that_was_once_a_controller_begins_no_history() {
 fn two_voters_heal_when_one_is_emptied() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1, 2], &[1, 2]);
-    create(&cluster, "a");
+    cluster.create("a");
     for empties_leader in [true, false] {
         let leader = cluster.leader();
         let lost = if empties_leader { leader } else { 3 - leader };
@@ -133,7 +127,7 @@ fn two_voters_heal_when_one_is_emptied() {
         cluster.until_alike(&["a"]);
         cluster.until_all_vote();
     }
-    create(&cluster, "b");
+    cluster.create("b");
 }
 
 #[test]
@@ -142,7 +136,7 @@ fn copies_of_all_directories_elect_the_most_complete_once_all_run() {
     let [leader, other, behind] = three_with_a(&cluster);
     cluster.kill(behind);
     let older = cluster.backup(other);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.stop_all();
     cluster.restore(other, older);
     for node in [leader, behind] {
@@ -166,13 +160,13 @@ fn a_copy_that_runs_beside_its_original_only_observes() {
     }
     let [leader, _, original] = three_with_a(&cluster);
     cluster.start_copy(4, original);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
-    let status = cluster.handle(cluster.leader()).quorum_status(0);
-    assert_eq!(
-        Vec::from_iter(status.observers.iter().map(|it| it.id)),
-        [original]
-    );
+    // A new leader has to hear from it first.
+    wait_until("it is the only observer", || {
+        let status = cluster.handle(cluster.leader()).quorum_status(0);
+        status.observers.iter().map(|it| it.id).eq([original])
+    });
     assert!(!cluster.handle(4).quorum().is_seated_voter());
     let voters = cluster.handle(leader).quorum().voters();
     let voter = voters.iter().find(|voter| voter.id == original);
@@ -184,7 +178,7 @@ fn a_leader_starts_a_new_epoch_for_a_follower_that_was_set_back_unnoticed() {
     let mut cluster = Cluster::start();
     let [_, _, restored] = three_with_a(&cluster);
     let snapshot = cluster.backup(restored);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     cluster.kill(restored);
     cluster.restore(restored, snapshot);
@@ -200,17 +194,17 @@ fn a_leader_whose_disk_is_full_hands_over_and_leads_again_with_space() {
     let server = cluster.handle(full).quorum_server().cloned();
     let server = server.expect("a controller");
     server.full_disk().set(true);
-    cluster.create(full, "refused").expect_err("no space");
+    cluster.create_at(full, "refused").expect_err("no space");
     wait_until("another takes over", || {
-        cluster.create(cluster.leader_but(full), "b").is_ok()
+        cluster.create_at(cluster.leader_but(full), "b").is_ok()
     });
     server.full_disk().set(false);
     cluster.until_alike(&["a", "b"]);
     cluster.kill(second);
-    create(&cluster, "c");
+    cluster.create("c");
     cluster.kill(third);
     cluster.restart(second);
-    create(&cluster, "d");
+    cluster.create("d");
     cluster.until_alike(&["a", "b", "c", "d"]);
 }
 

@@ -127,6 +127,12 @@ pub(super) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
+/// With these a leader keeps its lease on a busy machine too.
+pub(super) fn long_timeouts(settings: &mut ControllerSettings) {
+    settings.quorum.election_timeout = Duration::from_secs(3);
+    settings.quorum.fetch_timeout = Duration::from_secs(6);
+}
+
 /// The record that makes a topic.
 pub(super) fn create_topic(name: &str) -> MetadataRecord {
     TopicRecord {
@@ -491,8 +497,23 @@ impl Cluster {
         self.runtime.block_on(future)
     }
 
-    /// Asks a node to make a topic.
-    pub(super) fn create(&self, id: i32, name: &str) -> Result<(), ControllerError> {
+    /// Has the active controller make a topic, and returns that node. Asks again as a client would, because on a busy
+    /// machine a leader may lose its lease at any moment.
+    pub(super) fn create(&self, name: &str) -> i32 {
+        let mut leader = 0;
+        wait_until("the topic is created", || {
+            leader = self.leader();
+            match self.create_at(leader, name) {
+                Ok(()) => true,
+                Err(ControllerError::NotController { .. }) => false,
+                Err(error) => panic!("{name} at node {leader}: {error}"),
+            }
+        });
+        leader
+    }
+
+    /// Asks a node once to make a topic.
+    pub(super) fn create_at(&self, id: i32, name: &str) -> Result<(), ControllerError> {
         self.runtime.block_on(create(self.handle(id), name))
     }
 

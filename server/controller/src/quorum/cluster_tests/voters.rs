@@ -8,17 +8,11 @@ use crate::quorum::member::Membership;
 
 const THREE: &[i32] = &[1, 2, 3];
 
-fn create(cluster: &Cluster, name: &str) {
-    wait_until("it is created", || {
-        cluster.create(cluster.leader(), name).is_ok()
-    });
-}
-
 /// These voters, with topic a. A single one has no list.
 fn cluster_of(ids: &[i32]) -> Cluster {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(ids, if ids.len() > 1 { ids } else { &[] });
-    create(&cluster, "a");
+    cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster
 }
@@ -26,7 +20,7 @@ fn cluster_of(ids: &[i32]) -> Cluster {
 /// The voters become `ids`, have topic a, and go on without all other nodes and without a minority of their own.
 fn assert_quorum(mut cluster: Cluster, ids: &[i32]) {
     cluster.until_voters(ids);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     let majority = &ids[(ids.len() - 1) / 2..];
     for id in cluster.running() {
@@ -34,7 +28,7 @@ fn assert_quorum(mut cluster: Cluster, ids: &[i32]) {
             cluster.kill(id);
         }
     }
-    create(&cluster, "c");
+    cluster.create("c");
     cluster.until_alike(&["a", "b", "c"]);
 }
 
@@ -57,7 +51,7 @@ fn an_initial_controller_that_comes_late_is_taken_in() {
         cluster.format(id, THREE);
     }
     cluster.run_with(&[2, 3], &[]);
-    create(&cluster, "a");
+    cluster.create("a");
     cluster.restart(1);
     cluster.until_all_vote();
     assert_quorum(cluster, THREE);
@@ -102,14 +96,14 @@ fn a_backup_from_before_the_growth_does_not_lead_alone() {
         settings.quorum.fetch_timeout = Duration::from_secs(4);
     });
     cluster.run_with(&[1], &[]);
-    create(&cluster, "a");
+    cluster.create("a");
     cluster.stop_all();
     let backup = cluster.backup(1);
     cluster.run_with(THREE, THREE);
     cluster.until_alike(&["a"]);
     cluster.until_voters(THREE);
-    create(&cluster, "b");
-    create(&cluster, "c");
+    cluster.create("b");
+    cluster.create("c");
     cluster.until_alike(&["a", "b", "c"]);
     cluster.stop_all();
     cluster.restore(1, backup);
@@ -199,7 +193,7 @@ fn the_others_complete_a_change_whose_leader_stays_dead() {
     cluster.kill(leader);
     cluster.heal();
     cluster.until_voters(five);
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.restart(leader);
     assert_quorum(cluster, five);
 }
@@ -208,7 +202,7 @@ fn the_others_complete_a_change_whose_leader_stays_dead() {
 fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1], &[1]);
-    create(&cluster, "a");
+    cluster.create("a");
     assert!(matches!(cluster.add(2), Err(VoterChangeError::TimedOut(_))));
     for id in [2, 3] {
         cluster.format(id, &[]);
@@ -220,7 +214,7 @@ fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
     for id in THREE {
         cluster.restart(*id);
     }
-    create(&cluster, "b");
+    cluster.create("b");
     cluster.until_alike(&["a", "b"]);
     cluster.until_voters(THREE);
 
@@ -243,6 +237,6 @@ fn a_wrong_list_can_be_corrected_before_the_first_election() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1, 2], THREE);
     cluster.run_with(&[1, 2], &[1, 2]);
-    create(&cluster, "a");
+    cluster.create("a");
     cluster.until_voters(&[1, 2]);
 }

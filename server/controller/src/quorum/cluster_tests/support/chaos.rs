@@ -21,7 +21,7 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
         };
         let name = format!("topic-{number:05}");
         number += 1;
-        if cluster.create(node, &name).is_ok() {
+        if cluster.create_at(node, &name).is_ok() {
             answered.insert(name);
         } else {
             std::thread::sleep(Duration::from_millis(10));
@@ -53,9 +53,7 @@ pub(crate) fn chaos(seed: u64, duration: Duration) -> usize {
             cluster.restart(id);
         }
     }
-    wait_until("a last request is answered", || {
-        cluster.create(cluster.leader(), "zz-last").is_ok()
-    });
+    cluster.create("zz-last");
     wait_until("all have the last topic", || {
         NODES
             .into_iter()

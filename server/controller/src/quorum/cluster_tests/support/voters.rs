@@ -99,13 +99,20 @@ impl Cluster {
     }
 
     fn change(&self, change: VoterChange) -> Result<(), VoterChangeError> {
+        let mut is_repeated = false;
         loop {
             let server = self
                 .handle(self.leader())
                 .quorum_server()
                 .expect("a controller");
             match self.block_on(server.change_voters(change.clone(), TIMEOUT)) {
-                Err(VoterChangeError::NotLeader) => {}
+                Err(VoterChangeError::NotLeader) => is_repeated = true,
+                // The leader that was asked before has made the change.
+                Err(VoterChangeError::Duplicate(_) | VoterChangeError::NotFound(_))
+                    if is_repeated =>
+                {
+                    return Ok(());
+                }
                 outcome => return outcome,
             }
         }

@@ -2,12 +2,12 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use highwater::EmbeddedBroker;
 
-use super::process::{Running, highwater, reserve_port, tool};
+use super::process::{Running, highwater, reserve_port, signal, tool};
 use super::running::get;
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -37,10 +37,7 @@ impl Member {
     }
 
     fn signal(&self, name: &str) {
-        let status = Command::new("kill")
-            .args(["-s", name, &self.0.id().to_string()])
-            .status();
-        assert!(status.unwrap().success());
+        signal(&self.0, name);
     }
 }
 

@@ -339,9 +339,11 @@ fn a_second_signal_ends_it_at_once() {
     let mut running = Running::start(start_in(dir.path(), &[]));
     let _stalled = stalled_client(&running.address("PLAINTEXT://"));
     running.signal("TERM");
-    // Midway between the second in which it counts as a repeat and the three that the stalled client gets.
-    std::thread::sleep(std::time::Duration::from_secs(2));
-    running.signal("INT");
+    // Those of the first second count as repeats, and the stalled client gets three seconds.
+    while !running.has_ended() {
+        running.signal("INT");
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
     let (status, log) = running.wait();
     assert!(matches!(status.code(), Some(130 | 143)), "{status}: {log}");
     assert!(log.contains("stopping at once"), "{log}");

@@ -22,6 +22,7 @@ pub use connection::{
 pub use group_script::GroupScript;
 pub use patch::replaced;
 pub use requests::{
-    fetch_partition, fetch_request, group_id, list_offsets_request, produce_request, s, topic_name,
+    create_topic_request, fetch_partition, fetch_request, group_id, list_offsets_request,
+    produce_request, s, topic_name,
 };
 pub use txn_producer::TxnProducer;

@@ -1,11 +1,13 @@
 //! Requests as most tests send them, to be changed where a test wants something else.
 
 use bytes::Bytes;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    BrokerId, FetchRequest, GroupId, ListOffsetsRequest, ProduceRequest, TopicName,
+    BrokerId, CreateTopicsRequest, FetchRequest, GroupId, ListOffsetsRequest, ProduceRequest,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -25,6 +27,22 @@ pub fn topic_name(name: &str) -> TopicName {
 #[must_use]
 pub fn group_id(name: &str) -> GroupId {
     GroupId(s(name))
+}
+
+/// A request for one topic, whose replicas the controller places.
+#[must_use]
+pub fn create_topic_request(
+    name: &str,
+    partitions: i32,
+    replication_factor: i16,
+) -> CreateTopicsRequest {
+    let topic = CreatableTopic::default()
+        .with_name(topic_name(name))
+        .with_num_partitions(partitions)
+        .with_replication_factor(replication_factor);
+    CreateTopicsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(30_000)
 }
 
 /// A produce request for partitions of one topic, acks=all.

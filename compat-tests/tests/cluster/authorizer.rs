@@ -5,9 +5,8 @@ use std::net::TcpStream;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
 use compat_tests::process::{eventually, free_port};
-use compat_tests::raw::{code, s, topic_name};
+use compat_tests::raw::{code, create_topic_request, s};
 use kafka_protocol::messages::create_acls_request::AclCreation;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateAclsRequest, CreateTopicsRequest};
 
 use crate::registration::small;
@@ -18,13 +17,7 @@ const STANDARD: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 const CONTROLLER: i32 = 3001;
 
 fn create_topic(cluster: &Cluster, name: &str, replication_factor: i16) -> i16 {
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(2)
-        .with_replication_factor(replication_factor);
-    let request = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(30_000);
+    let request = create_topic_request(name, 2, replication_factor);
     cluster
         .connect(1)
         .unwrap()
@@ -70,13 +63,7 @@ fn requests_that_wait_for_a_controller_are_refused_if_it_returns_without_its_aut
         assert_eq!(create_topic(cluster, "judged", 1), code::NONE);
         cluster.kill(CONTROLLER).unwrap();
         let waiting = ["a", "b", "c"].map(|name| {
-            let topic = CreatableTopic::default()
-                .with_name(topic_name(name))
-                .with_num_partitions(1)
-                .with_replication_factor(1);
-            let request = CreateTopicsRequest::default()
-                .with_topics(vec![topic])
-                .with_timeout_ms(30_000);
+            let request = create_topic_request(name, 1, 1);
             let mut connection = cluster.connect(1).unwrap();
             connection.send(7, &request).unwrap();
             connection

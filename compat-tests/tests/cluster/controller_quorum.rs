@@ -9,7 +9,7 @@ use compat_tests::cluster::{
     Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
 };
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, code, topic_name};
+use compat_tests::raw::{Connection, code, create_topic_request, topic_name};
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 
@@ -163,13 +163,7 @@ fn create_topic(cluster: &Cluster, name: &str) -> i16 {
         .stream()
         .set_read_timeout(Some(FORWARDING))
         .unwrap();
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(1)
-        .with_replication_factor(2);
-    let request = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(5_000);
+    let request = create_topic_request(name, 1, 2).with_timeout_ms(5_000);
     let reply = connection.call(7, &request).unwrap();
     reply.topics[0].error_code
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use compat_tests::broker::{Broker, BrokerKind, BrokerOptions};
 use compat_tests::each_broker::selected_brokers;
-use compat_tests::process::{eventually, free_port};
+use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code};
 use compat_tests::security::stores::path;
 use compat_tests::security::{Mechanism, tokens};
@@ -14,9 +14,7 @@ use tempfile::TempDir;
 
 use crate::admin::alter_broker;
 use crate::secure_broker::{login, sasl};
-use crate::support::{LIMIT, assert_served, shows};
-
-const OAUTH: &str = "listener.name.late.oauthbearer";
+use crate::support::{LIMIT, assert_served, free_address, shows, with_tokens};
 
 /// With the TLS listeners `ONE` and `TWO`, each with a file of its name, and the settings for a listener `LATE`.
 struct Node {
@@ -25,10 +23,6 @@ struct Node {
     listeners: String,
     one: SocketAddr,
     two: SocketAddr,
-}
-
-fn free_address() -> SocketAddr {
-    SocketAddr::from(([127, 0, 0, 1], free_port().unwrap()))
 }
 
 impl Node {
@@ -49,21 +43,8 @@ impl Node {
             )
             .set("ssl.keystore.type", "PEM")
             .set("ssl.reload.interval.ms", 100)
-            .set("sasl.enabled.mechanisms", "OAUTHBEARER")
-            .set(
-                "sasl.oauthbearer.jwks.endpoint.url",
-                format!("file://{}", file("keys")),
-            )
-            .set("sasl.oauthbearer.expected.issuer", tokens::ISSUER)
-            .set("sasl.oauthbearer.expected.audience", tokens::AUDIENCE)
-            .set(
-                &format!("{OAUTH}.sasl.jaas.config"),
-                format!("{} required;", Mechanism::OAuthBearer.login_module()),
-            )
-            .set(
-                &format!("{OAUTH}.sasl.server.callback.handler.class"),
-                "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
-            );
+            .set("sasl.enabled.mechanisms", "OAUTHBEARER");
+        options = with_tokens(options, "LATE", &format!("file://{}", file("keys")));
         for name in ["one", "two"] {
             fs::copy(path("broker.pem"), file(name)).unwrap();
             options = options.set(&location_key(name), file(name));

@@ -2,13 +2,12 @@
 //! logins are looked at.
 
 use std::fs;
-use std::net::SocketAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::for_each_broker_with;
-use compat_tests::process::{eventually, free_port};
+use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code, fetch_partition, fetch_request};
 use compat_tests::security::stores::path;
 use compat_tests::security::{Login, Mechanism, Tls, tokens};
@@ -21,7 +20,8 @@ use serde_json::{Value, json};
 use crate::admin::{self, Operation, Resource, allow};
 use crate::secure_broker::{Listener, SECRET, SecureBroker, login, on_secure_broker, sasl};
 use crate::support::{
-    FETCH, LIMIT, assert_closed, assert_served, produce, try_login, unique, until_login,
+    FETCH, LIMIT, assert_closed, assert_served, free_address, produce, try_login, unique,
+    until_login, with_tokens,
 };
 
 /// Sends a fetch that waits for the first record of `topic`, and returns when it most likely does.
@@ -141,10 +141,6 @@ fn a_waiting_fetch_brings_nothing_that_is_written_after_its_right_has_gone() {
     });
 }
 
-fn free_address() -> SocketAddr {
-    SocketAddr::from(([127, 0, 0, 1], free_port().unwrap()))
-}
-
 #[test]
 fn a_withdrawn_authority_and_a_removed_listener_end_their_connections_and_a_protocol_stays() {
     let [plain, mutual, spare] = [(); 3].map(|()| free_address());
@@ -199,7 +195,6 @@ fn a_key_that_is_withdrawn_or_not_for_signatures_vouches_for_no_token() {
         fs::rename(folder.path().join("unfinished"), &file).unwrap();
     };
     let [plain, address] = [(); 2].map(|()| free_address());
-    let own = "listener.name.tokens.oauthbearer.sasl";
     let options = BrokerOptions::new()
         .set(
             "listeners",
@@ -210,21 +205,8 @@ fn a_key_that_is_withdrawn_or_not_for_signatures_vouches_for_no_token() {
             "PLAINTEXT:PLAINTEXT,TOKENS:SASL_PLAINTEXT",
         )
         .set("sasl.enabled.mechanisms", "OAUTHBEARER")
-        .set(
-            "sasl.oauthbearer.jwks.endpoint.url",
-            format!("file://{}", file.display()),
-        )
-        .set("sasl.oauthbearer.jwks.endpoint.refresh.ms", 100)
-        .set("sasl.oauthbearer.expected.issuer", tokens::ISSUER)
-        .set("sasl.oauthbearer.expected.audience", tokens::AUDIENCE)
-        .set(
-            &format!("{own}.jaas.config"),
-            format!("{} required;", Mechanism::OAuthBearer.login_module()),
-        )
-        .set(
-            &format!("{own}.server.callback.handler.class"),
-            "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
-        );
+        .set("sasl.oauthbearer.jwks.endpoint.refresh.ms", 100);
+    let options = with_tokens(options, "TOKENS", &format!("file://{}", file.display()));
     let alice = login(Mechanism::OAuthBearer, "alice");
     let withdraw = |broker: &Broker, keys: &Value| {
         until_login(address, &alice, true);

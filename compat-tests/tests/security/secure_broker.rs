@@ -18,7 +18,7 @@ use compat_tests::security::{Access, Login, Mechanism, Tls, tokens};
 use kafka_protocol::messages::{FindCoordinatorRequest, HeartbeatRequest};
 
 use crate::admin::{self, AUTHORIZER, Operation, Resource, allow};
-use crate::support::{LIMIT, unique};
+use crate::support::{LIMIT, unique, with_tokens};
 
 /// Part of every password, right or wrong.
 pub(crate) const SECRET: &str = "s3cret";
@@ -254,19 +254,10 @@ fn with_sasl(options: BrokerOptions) -> BrokerOptions {
     let lifetime = "connections.max.reauth.ms";
     let mut options = options
         .set("sasl.enabled.mechanisms", mechanisms)
-        .set(
-            "sasl.oauthbearer.jwks.endpoint.url",
-            tokens::key_set_url().unwrap(),
-        )
-        .set("sasl.oauthbearer.expected.issuer", tokens::ISSUER)
-        .set("sasl.oauthbearer.expected.audience", tokens::AUDIENCE)
         .set(&Listener::SaslTls.key(lifetime), LONG_SESSION_MS)
         .set(&Listener::Brief.key(lifetime), SHORT_SESSION_MS);
     for listener in [Listener::Sasl, Listener::SaslTls, Listener::Brief] {
-        options = options.set(
-            &listener.key("oauthbearer.sasl.server.callback.handler.class"),
-            "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
-        );
+        options = with_tokens(options, &listener.name(), &tokens::key_set_url().unwrap());
         for mechanism in Mechanism::ALL {
             let entry = match mechanism {
                 Mechanism::Plain => plain_users(&["alice", "bob"]),

@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use compat_tests::broker::BrokerOptions;
 use compat_tests::java_tools::{self, ToolRun};
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{Batch, Connection, code, list_offsets_request, produce_request};
 use compat_tests::security::stores::path;
-use compat_tests::security::{Login, Tls};
+use compat_tests::security::{Login, Mechanism, Tls, tokens};
 use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -26,6 +27,27 @@ pub(crate) const METADATA: i16 = 12;
 pub(crate) fn unique(prefix: &str) -> String {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     format!("{prefix}-{}-", NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+pub(crate) fn free_address() -> SocketAddr {
+    SocketAddr::from(([127, 0, 0, 1], free_port().unwrap()))
+}
+
+/// Has a listener check OAUTHBEARER's tokens with the key set at this URL.
+pub(crate) fn with_tokens(options: BrokerOptions, listener: &str, key_set: &str) -> BrokerOptions {
+    let own = format!("listener.name.{listener}.oauthbearer.sasl").to_lowercase();
+    options
+        .set("sasl.oauthbearer.jwks.endpoint.url", key_set)
+        .set("sasl.oauthbearer.expected.issuer", tokens::ISSUER)
+        .set("sasl.oauthbearer.expected.audience", tokens::AUDIENCE)
+        .set(
+            &format!("{own}.jaas.config"),
+            format!("{} required;", Mechanism::OAuthBearer.login_module()),
+        )
+        .set(
+            &format!("{own}.server.callback.handler.class"),
+            "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+        )
 }
 
 /// One of Apache Kafka's tools. They take turns, so that one JVM is started and loads the classes of TLS.

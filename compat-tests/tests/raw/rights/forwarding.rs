@@ -5,15 +5,13 @@ use std::time::Duration;
 use compat_tests::broker::{BrokerKind, BrokerOptions};
 use compat_tests::each_broker::selected_brokers;
 use compat_tests::process::eventually;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use compat_tests::raw::create_topic_request;
 use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
-use kafka_protocol::messages::{
-    CreateTopicsRequest, DescribeQuorumRequest, IncrementalAlterConfigsRequest,
-};
+use kafka_protocol::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
 
 use super::acl::{self, allow};
 use super::secured::{Secured, log_in};
-use crate::support::{connect, s, topic_name};
+use crate::support::{connect, s};
 
 #[test]
 fn the_controller_judges_the_client_and_logs_its_denial_once() {
@@ -25,13 +23,7 @@ fn the_controller_judges_the_client_and_logs_its_denial_once() {
     let (_broker, address) = controller.add_broker(&users, BrokerOptions::new());
     let acls = vec![allow("alice", "All", "Topic", "orders").with_host(s("127.0.0.1"))];
     acl::set(&mut connect(&controller.broker), acls);
-    let topic = CreatableTopic::default()
-        .with_name(topic_name("orders"))
-        .with_num_partitions(1)
-        .with_replication_factor(1);
-    let create = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(30_000);
+    let create = create_topic_request("orders", 1, 1);
     let resource = AlterConfigsResource::default()
         .with_resource_type(2)
         .with_resource_name(s("orders"));

@@ -1,6 +1,7 @@
 //! The cluster of the tests: nodes, the network between them, and what must hold at the end.
 
 mod chaos;
+mod turn;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +26,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
+use turn::Turn;
 use uuid::Uuid;
 pub(super) use voters::Trap;
 
@@ -105,6 +107,7 @@ pub(super) struct Cluster {
     cuts: Cuts,
     trap: Arc<Mutex<Option<Trap>>>,
     settings: fn(&mut ControllerSettings),
+    _turn: Turn,
 }
 
 fn listener(port: u16) -> ListenerConfig {
@@ -199,6 +202,7 @@ impl Cluster {
     }
 
     pub(super) fn stopped(settings: fn(&mut ControllerSettings)) -> Self {
+        let turn = Turn::wait();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -230,6 +234,7 @@ impl Cluster {
             cuts: Cuts::default(),
             trap: Arc::default(),
             settings,
+            _turn: turn,
         }
     }
 

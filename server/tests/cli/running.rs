@@ -304,16 +304,25 @@ fn what_was_killed_starts_again() {
     assert_eq!(api_versions(&again.address("PLAINTEXT://")), (7, 0));
 }
 
-/// Fills the way to a client that reads nothing, so that the broker cannot finish its answers.
+/// A client that reads nothing of an answer that is larger than the sockets' buffers, so that the broker cannot finish it.
 fn stalled_client(address: &str) -> TcpStream {
+    const NAMES: u32 = 512;
+    const NAME_LENGTH: u16 = 32_000;
+    // Metadata, version 1. The answer repeats the names of the topics.
+    let mut request = vec![0, 3, 0, 1, 0, 0, 0, 7, 0xff, 0xff];
+    request.extend(NAMES.to_be_bytes());
+    let filler = "x".repeat(usize::from(NAME_LENGTH) - 3);
+    for number in 0..NAMES {
+        request.extend(NAME_LENGTH.to_be_bytes());
+        write!(request, "{number:03}{filler}").expect("in memory");
+    }
     let mut stream = TcpStream::connect(address).expect("connected");
-    stream
-        .set_write_timeout(Some(std::time::Duration::from_secs(1)))
-        .expect("set");
-    let request: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff];
-    let requests = request.repeat(4096);
-    // Ends when the broker reads no more, since nobody takes its answers.
-    while stream.write_all(&requests).is_ok() {}
+    let size = u32::try_from(request.len()).expect("small enough");
+    stream.write_all(&size.to_be_bytes()).expect("sent");
+    stream.write_all(&request).expect("sent");
+    let mut answer_size = [0; 4];
+    stream.read_exact(&mut answer_size).expect("answered");
+    assert!(u32::from_be_bytes(answer_size) > size);
     stream
 }
 

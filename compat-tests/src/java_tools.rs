@@ -43,6 +43,7 @@ pub fn main_class(tool: &str) -> Result<&'static str> {
         "verifiable-consumer" => "org.apache.kafka.tools.VerifiableConsumer",
         "producer-perf-test" => "org.apache.kafka.tools.ProducerPerformance",
         "consumer-perf-test" => "org.apache.kafka.tools.ConsumerPerformance",
+        "e2e-latency" => "org.apache.kafka.tools.EndToEndLatency",
         "get-offsets" => "org.apache.kafka.tools.GetOffsetShell",
         "leader-election" => "org.apache.kafka.tools.LeaderElectionCommand",
         "reassign-partitions" => "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",

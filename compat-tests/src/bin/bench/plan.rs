@@ -11,11 +11,14 @@ use crate::report::Figure;
 use crate::settings::Settings;
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::transactions::{self, TransactionLoad};
-use crate::workloads::{clusters, fetch, idle, many_clients, open_loop, produce, restarts, size};
+use crate::workloads::{
+    clusters, fetch, idle, many_clients, open_loop, perf_tools, produce, restarts, size,
+};
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
 
 type Round = dyn Fn(&mut Bench, &Settings) -> Result<Vec<Figure>>;
+type RateSearch = fn(&mut Bench, &Settings) -> Result<u32>;
 
 /// One line of the plan.
 pub(crate) struct Workload {
@@ -25,8 +28,8 @@ pub(crate) struct Workload {
     pub(crate) rounds: usize,
     /// Of a window, when the command line names none.
     pub(crate) seconds: f64,
-    /// Whether it needs the rate of the open loop.
-    pub(crate) is_paced: bool,
+    /// For a load at a fixed rate: finds the highest that Apache Kafka holds. One setup has one such search.
+    pub(crate) rate_search: Option<RateSearch>,
     /// Whether the floor takes turns with the brokers.
     pub(crate) has_floor: bool,
     pub(crate) goals: Vec<Goal>,
@@ -43,7 +46,7 @@ fn workload(
         setup,
         rounds: 3,
         seconds: 10.0,
-        is_paced: false,
+        rate_search: None,
         has_floor: false,
         goals: Vec::new(),
         run: Box::new(run),
@@ -92,7 +95,9 @@ impl Workload {
 pub(crate) fn all() -> Vec<Workload> {
     let parts = [
         one_broker(),
+        perf_tools(),
         transactions(Shared),
+        vec![paced_transactions()],
         groups(),
         tls(),
         three_brokers(),
@@ -208,11 +213,33 @@ fn groups() -> Vec<Workload> {
         settle("group-settle-interval-set", Interval::Set).rounds(2),
         workload("group-heartbeats", Shared, groups::heartbeats)
             .rounds(1)
-            .goal(at_most("broker CPU", 0.2, Kafka)),
+            .goal(at_most("broker CPU", 0.15, Kafka)),
         workload("group-commits", Shared, groups::commits)
             .rounds(1)
-            .seconds(3.0),
+            .seconds(3.0)
+            .goal(at_least("commits", 4.0, Kafka)),
     ]
+}
+
+fn perf_tools() -> Vec<Workload> {
+    let throughput = |name, codec| with(name, Shared, perf_tools::throughput, codec);
+    let all = [
+        workload("perf-e2e-latency", Shared, perf_tools::latency),
+        throughput("perf-uncompressed", "none"),
+        throughput("perf-lz4", "lz4"),
+        throughput("perf-zstd", "zstd"),
+    ];
+    all.map(|workload| workload.goal(at_most("broker CPU", 0.3, Kafka)))
+        .into()
+}
+
+fn paced_transactions() -> Workload {
+    Workload {
+        rate_search: Some(transactions::highest_rate),
+        ..workload("transactions-paced", Shared, transactions::at_rate)
+    }
+    .seconds(3.0)
+    .goal(at_most("commit p99", 0.3, Kafka))
 }
 
 fn tls() -> Vec<Workload> {
@@ -235,7 +262,7 @@ fn three_brokers() -> Vec<Workload> {
     const UNSYNCED: &str = "cluster-produce-1k";
     let produce = |name, load| with(name, SharedCluster, produce::closed_loop, load);
     let paced = |name, times| Workload {
-        is_paced: true,
+        rate_search: Some(open_loop::highest_rate),
         ..with(name, SharedCluster, open_loop::at_rate, times)
     };
     vec![
@@ -290,7 +317,6 @@ fn transactions(setup: Setup) -> Vec<Workload> {
         .seconds(1.5)
         .goal(at_least("transactions", 3.0, Kafka))
         .goal(at_most("broker CPU", 0.3, Kafka))
-        .goal(at_most("commit p99", 0.3, Kafka))
     });
     workloads.into()
 }

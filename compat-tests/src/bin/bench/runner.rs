@@ -10,13 +10,12 @@ use crate::plan::Workload;
 use crate::product::Product;
 use crate::report::Section;
 use crate::settings::Settings;
-use crate::workloads::open_loop;
 
 /// Keeps shared brokers from one workload to the next, so that a JVM is started and warmed once.
 pub(crate) struct Runner {
     shared: HashMap<Product, Bench>,
     searches_rate: bool,
-    found_rate: Option<u32>,
+    found_rate: Option<(Setup, u32)>,
 }
 
 impl Runner {
@@ -39,14 +38,14 @@ impl Runner {
     ) -> Result<()> {
         let setup = workload.setup;
         self.shared.retain(|_, bench| bench.setup() == setup);
-        if workload.is_paced && self.searches_rate {
+        if let Some(search) = workload.rate_search.filter(|_| self.searches_rate) {
             settings.rate = match self.found_rate {
-                Some(rate) => rate,
-                None => self.turn(Product::Kafka, setup, section, |bench| {
-                    open_loop::highest_rate(bench, &settings)
+                Some((found_for, rate)) if found_for == setup => rate,
+                _ => self.turn(Product::Kafka, setup, section, |bench| {
+                    search(bench, &settings)
                 })?,
             };
-            self.found_rate = Some(settings.rate);
+            self.found_rate = Some((setup, settings.rate));
         }
         for round in 0..rounds {
             for &product in products.iter().cycle().skip(round).take(products.len()) {

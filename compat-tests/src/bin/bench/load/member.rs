@@ -1,21 +1,24 @@
 //! Groups of the consumer protocol (KIP-848). As the Java client does, a member sends a heartbeat when it was told to,
 //! and acknowledges an assignment at once. It fetches nothing.
 
+use std::io::Read;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
+use bytes::Bytes;
 use compat_tests::groups::coordinator::{
     COMMIT_VERSION, HEARTBEAT_VERSION, commit, heartbeat, join,
 };
-use compat_tests::raw::{Connection, group_id};
+use compat_tests::raw::{Connection, encode_frame, group_id};
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
-use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, OffsetFetchRequest};
+use kafka_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest,
+};
 
-use super::window::Window;
-use super::{Samples, Topic, coordinator};
+use super::{LoadThread, Samples, Topic, coordinator};
 use crate::broker::wait_until;
 
 /// What a member knows.
@@ -68,7 +71,13 @@ impl Member {
     /// One heartbeat, whether it is due or not.
     pub(crate) fn heartbeat(&mut self) -> Result<()> {
         let sent = Instant::now();
-        let reply = self.connection.call(HEARTBEAT_VERSION, &self.next)?;
+        self.connection.send(HEARTBEAT_VERSION, &self.next)?;
+        self.receive_heartbeat(sent)
+    }
+
+    fn receive_heartbeat(&mut self, sent: Instant) -> Result<()> {
+        let reply =
+            (self.connection).receive::<ConsumerGroupHeartbeatRequest>(HEARTBEAT_VERSION)?;
         ensure!(reply.error_code == 0, "{reply:?}");
         self.view.epoch = reply.member_epoch;
         self.view.interval = Duration::from_millis(reply.heartbeat_interval_ms.try_into()?);
@@ -96,26 +105,23 @@ impl Member {
         let partitions = &self.view.partitions[..most.min(self.view.partitions.len())];
         let request = commit(&self.next, &self.topic, partitions, self.offset);
         let reply = self.connection.call(COMMIT_VERSION, &request)?;
-        let answered = reply.topics.iter().flat_map(|topic| &topic.partitions);
-        let accepted = answered.filter(|partition| partition.error_code == 0);
-        ensure!(accepted.count() == partitions.len(), "{reply:?}");
-        Ok(())
+        ensure_accepted(&reply, partitions.len())
     }
 
-    /// Commits all its partitions back to back, and stays a member.
-    pub(crate) fn commit_during(&mut self, window: &Window) -> Result<Samples> {
-        let mut samples = Samples::default();
-        while !window.is_over_at(Instant::now()) {
-            if Instant::now() >= self.due {
-                self.heartbeat()?;
-            }
-            let sent = Instant::now();
-            self.commit(usize::MAX)?;
-            if window.contains(Instant::now()) {
-                samples.latencies.push(sent.elapsed());
-            }
-        }
-        Ok(samples)
+    /// Commits all its partitions once, and keeps the bytes of that request and of its reply.
+    fn first_commit(&mut self) -> Result<RepeatedCommit> {
+        self.offset += 1;
+        let request = commit(&self.next, &self.topic, &self.view.partitions, self.offset);
+        let request = encode_frame(COMMIT_VERSION, 0, &request)?;
+        self.connection.write(&request)?;
+        let reply = self.connection.read_frame()?.context("no reply")?;
+        let decoded = reply.decode::<OffsetCommitRequest>(COMMIT_VERSION)?;
+        ensure_accepted(&decoded, self.view.partitions.len())?;
+        Ok(RepeatedCommit {
+            request,
+            reply: [&(reply.0.len() as u32).to_be_bytes()[..], &reply.0].concat(),
+            in_flight: None,
+        })
     }
 
     /// Leaves; a further heartbeat joins again.
@@ -127,6 +133,68 @@ impl Member {
         self.view.partitions.clear();
         Ok(())
     }
+}
+
+fn ensure_accepted(reply: &OffsetCommitResponse, partitions: usize) -> Result<()> {
+    let answered = reply.topics.iter().flat_map(|topic| &topic.partitions);
+    let accepted = answered.filter(|partition| partition.error_code == 0);
+    ensure!(accepted.count() == partitions, "{reply:?}");
+    Ok(())
+}
+
+/// The frame of a member's commit, and the frame that accepts it.
+struct RepeatedCommit {
+    request: Bytes,
+    reply: Vec<u8>,
+    in_flight: Option<Sent>,
+}
+
+enum Sent {
+    Commit(Instant),
+    Heartbeat(Instant),
+}
+
+/// The members of a settled group commit all their partitions back to back, each with one request in flight.
+///
+/// One thread serves them in turn. With a thread for each, switching between those takes more of the shared cores than
+/// a fast broker does.
+pub(crate) fn committing(members: &mut [Member]) -> Result<LoadThread<'_>> {
+    let commits = members.iter_mut().map(Member::first_commit);
+    let mut commits = commits.collect::<Result<Vec<_>>>()?;
+    let (mut samples, mut reply) = (Samples::default(), Vec::new());
+    Ok(Box::new(move |window| {
+        let mut is_over = false;
+        while !is_over {
+            is_over = window.is_over_at(Instant::now());
+            for (member, commit) in members.iter_mut().zip(&mut commits) {
+                match commit.in_flight.take() {
+                    Some(Sent::Commit(sent)) => {
+                        reply.resize(commit.reply.len(), 0);
+                        member.connection.stream().read_exact(&mut reply)?;
+                        ensure!(reply == commit.reply, "a commit was refused: {reply:?}");
+                        let answered = Instant::now();
+                        if window.contains(answered) {
+                            samples.latencies.push(answered - sent);
+                        }
+                    }
+                    Some(Sent::Heartbeat(sent)) => member.receive_heartbeat(sent)?,
+                    None => {}
+                }
+                if is_over {
+                    continue;
+                }
+                let now = Instant::now();
+                commit.in_flight = Some(if now < member.due {
+                    member.connection.write(&commit.request)?;
+                    Sent::Commit(now)
+                } else {
+                    member.connection.send(HEARTBEAT_VERSION, &member.next)?;
+                    Sent::Heartbeat(now)
+                });
+            }
+        }
+        Ok(samples)
+    }))
 }
 
 #[derive(Default)]

@@ -83,10 +83,19 @@ impl<'a> TransactionalProducer<'a> {
         Ok(producer)
     }
 
-    pub(crate) fn run(&mut self, window: &Window) -> Result<Samples> {
+    /// Begins a transaction after `phase` and then once in each `interval`, but not before the last one is committed.
+    pub(crate) fn run(
+        &mut self,
+        window: &Window,
+        phase: Duration,
+        interval: Duration,
+    ) -> Result<Samples> {
         let mut samples = Samples::default();
-        let mut began = Instant::now();
-        while !window.is_over_at(began) {
+        let mut due = window.started + phase;
+        while !window.is_over_at(Instant::now()) {
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            due += interval;
+            let began = Instant::now();
             self.produce()?;
             let produced = Instant::now();
             self.commit()?;
@@ -95,7 +104,6 @@ impl<'a> TransactionalProducer<'a> {
                 samples.latencies.push(committed - began);
                 samples.commits.push(committed - produced);
             }
-            began = committed;
         }
         Ok(samples)
     }

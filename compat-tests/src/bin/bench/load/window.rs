@@ -92,7 +92,7 @@ pub(crate) struct Measured {
     pub(crate) seconds: f64,
     pub(crate) used: Used,
     /// Of this process.
-    load_cpu_seconds: f64,
+    pub(crate) load_cpu_seconds: f64,
 }
 
 impl Measured {

@@ -7,7 +7,7 @@ use anyhow::Result;
 use compat_tests::groups::coordinator::set_heartbeat_interval;
 
 use crate::broker::Bench;
-use crate::load::member::{Group, Member};
+use crate::load::member::{Group, Member, committing};
 use crate::load::{Length, LoadThread, Measured, Samples, Topic, run_window};
 use crate::page_cache;
 use crate::report::{Figure, figure};
@@ -92,24 +92,27 @@ pub(crate) fn commits(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figu
     let mut group = Group::new(&topic, new_group_id());
     group.add(settings.scaled(MEMBERS), Duration::ZERO)?;
     group.settle()?;
+    group.wait_for_one_epoch()?;
     let mut members = group.stop()?;
     let mut window = |bench: &mut Bench, length| {
-        let mut threads: Vec<LoadThread<'_>> = Vec::new();
-        for member in &mut members {
-            threads.push(Box::new(|window| member.commit_during(window)));
-        }
+        let thread = committing(&mut members)?;
         page_cache::settle()?;
-        run_window(length, threads, &bench.pids()?)
+        run_window(length, vec![thread], &bench.pids()?)
     };
     warm_up(bench, "commits", settings.warm_up, &mut window)?;
     let mut figures = Vec::new();
     for _ in 0..WINDOWS {
         let mut measured = window(bench, settings.length())?;
-        let each = measured.used.cpu_seconds / measured.samples.latencies.count() as f64;
+        let each = 1e6 / measured.samples.latencies.count() as f64;
         let [p50, p99, _] = measured.samples.latencies.figures("");
         figures.extend([
             figure("commits", "1/s", measured.requests_per_second()),
-            figure("broker CPU", "µs a commit", each * 1e6),
+            figure(
+                "broker CPU",
+                "µs a commit",
+                measured.used.cpu_seconds * each,
+            ),
+            figure("load CPU", "µs a commit", measured.load_cpu_seconds * each),
             p50,
             p99,
         ]);

@@ -6,6 +6,7 @@ pub(crate) mod groups;
 pub(crate) mod idle;
 pub(crate) mod many_clients;
 pub(crate) mod open_loop;
+pub(crate) mod perf_tools;
 pub(crate) mod produce;
 pub(crate) mod restarts;
 pub(crate) mod size;

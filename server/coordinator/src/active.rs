@@ -1,6 +1,8 @@
 //! A loaded state with its parked requests and its appends in flight.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
@@ -9,8 +11,11 @@ use tokio::sync::oneshot;
 
 use crate::answer::Waiting;
 use crate::batches::PARTLY_WRITTEN;
-use crate::log::{Commit, CoordinatorLog};
+use crate::log::{Appended, Commit, CoordinatorLog};
 use crate::state_machine::{Effects, Now, ReplyToken, StateMachine};
+
+/// At so many bytes, gathered appends are written without waiting for more.
+const MAX_GATHERED_BYTES: usize = 32 << 10;
 
 /// The state may differ from the log.
 pub(crate) struct Diverged;
@@ -22,8 +27,13 @@ pub(crate) struct Active<S: StateMachine> {
     partition: i32,
     leader_epoch: i32,
     log: Arc<dyn CoordinatorLog<S>>,
-    waiting: HashMap<ReplyToken, oneshot::Sender<S::Reply>>,
+    waiting: BTreeMap<ReplyToken, oneshot::Sender<S::Reply>>,
     next_token: ReplyToken,
+    /// Appends that wait for the shard's task, which writes them as one batch.
+    gathered: Vec<S::Append>,
+    gathered_bytes: usize,
+    /// When the latest append came that could have been gathered.
+    shareable_at_ms: Option<i64>,
     /// In the order of the log.
     uncommitted: VecDeque<(Option<Commit>, AfterCommit<S>)>,
     /// Of the last append, if it was refused. Clients try again many times a second, and one warning is enough.
@@ -50,8 +60,11 @@ impl<S: StateMachine> Active<S> {
             partition,
             leader_epoch,
             log,
-            waiting: HashMap::new(),
+            waiting: BTreeMap::new(),
             next_token: 0,
+            gathered: Vec::new(),
+            gathered_bytes: 0,
+            shareable_at_ms: None,
             uncommitted: VecDeque::from([(loaded, AfterCommit::Reply(Vec::new()))]),
             refusal: None,
         }
@@ -78,9 +91,17 @@ impl<S: StateMachine> Active<S> {
         effects: Effects<S>,
         now: Now,
         task: &Waker,
+        is_task: bool,
         actions: &mut Vec<S::Action>,
     ) -> Result<(), Diverged> {
+        let had_gathered = !self.gathered.is_empty();
         self.carry_out(effects, now, actions)?;
+        if is_task {
+            self.write_gathered(now, actions)?;
+        } else if !had_gathered && !self.gathered.is_empty() {
+            // Wakes the task when this worker has served the other connections that are ready.
+            let _pending = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(task));
+        }
         while let Some(then) = self.pop_committed(task)? {
             match then {
                 AfterCommit::Report {
@@ -121,33 +142,74 @@ impl<S: StateMachine> Active<S> {
     ) -> Result<(), Diverged> {
         send(&mut self.waiting, effects.replies);
         for append in effects.appends {
-            let (topic, partition) = (S::TOPIC, self.partition);
-            match self
-                .log
-                .append(partition, self.leader_epoch, &append, now.wall_ms)
-            {
-                Ok(appended) => {
-                    self.refusal = None;
-                    let base_offset = appended.base_offset;
-                    let then = AfterCommit::Report {
-                        append,
-                        base_offset,
-                    };
-                    self.uncommitted.push_back((appended.commit, then));
-                }
-                Err(PARTLY_WRITTEN) => return Err(Diverged),
-                Err(error) => {
-                    if self.refusal.replace(error) != Some(error) {
-                        log_refusal(topic, partition, error);
-                    }
-                    let effects = self.state.on_appended(append, Err(error), now);
-                    self.carry_out(effects, now, actions)?;
-                }
+            // Gathering costs a switch of tasks, which pays only while appends come close together.
+            let bytes = self.log.shareable_bytes(&append).filter(|_| {
+                let before_ms = self.shareable_at_ms.replace(now.monotonic_ms);
+                before_ms == Some(now.monotonic_ms) || !self.gathered.is_empty()
+            });
+            self.gathered_bytes += bytes.unwrap_or(0);
+            if bytes.is_none() || self.gathered_bytes > MAX_GATHERED_BYTES {
+                self.write_gathered(now, actions)?;
+                self.write(append, now, actions)?;
+            } else {
+                self.gathered.push(append);
             }
+        }
+        if !effects.replies_after_commit.is_empty() {
+            self.write_gathered(now, actions)?;
         }
         self.reply_after_commit(effects.replies_after_commit);
         actions.extend(effects.actions);
         Ok(())
+    }
+
+    /// If the log refuses them together, as for their size, each gets its own verdict.
+    fn write_gathered(&mut self, now: Now, actions: &mut Vec<S::Action>) -> Result<(), Diverged> {
+        self.gathered_bytes = 0;
+        let gathered = mem::take(&mut self.gathered);
+        if gathered.is_empty() {
+            return Ok(());
+        }
+        let (partition, epoch) = (self.partition, self.leader_epoch);
+        let shared = (self.log).append_shared(partition, epoch, &gathered, now.wall_ms);
+        let mut shared = shared.into_iter().flatten();
+        for append in gathered {
+            match shared.next() {
+                Some(appended) => self.await_commit(append, appended),
+                None => self.write(append, now, actions)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        append: S::Append,
+        now: Now,
+        actions: &mut Vec<S::Action>,
+    ) -> Result<(), Diverged> {
+        let (partition, epoch) = (self.partition, self.leader_epoch);
+        match self.log.append(partition, epoch, &append, now.wall_ms) {
+            Ok(appended) => self.await_commit(append, appended),
+            Err(PARTLY_WRITTEN) => return Err(Diverged),
+            Err(error) => {
+                if self.refusal.replace(error) != Some(error) {
+                    log_refusal(S::TOPIC, partition, error);
+                }
+                let effects = self.state.on_appended(append, Err(error), now);
+                self.carry_out(effects, now, actions)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn await_commit(&mut self, append: S::Append, appended: Appended) {
+        self.refusal = None;
+        let then = AfterCommit::Report {
+            append,
+            base_offset: appended.base_offset,
+        };
+        self.uncommitted.push_back((appended.commit, then));
     }
 
     fn reply_after_commit(&mut self, replies: Vec<(ReplyToken, S::Reply)>) {
@@ -191,7 +253,7 @@ fn log_refusal(topic: &str, partition: i32, error: ResponseError) {
     }
 }
 
-fn send<R>(waiting: &mut HashMap<ReplyToken, oneshot::Sender<R>>, replies: Vec<(ReplyToken, R)>) {
+fn send<R>(waiting: &mut BTreeMap<ReplyToken, oneshot::Sender<R>>, replies: Vec<(ReplyToken, R)>) {
     for (token, reply) in replies {
         if let Some(sender) = waiting.remove(&token) {
             // A client that is gone does not matter to the state.

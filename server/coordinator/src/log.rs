@@ -19,6 +19,26 @@ pub trait CoordinatorLog<S: StateMachine>: Send + Sync + 'static {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
+    /// About the bytes of an append that may be put off and share a batch with others. Its state must not depend on
+    /// learning of a refusal before other operations run.
+    #[doc(hidden)]
+    fn shareable_bytes(&self, _append: &S::Append) -> Option<usize> {
+        None
+    }
+
+    /// Appends several that are [shareable](Self::shareable_bytes) as one batch, and returns a result for each. After
+    /// `None` nothing is written.
+    #[doc(hidden)]
+    fn append_shared(
+        &self,
+        _partition: i32,
+        _leader_epoch: i32,
+        _appends: &[S::Append],
+        _now_ms: i64,
+    ) -> Option<Vec<Appended>> {
+        None
+    }
+
     /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
     fn read(
         &self,

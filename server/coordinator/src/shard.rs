@@ -148,7 +148,7 @@ impl<S: StateMachine> Shard<S> {
         effects: Effects<S>,
         now: Now,
     ) {
-        let actions = inner.advance(effects, now);
+        let actions = inner.advance(effects, now, false);
         if inner.arm() {
             inner.task.wake_by_ref();
         }
@@ -237,7 +237,7 @@ impl<S: StateMachine> Shard<S> {
         if due.is_some() {
             inner.next_pass_ms = now.monotonic_ms + 1;
         }
-        let actions = inner.advance(effects, now);
+        let actions = inner.advance(effects, now, true);
         inner.arm();
         let armed_ms = inner.armed_ms;
         drop(inner);
@@ -247,11 +247,11 @@ impl<S: StateMachine> Shard<S> {
 }
 
 impl<S: StateMachine> Inner<S> {
-    fn advance(&mut self, effects: Effects<S>, now: Now) -> Vec<S::Action> {
+    fn advance(&mut self, effects: Effects<S>, now: Now, is_task: bool) -> Vec<S::Action> {
         let mut actions = Vec::new();
         if let Phase::Active(active) = &mut self.phase
             && active
-                .advance(effects, now, &self.task, &mut actions)
+                .advance(effects, now, &self.task, is_task, &mut actions)
                 .is_err()
         {
             self.unload();

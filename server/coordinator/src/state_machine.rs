@@ -19,6 +19,7 @@ pub type ReplyToken = u64;
 /// An append ends in one of three ways:
 ///
 /// - *Refused*: nothing was written. [`on_appended`](Self::on_appended) gets the error before any other operation runs.
+///   The exception is an append that its log lets wait to share a batch; it is still written before any later one.
 /// - *Committed*: `on_appended` gets the offset, in the order of the log, however long that takes.
 /// - *Unknown*, as when the leadership is lost or only the first of its batches are written: the state is unloaded, and
 ///   loaded again if this broker still leads.

@@ -45,6 +45,16 @@ impl GroupType {
     }
 }
 
+/// An empty text, as the metadata of most offsets is, takes no allocation.
+#[doc(hidden)]
+pub fn shared_text(text: &str) -> Arc<str> {
+    if text.is_empty() {
+        Arc::default()
+    } else {
+        text.into()
+    }
+}
+
 /// The partitions of each topic, given in the order of their topics.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicIdPartition>,

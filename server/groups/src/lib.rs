@@ -25,6 +25,7 @@ pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;
 pub use ids::{
     GroupId, GroupType, MemberId, OFFSETS_TOPIC, Partitions, TopicIdPartition, by_topic,
+    shared_text,
 };
 pub use offsets_log::OffsetsLog;
 pub use replicated_log::ReplicatedOffsetsLog;

@@ -19,6 +19,25 @@ pub trait OffsetsLog: Send + Sync + 'static {
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
+    /// As [`append`](Self::append), for records that do not lie side by side.
+    #[doc(hidden)]
+    fn append_borrowed(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        records: &[&GroupRecord],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let records = Vec::from_iter(records.iter().copied().cloned());
+        self.append(partition, leader_epoch, &records, now_ms)
+    }
+
+    /// Whether offset commits that arrive together may be appended as one batch.
+    #[doc(hidden)]
+    fn shares_batches(&self) -> bool {
+        false
+    }
+
     /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError>;
 

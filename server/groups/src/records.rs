@@ -121,6 +121,30 @@ impl GroupRecord {
     /// The key's bytes. Fails when a name is longer than 32,767 bytes, as in Kafka.
     pub fn key(&self) -> Result<Bytes, RecordError> {
         let mut out = Vec::new();
+        self.put_key(&mut out)?;
+        Ok(out.into())
+    }
+
+    /// The value's bytes, none for a tombstone. Fails when a string is longer than its field can say.
+    pub fn value(&self) -> Result<Option<Bytes>, RecordError> {
+        let mut out = Vec::new();
+        Ok(self.put_value(&mut out)?.then(|| out.into()))
+    }
+
+    /// Key and value, in a buffer that the caller keeps from one record to the next.
+    pub(crate) fn encode<'a>(
+        &self,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<(&'a [u8], Option<&'a [u8]>), RecordError> {
+        buffer.clear();
+        self.put_key(buffer)?;
+        let key_bytes = buffer.len();
+        let has_value = self.put_value(buffer)?;
+        let (key, value) = buffer.split_at(key_bytes);
+        Ok((key, has_value.then_some(value)))
+    }
+
+    fn put_key(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         match self {
             GroupRecord::OffsetCommit {
                 group,
@@ -129,30 +153,27 @@ impl GroupRecord {
                 ..
             } => {
                 out.put_i16(OFFSET_COMMIT_KEY);
-                put_string(&mut out, group)?;
-                put_string(&mut out, topic)?;
+                put_string(out, group)?;
+                put_string(out, topic)?;
                 out.put_i32(*partition);
+                Ok(())
             }
             GroupRecord::GroupMetadata { group, .. } => {
                 out.put_i16(GROUP_METADATA_KEY);
-                put_string(&mut out, group)?;
+                put_string(out, group)
             }
-            GroupRecord::Consumer { group, record } => record.put_key(&mut out, group)?,
+            GroupRecord::Consumer { group, record } => record.put_key(out, group),
         }
-        Ok(out.into())
     }
 
-    /// The value's bytes, none for a tombstone. Fails when a string is longer than its field can say.
-    pub fn value(&self) -> Result<Option<Bytes>, RecordError> {
-        match self {
-            GroupRecord::OffsetCommit { value, .. } => {
-                value.as_ref().map(OffsetCommitValue::encode).transpose()
-            }
-            GroupRecord::GroupMetadata { value, .. } => {
-                value.as_ref().map(GroupMetadataValue::encode).transpose()
-            }
-            GroupRecord::Consumer { record, .. } => record.value(),
-        }
+    /// Returns false for a tombstone.
+    fn put_value(&self, out: &mut Vec<u8>) -> Result<bool, RecordError> {
+        let put = match self {
+            GroupRecord::OffsetCommit { value, .. } => value.as_ref().map(|value| value.put(out)),
+            GroupRecord::GroupMetadata { value, .. } => value.as_ref().map(|value| value.put(out)),
+            GroupRecord::Consumer { record, .. } => return record.put_value(out),
+        };
+        Ok(put.transpose()?.is_some())
     }
 
     /// Reads a record. `None` is a record of a kind that is not known here (share and Streams groups), which a reader
@@ -190,24 +211,23 @@ pub(crate) fn unserved_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
 }
 
 impl OffsetCommitValue {
-    fn encode(&self) -> Result<Bytes, RecordError> {
-        let mut out = Vec::with_capacity(48 + self.metadata.len());
+    fn put(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         if let Some(expire_timestamp_ms) = self.expire_timestamp_ms {
             out.put_i16(OFFSET_COMMIT_VERSION_WITH_EXPIRY);
             out.put_i64(self.offset);
-            put_string(&mut out, &self.metadata)?;
+            put_string(out, &self.metadata)?;
             out.put_i64(self.commit_timestamp_ms);
             out.put_i64(expire_timestamp_ms);
         } else {
             out.put_i16(OFFSET_COMMIT_VERSION);
             out.put_i64(self.offset);
             out.put_i32(self.leader_epoch);
-            put_compact_string(&mut out, &self.metadata)?;
+            put_compact_string(out, &self.metadata)?;
             out.put_i64(self.commit_timestamp_ms);
             let topic_id = &self.topic_id.as_bytes()[..];
-            put_first_tag(&mut out, (!self.topic_id.is_nil()).then_some(topic_id))?;
+            put_first_tag(out, (!self.topic_id.is_nil()).then_some(topic_id))?;
         }
-        Ok(out.into())
+        Ok(())
     }
 
     fn decode(value: &[u8]) -> Result<Self, RecordError> {
@@ -240,26 +260,25 @@ impl OffsetCommitValue {
 }
 
 impl GroupMetadataValue {
-    fn encode(&self) -> Result<Bytes, RecordError> {
-        let mut out = Vec::new();
+    fn put(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         out.put_i16(GROUP_METADATA_VERSION);
-        put_string(&mut out, &self.protocol_type)?;
+        put_string(out, &self.protocol_type)?;
         out.put_i32(self.generation);
-        put_nullable_string(&mut out, self.protocol.as_deref())?;
-        put_nullable_string(&mut out, self.leader.as_deref())?;
+        put_nullable_string(out, self.protocol.as_deref())?;
+        put_nullable_string(out, self.leader.as_deref())?;
         out.put_i64(self.current_state_timestamp_ms);
         out.put_i32(i32::try_from(self.members.len()).map_err(|_| RecordError::TooLong)?);
         for member in &self.members {
-            put_string(&mut out, &member.member_id)?;
-            put_nullable_string(&mut out, member.group_instance_id.as_deref())?;
-            put_string(&mut out, &member.client_id)?;
-            put_string(&mut out, &member.client_host)?;
+            put_string(out, &member.member_id)?;
+            put_nullable_string(out, member.group_instance_id.as_deref())?;
+            put_string(out, &member.client_id)?;
+            put_string(out, &member.client_host)?;
             out.put_i32(member.rebalance_timeout_ms);
             out.put_i32(member.session_timeout_ms);
-            put_bytes(&mut out, &member.subscription)?;
-            put_bytes(&mut out, &member.assignment)?;
+            put_bytes(out, &member.subscription)?;
+            put_bytes(out, &member.assignment)?;
         }
-        Ok(out.into())
+        Ok(())
     }
 
     fn decode(value: &[u8]) -> Result<Self, RecordError> {

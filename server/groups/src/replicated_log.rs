@@ -52,6 +52,21 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
+    fn append_borrowed(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        records: &[&GroupRecord],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let batch = build(self.builder(), records.iter().copied(), now_ms)?;
+        self.log.append(partition, leader_epoch, &batch, now_ms)
+    }
+
+    fn shares_batches(&self) -> bool {
+        true
+    }
+
     fn append_transactional(
         &self,
         partition: i32,
@@ -104,16 +119,15 @@ impl OffsetsLog for ReplicatedOffsetsLog {
     }
 }
 
-fn build(
+fn build<'a>(
     mut batch: RecordBatchBuilder,
-    records: &[GroupRecord],
+    records: impl IntoIterator<Item = &'a GroupRecord>,
     now_ms: i64,
 ) -> Result<Bytes, ResponseError> {
+    let mut buffer = Vec::with_capacity(256);
     for record in records {
-        let (Ok(key), Ok(value)) = (record.key(), record.value()) else {
-            return Err(ResponseError::InvalidRecord);
-        };
-        batch.append(now_ms, Some(&key), value.as_deref());
+        let (key, value) = (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+        batch.append(now_ms, Some(key), value);
     }
     batch.build().map_err(|error| {
         tracing::error!(%error, "a batch of group records cannot be built");

@@ -167,21 +167,22 @@ impl ConsumerRecord {
         name.map_or(Ok(()), |name| put_string(out, name))
     }
 
-    pub(super) fn value(&self) -> Result<Option<Bytes>, RecordError> {
-        let mut out = VERSION.to_be_bytes().to_vec();
-        match self {
-            Self::PartitionMetadata(value) => return Ok(value.clone()),
-            Self::Group(Some(group)) => put_epoch(&mut out, group.epoch, group.metadata_hash)?,
-            Self::Member(_, Some(subscription)) => subscription.put(&mut out)?,
-            Self::TargetMetadata(Some(target)) => {
-                put_epoch(&mut out, target.epoch, target.timestamp_ms)?;
-            }
-            Self::Target(_, Some(partitions)) => put_target(&mut out, partitions)?,
-            Self::Current(_, Some(current)) => current.put(&mut out)?,
-            Self::Regex(_, Some(resolved)) => resolved.put(&mut out)?,
-            _ => return Ok(None),
+    /// Returns false for a tombstone.
+    pub(super) fn put_value(&self, out: &mut Vec<u8>) -> Result<bool, RecordError> {
+        if !matches!(self, Self::PartitionMetadata(_)) {
+            out.put_i16(VERSION);
         }
-        Ok(Some(out.into()))
+        match self {
+            Self::PartitionMetadata(Some(value)) => out.put_slice(value),
+            Self::Group(Some(group)) => put_epoch(out, group.epoch, group.metadata_hash)?,
+            Self::Member(_, Some(subscription)) => subscription.put(out)?,
+            Self::TargetMetadata(Some(at)) => put_epoch(out, at.epoch, at.timestamp_ms)?,
+            Self::Target(_, Some(partitions)) => put_target(out, partitions)?,
+            Self::Current(_, Some(current)) => current.put(out)?,
+            Self::Regex(_, Some(resolved)) => resolved.put(out)?,
+            _ => return Ok(false),
+        }
+        Ok(true)
     }
 
     /// Reads what follows the type in a key, and the value. `None` for the types of other groups.

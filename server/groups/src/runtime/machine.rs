@@ -41,10 +41,11 @@ impl StateMachine for GroupShard {
 
     fn on_appended(
         &mut self,
-        append: Append,
+        mut append: Append,
         result: Result<i64, ResponseError>,
         now: Now,
     ) -> Effects<Self> {
+        append.fill_then(std::mem::take);
         let result = result.map_err(match append.then {
             AfterAppend::Transactional { .. } => transactional_error,
             _ => coordinator_error,
@@ -86,12 +87,37 @@ impl CoordinatorLog<GroupShard> for GroupLog {
             let batches = cut_into_batches(&units.sizes, log.max_batch_bytes(partition)?)?;
             if batches.len() > 1 {
                 return append_batches(batches, &|batch| {
-                    let records = Vec::from_iter(units.records[batch].iter().copied().cloned());
-                    log.append(partition, leader_epoch, &records, now_ms)
+                    log.append_borrowed(partition, leader_epoch, &units.records[batch], now_ms)
                 });
             }
         }
         log.append(partition, leader_epoch, records, now_ms)
+    }
+
+    fn shareable_bytes(&self, append: &Append) -> Option<usize> {
+        self.0.shares_batches().then(|| append.shareable_bytes())?
+    }
+
+    fn append_shared(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        appends: &[Append],
+        now_ms: i64,
+    ) -> Option<Vec<Appended>> {
+        let records = Vec::from_iter(appends.iter().flat_map(|append| &append.records));
+        let batch = (self.0).append_borrowed(partition, leader_epoch, &records, now_ms);
+        let mut rest = batch.ok()?;
+        // Commits are awaited in the order of the log, so the first one stands for all.
+        let each = appends.iter().map(|append| {
+            let base_offset = rest.base_offset;
+            rest.base_offset += append.records.len() as i64;
+            Appended {
+                base_offset,
+                commit: rest.commit.take(),
+            }
+        });
+        Some(each.collect())
     }
 
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {

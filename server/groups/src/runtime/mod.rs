@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use highwater_config::settings::GroupConfig;
 pub use highwater_coordinator::Answer;
-use highwater_coordinator::{Coordinator, Shard, Waiting};
+use highwater_coordinator::{Coordinator, Now, ReplyToken, Shard};
 use highwater_host::random;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
@@ -186,14 +186,10 @@ impl GroupCoordinator {
         if group_id.is_empty() {
             return Answer::Ready(Err(ResponseError::InvalidGroupId));
         }
-        let started = self.shard(group_id).and_then(|shard| {
-            shard.run_with_token(|groups, token, now| {
-                let (results, effects) =
-                    groups.leave_and_reply(group_id, members, Some(token), now);
-                (Ok(results), effects)
-            })
-        });
-        self.written(started)
+        self.write(self.shard(group_id), |groups, token, now| {
+            let (results, effects) = groups.leave_and_reply(group_id, members, Some(token), now);
+            (Ok(results), effects)
+        })
     }
 
     /// As [`leave_and_wait`](Self::leave_and_wait), without waiting: the departures may still be undone.
@@ -211,10 +207,9 @@ impl GroupCoordinator {
 
     /// OffsetCommit, for partitions that exist.
     pub fn commit_offsets(&self, request: &CommitRequest) -> Answer<CommitOutcome> {
-        let started = self.shard(&request.group_id).and_then(|shard| {
-            shard.run_with_token(|groups, token, now| groups.commit_offsets(request, token, now))
-        });
-        self.written(started)
+        self.write(self.shard(&request.group_id), |groups, token, now| {
+            groups.commit_offsets_uncopied(request, token, now)
+        })
     }
 
     /// The partition that a transaction must have before it commits offsets of the group, if it is served here.
@@ -232,12 +227,9 @@ impl GroupCoordinator {
         request: &CommitRequest,
         producer: TransactionalProducer,
     ) -> Answer<CommitOutcome> {
-        let started = self.shard(&request.group_id).and_then(|shard| {
-            shard.run_with_token(|groups, token, now| {
-                groups.commit_transactional_offsets(request, producer, token, now)
-            })
-        });
-        self.written(started)
+        self.write(self.shard(&request.group_id), |groups, token, now| {
+            groups.commit_transactional_offsets(request, producer, token, now)
+        })
     }
 
     /// WriteTxnMarkers, for one partition of `__consumer_offsets`. Answered when the marker is committed and applied.
@@ -246,12 +238,10 @@ impl GroupCoordinator {
         partition: i32,
         marker: TransactionMarker,
     ) -> Answer<Result<(), ResponseError>> {
-        let started = self.shards.shard(partition).and_then(|shard| {
-            shard.run_with_token(|groups, token, _| {
-                (Ok(Vec::new()), groups.write_marker(marker, token))
-            })
-        });
-        self.written(started).map(|outcome| outcome.map(drop))
+        self.write(self.shards.shard(partition), |groups, token, _| {
+            (Ok(Vec::new()), groups.write_marker(marker, token))
+        })
+        .map(|outcome| outcome.map(drop))
     }
 
     /// OffsetDelete, for partitions that exist.
@@ -263,32 +253,27 @@ impl GroupCoordinator {
         if group_id.is_empty() {
             return Answer::Ready(Err(ResponseError::InvalidGroupId));
         }
-        let started = self.shard(group_id).and_then(|shard| {
-            shard.run_with_token(|groups, token, _| {
-                groups.delete_offsets(group_id, partitions, token)
-            })
-        });
-        self.written(started)
+        self.write(self.shard(group_id), |groups, token, _| {
+            groups.delete_offsets(group_id, partitions, token)
+        })
     }
 
     /// DeleteGroups, for one group.
     pub fn delete_group(&self, group_id: &GroupId) -> Answer<Result<(), ResponseError>> {
-        let started = self.shard(group_id).and_then(|shard| {
-            shard.run_with_token(|groups, token, _| {
-                let (results, effects) =
-                    groups.delete_groups(std::slice::from_ref(group_id), token);
-                (Ok(results), effects)
-            })
-        });
-        self.written(started)
-            .map(|outcome| outcome.and_then(|results| results.into_iter().collect()))
+        self.write(self.shard(group_id), |groups, token, _| {
+            let (results, effects) = groups.delete_groups(std::slice::from_ref(group_id), token);
+            (Ok(results), effects)
+        })
+        .map(|outcome| outcome.and_then(|results| results.into_iter().collect()))
     }
 
-    /// The results of a request once its records are committed.
-    fn written(
+    /// Runs a request on its shard, and answers with its results once its records are committed.
+    fn write(
         &self,
-        started: Result<(CommitOutcome, Waiting<GroupReply>), ResponseError>,
+        shard: Result<Arc<Shard<GroupShard>>, ResponseError>,
+        operation: impl FnOnce(&mut GroupShard, ReplyToken, Now) -> (CommitOutcome, Effects),
     ) -> Answer<CommitOutcome> {
+        let started = shard.and_then(|shard| shard.run_with_token(operation));
         let (outcome, waiting) = match started {
             Err(error) | Ok((Err(error), _)) => return Answer::Ready(Err(error)),
             Ok((Ok(results), waiting)) => (results, waiting),

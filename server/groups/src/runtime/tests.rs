@@ -9,6 +9,7 @@ use super::*;
 use crate::state::{MemberProtocol, OffsetToCommit};
 
 mod memory_log;
+mod shared_batches;
 mod transactions;
 
 const PARTITIONS: i32 = 4;

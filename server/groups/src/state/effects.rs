@@ -83,17 +83,33 @@ impl Effects {
 
     /// Appends offsets and their tombstones, which count when they are committed. Without records the request is answered at once.
     pub(super) fn apply(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
+        self.apply_uncopied(records, token);
+        if let Some(append) = self.appends.last_mut() {
+            append.fill_then(|records| records.clone());
+        }
+    }
+
+    pub(super) fn apply_uncopied(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
         if records.is_empty() {
-            if let Some(token) = token {
-                self.replies.push((token, GroupReply::Written(Ok(()))));
-            }
-            return;
+            let written = token.map(|token| (token, GroupReply::Written(Ok(()))));
+            return self.replies.extend(written);
         }
         let then = AfterAppend::Apply {
             token,
-            records: records.clone(),
+            records: Vec::new(),
         };
         self.append(records, then);
+    }
+}
+
+impl Append {
+    /// Gives an [`AfterAppend::Apply`] its records, if it was made without them.
+    pub(crate) fn fill_then(&mut self, take: fn(&mut Vec<GroupRecord>) -> Vec<GroupRecord>) {
+        if let AfterAppend::Apply { records, .. } = &mut self.then
+            && records.is_empty()
+        {
+            *records = take(&mut self.records);
+        }
     }
 }
 

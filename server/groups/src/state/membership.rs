@@ -9,7 +9,7 @@ use super::group::{Group, GroupState};
 use super::join::answer_removed;
 use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
-use super::timers::Now;
+use super::timers::{Now, on_grid_before};
 use crate::ids::MemberId;
 
 /// A member that leaves.
@@ -175,7 +175,7 @@ impl Group {
         };
         member.timer_at_ms = None;
         if member.heartbeat_deadline_ms > step.now.monotonic_ms {
-            let deadline_ms = member.heartbeat_deadline_ms;
+            let deadline_ms = on_grid_before(member.heartbeat_deadline_ms, step.now.monotonic_ms);
             member.timer_at_ms = Some(deadline_ms);
             let key = self.heartbeat_key(&MemberId::from(member_id));
             step.timers.schedule(deadline_ms, key);

@@ -7,7 +7,7 @@ use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use super::change::{MAX_REQUEST_BYTES, TOO_LARGE};
-use super::effects::{Effects, Step};
+use super::effects::{AfterAppend, Append, Effects, Step};
 use super::group::{Group, GroupState};
 use super::pending::{InFlight, OffsetKey, keys, keys_of_topic, partitions_of};
 use super::replies::{CommitOutcome, ReplyToken};
@@ -63,6 +63,20 @@ impl GroupShard {
         token: ReplyToken,
         now: Now,
     ) -> (CommitOutcome, Effects) {
+        let (outcome, mut effects) = self.commit_offsets_uncopied(request, token, now);
+        for append in &mut effects.appends {
+            append.fill_then(|records| records.clone());
+        }
+        (outcome, effects)
+    }
+
+    /// As [`commit_offsets`](Self::commit_offsets), for a caller that uses `Append::fill_then` after the append.
+    pub(crate) fn commit_offsets_uncopied(
+        &mut self,
+        request: &CommitRequest,
+        token: ReplyToken,
+        now: Now,
+    ) -> (CommitOutcome, Effects) {
         let mut effects = Effects::default();
         let validated = self.validate_for_other_types(request, false).or_else(|| {
             self.with_group(&request.group_id, now, &mut effects, |group, step| {
@@ -76,7 +90,7 @@ impl GroupShard {
             return effects.refuse(token, error);
         }
         let (outcome, records) = self.begin_commit(request, false, token, now);
-        effects.apply(records, Some(token));
+        effects.apply_uncopied(records, Some(token));
         (outcome, effects)
     }
 
@@ -129,11 +143,13 @@ impl GroupShard {
     ) -> (CommitOutcome, Vec<GroupRecord>) {
         let mut partitions = Vec::with_capacity(request.offsets.len());
         let max_bytes = self.config.offset_metadata_max_bytes;
-        let mut records = Vec::new();
+        let mut records = Vec::with_capacity(request.offsets.len());
         let mut results = Vec::with_capacity(request.offsets.len());
         for offset in &request.offsets {
             // Kafka compares the length of a Java string.
-            if offset.metadata.encode_utf16().count() > max_bytes {
+            if offset.metadata.len() > max_bytes
+                && offset.metadata.encode_utf16().count() > max_bytes
+            {
                 results.push(Err(ResponseError::OffsetMetadataTooLarge));
             } else {
                 results.push(Ok(()));
@@ -237,6 +253,25 @@ impl GroupShard {
     }
 }
 
+impl Append {
+    /// About the size of the records, if they are the offsets of an OffsetCommit. The state takes those only when they
+    /// are committed, so a late refusal has nothing to undo.
+    pub(crate) fn shareable_bytes(&self) -> Option<usize> {
+        let bytes = self.records.iter().map(|record| match record {
+            GroupRecord::OffsetCommit {
+                group,
+                topic,
+                value,
+                ..
+            } => Some(
+                group.len() + topic.len() + value.as_ref()?.metadata.len() + FIXED_OFFSET_BYTES,
+            ),
+            _ => None,
+        });
+        matches!(self.then, AfterAppend::Apply { .. }).then(|| bytes.sum())?
+    }
+}
+
 impl CommitRequest {
     /// Whether it names no generation, member or instance.
     pub(super) fn is_anonymous(&self) -> bool {
@@ -300,13 +335,13 @@ impl OffsetToCommit {
             None => (self.leader_epoch, self.topic_id),
         };
         GroupRecord::OffsetCommit {
-            group: request.group_id.to_string(),
-            topic: self.topic.to_string(),
+            group: String::from(&*request.group_id),
+            topic: String::from(&*self.topic),
             partition: self.partition,
             value: Some(OffsetCommitValue {
                 offset: self.offset,
                 leader_epoch,
-                metadata: self.metadata.to_string(),
+                metadata: String::from(&*self.metadata),
                 commit_timestamp_ms: now.wall_ms,
                 expire_timestamp_ms,
                 topic_id,

@@ -1,5 +1,6 @@
 //! Offsets that are in the log and do not count yet: their transaction is open, or their batch is not committed.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -54,12 +55,8 @@ impl PendingOffsets {
         let groups = self.groups_by_producer.entry(producer_id).or_default();
         groups.insert(group_id.clone());
         let producers = self.in_transaction.entry(group_id).or_default();
-        put(
-            producers.entry(producer_id).or_default(),
-            topic,
-            partition,
-            offset,
-        );
+        let offsets = producers.entry(producer_id).or_default();
+        put(offsets, topic, [(partition, offset)]);
     }
 
     /// Drops what open transactions have for a partition.
@@ -145,16 +142,17 @@ pub(super) fn partitions_of<'a>(
 pub(super) fn put(
     offsets: &mut TopicOffsets,
     topic: &str,
-    partition: i32,
-    offset: CommittedOffset,
+    new: impl IntoIterator<Item = (i32, CommittedOffset)>,
 ) {
     let partitions = match offsets.get_mut(topic) {
         Some(partitions) => partitions,
         None => offsets.entry(Arc::from(topic)).or_default(),
     };
-    let known = partitions.get(&partition);
-    if known.is_none_or(|known| known.record_offset <= offset.record_offset) {
-        partitions.insert(partition, offset);
+    for (partition, offset) in new {
+        match partitions.entry(partition) {
+            Entry::Occupied(known) if known.get().record_offset > offset.record_offset => {}
+            entry => _ = entry.insert_entry(offset),
+        }
     }
 }
 

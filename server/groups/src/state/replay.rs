@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use super::consumer::ConsumerGroup;
 use super::effects::Effects;
-use super::group::{CommittedOffset, Group, GroupState, TopicOffsets};
+use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
 use super::pending::{put, remove};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::{GroupId, GroupType};
+use crate::ids::{GroupId, GroupType, shared_text};
 use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue};
 
 /// A record of the log as the loader finds it.
@@ -56,7 +56,7 @@ impl GroupShard {
                     },
             } => {
                 let group_id = simple_if_unknown(&mut self.groups, &group, now).id.clone();
-                let pending = committed_offset(offset, value);
+                let pending = committed_offset(offset, &value);
                 self.pending
                     .insert(producer_id, group_id, &topic, partition, pending);
             }
@@ -84,10 +84,7 @@ impl GroupShard {
         }
         for (group_id, topics) in ended {
             for (topic, partitions) in topics {
-                let offsets = self.offsets_for(&group_id, &topic, now);
-                for (partition, offset) in partitions {
-                    put(offsets, &topic, partition, offset);
-                }
+                self.put_offsets(&group_id, &topic, partitions, now);
             }
         }
     }
@@ -128,8 +125,22 @@ impl GroupShard {
         records: Vec<GroupRecord>,
         now: Now,
     ) {
-        for (offset, record) in (base_offset..).zip(records) {
-            self.apply(offset, record, now);
+        let mut next_offset = base_offset;
+        // Group and topic are looked up once for all of their partitions.
+        for run in records.chunk_by(|a, b| committed_to(a) == committed_to(b)) {
+            let numbered = (next_offset..).zip(run);
+            next_offset += run.len() as i64;
+            let Some((group, topic)) = committed_to(&run[0]) else {
+                numbered.for_each(|(offset, record)| self.apply(offset, record.clone(), now));
+                continue;
+            };
+            let offsets = numbered.filter_map(|(offset, record)| match record {
+                GroupRecord::OffsetCommit {
+                    partition, value, ..
+                } => Some((*partition, committed_offset(offset, value.as_ref()?))),
+                _ => None,
+            });
+            self.put_offsets(group, topic, offsets, now);
         }
     }
 
@@ -141,13 +152,8 @@ impl GroupShard {
                 partition,
                 value: Some(value),
             } => {
-                let offsets = self.offsets_for(&group, &topic, now);
-                put(
-                    offsets,
-                    &topic,
-                    partition,
-                    committed_offset(record_offset, value),
-                );
+                let offset = committed_offset(record_offset, &value);
+                self.put_offsets(&group, &topic, [(partition, offset)], now);
             }
             GroupRecord::OffsetCommit {
                 group,
@@ -187,14 +193,19 @@ impl GroupShard {
         }
     }
 
-    /// The committed offsets of a group, which is about to get one of `topic`.
-    fn offsets_for(&mut self, group_id: &str, topic: &str, now: Now) -> &mut TopicOffsets {
+    fn put_offsets(
+        &mut self,
+        group_id: &str,
+        topic: &str,
+        offsets: impl IntoIterator<Item = (i32, CommittedOffset)>,
+        now: Now,
+    ) {
         let group = simple_if_unknown(&mut self.groups, group_id, now);
         if !group.offsets.contains_key(topic) {
             let groups = self.groups_by_topic.entry(topic.into()).or_default();
             groups.insert(group.id.clone());
         }
-        &mut group.offsets
+        put(&mut group.offsets, topic, offsets);
     }
 
     pub(super) fn apply_offset_tombstone(&mut self, group_id: &str, topic: &str, partition: i32) {
@@ -269,11 +280,24 @@ fn simple_if_unknown<'a>(
     entry.or_insert_with_key(|group_id| Group::new(group_id.clone(), now.wall_ms))
 }
 
-fn committed_offset(record_offset: i64, value: OffsetCommitValue) -> CommittedOffset {
+/// The group and the topic, if the record commits an offset.
+fn committed_to(record: &GroupRecord) -> Option<(&str, &str)> {
+    match record {
+        GroupRecord::OffsetCommit {
+            group,
+            topic,
+            value,
+            ..
+        } if value.is_some() => Some((group, topic)),
+        _ => None,
+    }
+}
+
+fn committed_offset(record_offset: i64, value: &OffsetCommitValue) -> CommittedOffset {
     CommittedOffset {
         offset: value.offset,
         leader_epoch: value.leader_epoch,
-        metadata: value.metadata.into(),
+        metadata: shared_text(&value.metadata),
         commit_timestamp_ms: value.commit_timestamp_ms,
         expire_timestamp_ms: value.expire_timestamp_ms,
         topic_id: value.topic_id,

@@ -22,6 +22,18 @@ pub(super) struct InitialDelay {
     pub(super) remaining_ms: i64,
 }
 
+/// When to look at a session that ends at `deadline_ms`. Heartbeats usually move that deadline, so the timers of many
+/// members fire early and together, in one wake-up. Only a member that stays silent gets a timer at its deadline.
+pub(super) fn on_grid_before(deadline_ms: i64, now_ms: i64) -> i64 {
+    const GRID_MS: i64 = 8192;
+    let early_ms = deadline_ms - deadline_ms.rem_euclid(GRID_MS);
+    if early_ms > now_ms {
+        early_ms
+    } else {
+        deadline_ms
+    }
+}
+
 /// What is due.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimerKey {

@@ -53,11 +53,10 @@ impl<'a> Units<'a> {
             !ends_group && matches!(consumer(record), Some(ConsumerRecord::Group(_)))
         };
         let others = change.iter().filter(|record| !goes_first(record));
-        let mut previous = None;
+        let (mut previous, mut buffer) = (None, Vec::new());
         for record in change.iter().filter(goes_first).chain(others) {
-            let (Ok(key), Ok(value)) = (record.key(), record.value()) else {
-                return Err(ResponseError::InvalidRecord);
-            };
+            let (key, value) =
+                (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
             self.records.push(record);
             self.sizes.push(RecordSize {
                 bytes: key.len() + value.map_or(0, |value| value.len()),

@@ -1,4 +1,4 @@
-//! The results of OffsetCommit and TxnOffsetCommit, partition by partition.
+//! The results of OffsetCommit, TxnOffsetCommit and OffsetDelete, partition by partition.
 
 use std::collections::HashMap;
 
@@ -19,6 +19,8 @@ pub(super) struct Results {
     pub(super) topics: Vec<TopicResults>,
     /// Where each topic is; of an unknown one only its name or its id is known.
     places: HashMap<(TopicName, Uuid), usize>,
+    /// The place of the topic that got the last result.
+    latest: usize,
 }
 
 pub(super) struct TopicResults {
@@ -78,45 +80,46 @@ impl Results {
             Err(error) => self.push(found.name, found.topic_id, partition, Some(error)),
             Ok(known) if known.partition(partition).is_none() => {
                 let unknown = Some(ResponseError::UnknownTopicOrPartition);
-                self.push(
-                    &TopicName(text(&known.name)),
-                    known.id.0,
-                    partition,
-                    unknown,
-                );
+                self.push(&known.name, known.id.0, partition, unknown);
             }
             Ok(known) => return Some(known),
         }
         None
     }
 
-    fn push(
+    pub(super) fn push(
         &mut self,
-        name: &TopicName,
+        name: &str,
         topic_id: Uuid,
         partition: i32,
         error: Option<ResponseError>,
     ) {
-        let topics = &mut self.topics;
-        let place = self
-            .places
-            .entry((name.clone(), topic_id))
-            .or_insert_with(|| {
-                topics.push(TopicResults {
-                    name: name.clone(),
+        // A topic's partitions mostly come together, so the map is asked once for all of them.
+        let is_latest = |topic: &TopicResults| topic.topic_id == topic_id && **topic.name == *name;
+        if !self.topics.get(self.latest).is_some_and(is_latest) {
+            let name = TopicName(text(name));
+            let place = self.places.entry((name.clone(), topic_id));
+            self.latest = *place.or_insert(self.topics.len());
+            if self.latest == self.topics.len() {
+                self.topics.push(TopicResults {
+                    name,
                     topic_id,
                     partitions: Vec::new(),
                 });
-                topics.len() - 1
-            });
-        topics[*place].partitions.push((partition, error));
+            }
+        }
+        self.topics[self.latest].partitions.push((partition, error));
     }
 
     pub(super) fn add_outcome(&mut self, offsets: &[OffsetToCommit], outcome: CommitOutcome) {
         let results = outcome.unwrap_or_else(|error| vec![Err(error); offsets.len()]);
         for (offset, result) in offsets.iter().zip(results) {
-            let name = TopicName(text(&offset.topic));
-            self.push(&name, offset.topic_id, offset.partition, result.err());
+            self.push(
+                &offset.topic,
+                offset.topic_id,
+                offset.partition,
+                result.err(),
+            );
         }
     }
 }

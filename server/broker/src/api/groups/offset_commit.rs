@@ -1,6 +1,7 @@
 //! OffsetCommit (key 8): a group, or a consumer by itself, says how far it has come.
 
 use highwater_authorizer::Resource;
+use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::TopicImage;
@@ -75,7 +76,7 @@ fn to_commit(topic: &TopicImage, partition: &OffsetCommitRequestPartition) -> Of
         partition: partition.partition_index,
         offset: partition.committed_offset,
         leader_epoch: partition.committed_leader_epoch,
-        metadata: owned(partition.committed_metadata.as_deref().unwrap_or_default()),
+        metadata: shared_text(partition.committed_metadata.as_deref().unwrap_or_default()),
     }
 }
 

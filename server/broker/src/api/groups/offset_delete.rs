@@ -1,6 +1,5 @@
 //! OffsetDelete (key 47): a group forgets how far it had come in topics that it no longer consumes.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use highwater_authorizer::Resource;
@@ -11,9 +10,11 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::offset_delete_response::{
     OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
-use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse, TopicName};
+use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use uuid::Uuid;
 
-use crate::api::coordinator_answer::{code, owned, reply, text};
+use super::commit_results::Results;
+use crate::api::coordinator_answer::{code, owned, reply};
 use crate::node::GroupsPart;
 
 /// Deletes committed offsets. Partitions that do not exist are refused one by one.
@@ -37,12 +38,12 @@ pub(super) fn handle(
         for asked in &topic.partitions {
             let partition = asked.partition_index;
             if let Err(error) = allowed {
-                results.push(ctx, &topic.name, partition, Some(error));
+                results.push(&topic.name, Uuid::nil(), partition, Some(error));
             } else if known.is_some_and(|known| known.partition(partition).is_some()) {
                 partitions.push((owned(&topic.name), partition));
             } else {
                 let error = Some(ResponseError::UnknownTopicOrPartition);
-                results.push(ctx, &topic.name, partition, error);
+                results.push(&topic.name, Uuid::nil(), partition, error);
             }
         }
     }
@@ -66,36 +67,17 @@ fn respond(
         }
     };
     for ((topic, partition), result) in partitions.iter().zip(outcome) {
-        let topic = TopicName(text(topic));
-        results.push(ctx, &topic, *partition, result.err());
+        results.push(topic, Uuid::nil(), *partition, result.err());
     }
-    ctx.encode(&OffsetDeleteResponse::default().with_topics(results.topics))
-}
-
-/// Results by topic, in the order in which they became known, as Kafka lists them.
-#[derive(Default)]
-struct Results {
-    topics: Vec<OffsetDeleteResponseTopic>,
-    /// Where each topic is.
-    places: HashMap<TopicName, usize>,
-}
-
-impl Results {
-    fn push(
-        &mut self,
-        ctx: &RequestContext,
-        name: &TopicName,
-        partition: i32,
-        error: Option<ResponseError>,
-    ) {
-        let topics = &mut self.topics;
-        let place = self.places.entry(name.clone()).or_insert_with(|| {
-            topics.push(OffsetDeleteResponseTopic::default().with_name(name.clone()));
-            topics.len() - 1
+    let topics = results.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.into_iter().map(|(partition, error)| {
+            OffsetDeleteResponsePartition::default()
+                .with_partition_index(partition)
+                .with_error_code(code(ctx, error))
         });
-        let result = OffsetDeleteResponsePartition::default()
-            .with_partition_index(partition)
-            .with_error_code(code(ctx, error));
-        topics[*place].partitions.push(result);
-    }
+        OffsetDeleteResponseTopic::default()
+            .with_name(topic.name)
+            .with_partitions(partitions.collect())
+    });
+    ctx.encode(&OffsetDeleteResponse::default().with_topics(topics.collect()))
 }

@@ -3,6 +3,7 @@
 use highwater_authorizer::Resource;
 use highwater_groups::offsets_log::transactional_error;
 use highwater_groups::runtime::Answer;
+use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit, TransactionalProducer};
 use highwater_network::RequestContext;
 use highwater_transactions::ProducerIdAndEpoch;
@@ -88,7 +89,7 @@ fn known_offsets(
                 partition: partition.partition_index,
                 offset: partition.committed_offset,
                 leader_epoch: partition.committed_leader_epoch,
-                metadata: owned(partition.committed_metadata.as_deref().unwrap_or_default()),
+                metadata: shared_text(partition.committed_metadata.as_deref().unwrap_or_default()),
             }));
         }
     }

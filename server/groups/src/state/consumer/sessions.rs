@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use crate::ids::{GroupId, MemberId};
-use crate::state::timers::{TimerKey, TimerQueue};
+use crate::state::timers::{TimerKey, TimerQueue, on_grid_before};
 
 #[derive(Debug, Default)]
 pub(in crate::state) struct Sessions(pub(super) HashMap<(GroupId, MemberId), Deadlines>);
@@ -25,10 +25,18 @@ impl Deadlines {
         self.session_ms.min(self.rebalance_ms.unwrap_or(i64::MAX))
     }
 
-    pub(super) fn arm(&mut self, at_ms: i64, key: &(GroupId, MemberId), timers: &mut TimerQueue) {
+    /// Has the timer fire at `at_ms` or before.
+    pub(super) fn arm(
+        &mut self,
+        now_ms: i64,
+        at_ms: i64,
+        key: &(GroupId, MemberId),
+        timers: &mut TimerQueue,
+    ) {
         if self.timer_ms.is_some_and(|timer_ms| timer_ms <= at_ms) {
             return;
         }
+        let at_ms = on_grid_before(at_ms, now_ms);
         if let Some(timer_ms) = self.timer_ms.replace(at_ms) {
             timers.cancel(timer_ms, timer_key(key));
         }

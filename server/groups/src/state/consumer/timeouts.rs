@@ -30,7 +30,7 @@ impl Change<'_> {
         });
         deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
         deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);
-        deadlines.arm(deadlines.first_ms(), &key, &mut self.shard.timers);
+        deadlines.arm(now_ms, deadlines.first_ms(), &key, &mut self.shard.timers);
     }
 
     /// After loading and after an upgrade, every member gets its full time.
@@ -60,12 +60,12 @@ impl Change<'_> {
         deadlines.rebalance_ms = deadlines.rebalance_ms.filter(|_| may_be_late);
         let now_ms = self.now.monotonic_ms;
         if deadlines.first_ms() > now_ms {
-            deadlines.arm(deadlines.first_ms(), &key, &mut self.shard.timers);
+            deadlines.arm(now_ms, deadlines.first_ms(), &key, &mut self.shard.timers);
             return None;
         }
         // Without the member, its removal waits for its commit, which ends the session.
         self.group.stored.members.get(member_id)?;
-        deadlines.arm(now_ms + RETRY_MS, &key, &mut self.shard.timers);
+        deadlines.arm(now_ms, now_ms + RETRY_MS, &key, &mut self.shard.timers);
         Some(if deadlines.session_ms <= now_ms {
             "its session timed out"
         } else {

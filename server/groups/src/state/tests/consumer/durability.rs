@@ -45,6 +45,21 @@ fn a_classic_group_that_cannot_be_stored_gives_out_no_member_id() {
 }
 
 #[test]
+fn sessions_share_a_timer_and_still_end_at_their_own_time() {
+    let mut h = Harness::with_topic(1);
+    h.told(joining("a")).unwrap();
+    let first_look_ms = h.shard.next_deadline_ms();
+    h.advance(100);
+    h.told(joining("b")).unwrap();
+    h.advance(first_look_ms.unwrap() - 100);
+    assert_eq!(h.shard.next_deadline_ms(), Some(CONSUMER_SESSION_MS));
+    h.advance(CONSUMER_SESSION_MS - 1 - h.now.monotonic_ms);
+    assert_eq!(h.described().members.len(), 2);
+    h.advance(1);
+    assert_eq!(h.described().members.len(), 1);
+}
+
+#[test]
 fn a_removal_that_was_refused_is_tried_again() {
     let mut h = Harness::with_topic(1);
     h.told(joining("a")).unwrap();

@@ -1,6 +1,7 @@
 //! Many requests of one connection in flight: replies keep their order.
 
-use compat_tests::each_broker::for_each_broker;
+use compat_tests::broker::BrokerOptions;
+use compat_tests::each_broker::{for_each_broker, for_each_broker_with};
 use compat_tests::raw::{Connection, encode_frame};
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
@@ -141,6 +142,43 @@ fn acks_0_with_an_error_closes_the_connection() {
             let answer = connection.read_frame().unwrap();
             assert!(answer.is_none(), "{what} was answered: {answer:?}");
         }
+    });
+}
+
+#[test]
+fn nothing_is_stored_behind_an_acks_0_that_closes_the_connection() {
+    for_each_broker(|broker| {
+        let topic = "pipeline-behind-closed";
+        create_topic(broker, topic, 1);
+        let request = |partition| produce_request(topic, vec![(partition, batch(1).encode())]);
+        let (mut connection, mut pipeline) = (connect(broker), Pipeline::new());
+        pipeline.add_unanswered(PRODUCE, &request(7).with_acks(0));
+        pipeline.add(PRODUCE, &request(0));
+        pipeline.add(PRODUCE, &request(0));
+        connection.write(&pipeline.bytes).unwrap();
+        assert!(!matches!(connection.read_frame(), Ok(Some(_))));
+        assert_eq!(list_offsets(&mut connect(broker), topic, 0, -1).offset, 0);
+    });
+}
+
+#[test]
+fn acks_1_waits_for_its_flush_whatever_its_timeout() {
+    let options = BrokerOptions::new().set("log.flush.interval.messages", 1);
+    for_each_broker_with(&options, |broker| {
+        let topic = "pipeline-flushed";
+        create_topic(broker, topic, 1);
+        let mut connection = connect(broker);
+        let request = produce_request(topic, vec![(0, batch(1).encode())]);
+        let request = request.with_acks(1).with_timeout_ms(0);
+        for _ in 0..20 {
+            connection.send(PRODUCE, &request).unwrap();
+        }
+        for offset in 0..20 {
+            let reply = connection.receive::<ProduceRequest>(PRODUCE).unwrap();
+            let entry = &reply.responses[0].partition_responses[0];
+            assert_eq!((entry.error_code, entry.base_offset), (code::NONE, offset));
+        }
+        assert_eq!(list_offsets(&mut connection, topic, 0, -1).offset, 20);
     });
 }
 

@@ -76,18 +76,19 @@ impl CommitWait {
         loop {
             // Before the status: if the leadership still lasts then, these offsets were those of this append.
             let is_flushed = log.synced_offset() >= self.required_offset;
-            let status = self
-                .partition
-                .commit_status(self.led_since, self.required_offset);
-            if let Some(failure) = log.failure()
-                && !is_flushed
+            if !is_flushed
                 && log.is_flush_owed()
+                && let Some(error) = self.partition.flush_error()
             {
-                return Err(failure.clone().into());
+                return Err(error.into());
             }
-            match status? {
-                _ if self.is_for_flush && is_flushed => return Ok(()),
-                _ if self.is_for_flush => self.notify.notified().await,
+            let (led_since, required_offset) = (self.led_since, self.required_offset);
+            let status = match self.partition.commit_status(led_since, required_offset)? {
+                _ if self.is_for_flush && is_flushed => CommitStatus::Committed,
+                _ if self.is_for_flush => CommitStatus::Waiting,
+                status => status,
+            };
+            match status {
                 CommitStatus::Committed => return Ok(()),
                 CommitStatus::NotEnoughReplicasAfterAppend => {
                     return Err(PartitionError::NotEnoughReplicasAfterAppend);

@@ -367,6 +367,7 @@ impl Connection {
             .handle_produces(&mut self.ctx, &mut frames, &mut |ctx, dispatched| {
                 all.push((dispatched, ctx.session.take_parked_bytes()));
             });
+        self.turn.count_many();
         for (dispatched, parked_bytes) in all {
             // No response may follow one that cannot be given.
             if !self.closing {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 
 /// A lock that is held for longer than this is held by somebody who waits for the disk.
-const BRIEF_HOLD: Duration = Duration::from_millis(1);
+pub const BRIEF_HOLD: Duration = Duration::from_millis(1);
 
 #[cfg(feature = "tokio")]
 thread_local! {

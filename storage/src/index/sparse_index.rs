@@ -162,7 +162,12 @@ impl<E: Entry> SparseIndex<E> {
 
     /// Whether another entry would exceed the largest size.
     pub(crate) fn is_full(&self) -> bool {
-        ((self.count() + 1) * E::BYTES) as u64 > self.max_bytes
+        self.room() == 0
+    }
+
+    /// How many more entries fit into the largest size.
+    pub(crate) fn room(&self) -> usize {
+        (self.max_bytes as usize / E::BYTES).saturating_sub(self.count())
     }
 
     /// The number of entries, without those of a file that was never looked at.

@@ -166,10 +166,13 @@ impl Log {
             active = aside::run(|| self.roll(&mut writer, &config, now_ms))?;
         }
         let mut placed = Few::from_elem((active.size(), header, &first.bytes()[..]), 1);
-        // The first batch of a segment sets the clock by which the next one may have to roll.
-        for batch in
-            (others.iter().take(MAX_BATCHES_PER_WRITE - 1)).take_while(|_| active.size() > 0)
-        {
+        // The first batch of a segment sets the clock by which the next one may have to roll, and each batch may take
+        // an entry in the indexes.
+        let most = match others.is_empty() || active.size() == 0 {
+            true => 1,
+            false => (active.offset_index.room()).min(active.time_index.room()),
+        };
+        for batch in others.iter().take(most.clamp(1, MAX_BATCHES_PER_WRITE) - 1) {
             let (position, previous, bytes) = placed[placed.len() - 1];
             let position = position + bytes.len() as u32;
             let next = header_at(batch, previous.next_offset());

@@ -31,6 +31,11 @@ impl Log {
             return Ok(());
         }
         let _flushing = self.flushing.lock();
+        self.flush_locked(offset)
+    }
+
+    /// Needs the flushing lock.
+    pub(super) fn flush_locked(&self, offset: i64) -> Result<(), StorageError> {
         self.check_sound()?;
         let recovery_point = self.recovery_point();
         if recovery_point >= offset {
@@ -355,8 +360,9 @@ impl Log {
     /// Ends the log without a word to the disk: its directory is about to go.
     pub(crate) fn abandon(&self) {
         self.is_closed.store(true, Ordering::Release);
-        // Whoever appends or replaces segments right now ends first.
+        // Whoever appends, flushes or replaces segments right now ends first.
         let _rewriting = self.rewriting.lock();
+        let _flushing = self.flushing.lock();
         let _writer = self.writer.lock();
         for segment in self.segments.load().as_slice() {
             segment.abandon();

@@ -20,7 +20,7 @@ impl Log {
     }
 
     /// Whether `flush.messages` wants batches on disk that are not. Until they are, nothing above the
-    /// [synced offset](Self::synced_offset) may be acknowledged or committed.
+    /// [synced offset](Self::synced_offset) may be committed.
     #[doc(hidden)]
     pub fn is_flush_owed(&self) -> bool {
         // A truncation may have removed the batches for which it was owed.
@@ -39,7 +39,7 @@ impl Log {
     /// As [`Log::flush`].
     #[doc(hidden)]
     pub fn flush_owed(&self) -> Result<(), StorageError> {
-        let flushing = self.flushing.lock();
+        let _flushing = self.flushing.lock();
         if !self.is_flush_owed() {
             return Ok(());
         }
@@ -48,8 +48,8 @@ impl Log {
         let (active, end_offset) = (self.active_segment()?, self.log_end_offset());
         // Only a whole flush makes the name of a new segment durable, and the segments before it.
         if active.base_offset() >= self.recovery_point() {
-            drop((writer, flushing));
-            return self.flush_below(end_offset);
+            drop(writer);
+            return self.flush_locked(end_offset);
         }
         writer.on_flush_begun();
         drop(writer);

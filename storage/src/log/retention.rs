@@ -45,7 +45,7 @@ impl Log {
     /// # Errors
     /// [`StorageError::OffsetOutOfRange`] above the high watermark.
     pub fn follow_log_start_offset(&self, offset: i64) -> Result<(), StorageError> {
-        let mut writer = self.writer.lock();
+        let mut writer = highwater_host::aside::lock(&self.writer);
         self.check_open()?;
         let high_watermark = self.high_watermark();
         if offset > high_watermark {

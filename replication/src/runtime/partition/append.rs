@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use highwater_host::aside;
+use highwater_host::{aside, task};
 use highwater_storage::record_batch::ValidatedBatch;
-use highwater_storage::{AppendError, AppendInfo, AppendOrigin, LeaderEpoch, TxnCheck};
+use highwater_storage::{
+    AppendError, AppendInfo, AppendOrigin, LeaderEpoch, StorageError, TxnCheck,
+};
 
 use super::role::Partition;
 use super::view::RoleView;
@@ -31,6 +33,7 @@ pub struct Appended {
 struct Progress {
     led_since: LeaderEpoch,
     high_watermark: i64,
+    has_followers: bool,
 }
 
 impl Partition {
@@ -91,14 +94,13 @@ impl Partition {
             Ok([info])
         };
         let ([info], progress) = self.append_with(leader_epoch, acks, append)?;
-        if info.is_flush_due {
-            if acks != Acks::All {
+        let status = || self.commit_status(progress.led_since, info.last_offset + 1);
+        if acks != Acks::All || info.is_flush_due && matches!(status(), Ok(CommitStatus::Committed))
+        {
+            if info.is_flush_due {
                 self.flush_now()?;
             }
-            let status = self.commit_status(progress.led_since, info.last_offset + 1);
-            if acks != Acks::All || matches!(status, Ok(CommitStatus::Committed)) {
-                return Ok(Appended { info, commit: None });
-            }
+            return Ok(Appended { info, commit: None });
         }
         Ok(self.appended(info, acks, progress))
     }
@@ -129,6 +131,23 @@ impl Partition {
         Ok(())
     }
 
+    /// Whether an append would have to wait for somebody who waits for the disk, as during a slow roll.
+    #[doc(hidden)]
+    pub fn is_held_up(&self) -> bool {
+        self.role.is_locked() && self.role.try_lock_for(aside::BRIEF_HOLD).is_none()
+    }
+
+    /// Waits while the partition [is held up](Self::is_held_up). However many wait, they take one thread together.
+    #[doc(hidden)]
+    pub async fn until_free(self: &Arc<Self>) {
+        let _turn = self.turnstile.lock().await;
+        if self.role.is_locked() {
+            let this = Arc::clone(self);
+            // It fails only when the runtime ends.
+            let _ = task::spawn_blocking(move || drop(this.role.lock())).await;
+        }
+    }
+
     /// Has `append` write to the log in the current leader epoch, if this replica leads and may take the write.
     fn append_with<T>(
         self: &Arc<Self>,
@@ -153,8 +172,13 @@ impl Partition {
                 min_isr: leader.effective_min_isr(),
             });
         }
-        let appended =
-            append(leader.leader_epoch()).inspect_err(|error| self.on_append_error(error))?;
+        let appended = append(leader.leader_epoch()).inspect_err(|error| {
+            if let AppendError::Storage(error) = error {
+                self.on_storage_error(error);
+            }
+        })?;
+        // Before the high watermark is held back for it: by the end of this call, the sweep may have made the flush.
+        let is_flush_owed = self.log.is_flush_owed();
         let offsets = self.offsets();
         let next = if leader.followers().is_empty() {
             leader.on_append(offsets, &Moment::IRRELEVANT)
@@ -169,6 +193,7 @@ impl Partition {
         let progress = Progress {
             led_since: leader.led_since(),
             high_watermark: self.log.high_watermark(),
+            has_followers: !leader.followers().is_empty(),
         };
         drop(role);
         if let Some(high_watermark) = next {
@@ -176,36 +201,42 @@ impl Partition {
         }
         // Followers fetch the batch, and sync it, while the leader's own sync runs.
         self.log_end_watch.advance(offsets.log_end_offset);
-        self.flush_soon();
+        if is_flush_owed {
+            self.flush_soon();
+        }
         Ok((appended, progress))
     }
 
     /// What the producer of a batch still has to wait for.
     fn appended(self: &Arc<Self>, info: AppendInfo, acks: Acks, progress: Progress) -> Appended {
         let (led_since, required_offset) = (progress.led_since, info.last_offset + 1);
-        let commit = match acks {
-            Acks::All if progress.high_watermark < required_offset => Some(CommitWait::new(
+        // An only replica shows readers whatever it has acknowledged, so there `acks=1` waits as `acks=all` does.
+        let needs_commit = acks == Acks::All || acks == Acks::Leader && !progress.has_followers;
+        let commit = if needs_commit && progress.high_watermark < required_offset {
+            Some(CommitWait::new(
                 Arc::clone(self),
                 led_since,
                 required_offset,
-            )),
-            Acks::Leader if info.is_flush_due => Some(CommitWait::for_flush(
+            ))
+        } else if info.is_flush_due && acks != Acks::None {
+            Some(CommitWait::for_flush(
                 Arc::clone(self),
                 led_since,
                 required_offset,
-            )),
-            _ => None,
+            ))
+        } else {
+            None
         };
         Appended { info, commit }
     }
 
     /// A leader that cannot append for want of space lets another one lead, see
     /// [`wanted_assignments`](crate::runtime::replica_manager::ReplicaManager::wanted_assignments).
-    fn on_append_error(&self, error: &AppendError) {
-        let AppendError::Storage(error) = error else {
-            return;
-        };
-        if error.is_storage_full() && !self.is_out_of_space.swap(true, Ordering::Relaxed) {
+    pub(super) fn on_storage_error(&self, error: &StorageError) {
+        if error.is_storage_full()
+            && self.view.load().is_leader()
+            && !self.is_out_of_space.swap(true, Ordering::Relaxed)
+        {
             let topic_partition = &self.topic_partition;
             tracing::warn!(%topic_partition, %error, "no space to lead: another in-sync replica shall, if there is one");
             self.context.on_places_changed();

@@ -1,12 +1,10 @@
 //! Group commit: the flushes that `flush.messages` asks for, made away from the network threads.
 //!
-//! Whoever appends calls [`Partition::flush_soon`], and from then on the partition is queued or being flushed until its
-//! log owes nothing. Meanwhile a leader holds its high watermark back, so that no consumer sees a record before its
-//! flush, and a follower does not fetch, because its next fetch acknowledges all that it has.
+//! Whoever appends asks for a turn, in which the partition is flushed and those who wait for that are woken. Meanwhile a
+//! leader holds its high watermark back, so that no consumer sees a record before its flush, and a follower does not
+//! fetch, because its next fetch acknowledges all that it has.
 
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -18,12 +16,12 @@ use tokio::sync::Notify;
 
 use super::role::Partition;
 
-/// Of the threads for blocking work, flushes take at most so many. Partitions take turns on them.
+/// Of the threads for blocking work, the flushes of one log directory take at most so many.
 const MAX_THREADS: usize = 8;
-/// The rest after a flush that could not be tried, as for want of descriptors or space.
+/// The rest after a flush that has failed and left the log online, as for want of descriptors or space.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
-/// The partitions of a broker that wait for a flush.
+/// The partitions of one log directory that wait for their turn.
 #[derive(Debug, Default)]
 pub(in crate::runtime) struct FlushQueue(Mutex<Queue>);
 
@@ -33,15 +31,18 @@ struct Queue {
     threads: usize,
 }
 
-/// A partition's part in that queue.
+/// Where a partition's flushes stand.
 #[derive(Debug, Default)]
 pub(super) struct Flushing {
-    /// Whether it waits in the queue, is being flushed, or rests before another try.
-    is_begun: AtomicBool,
-    /// Since when it waits for its next flush to end, by the context's clock.
-    since_ms: AtomicI64,
+    /// Since when it waits for a turn to succeed, by the context's clock. While this is set, the partition is in a
+    /// queue, has its turn, or rests before another try.
+    since_ms: Option<i64>,
+    /// Somebody has asked for a turn since the last one began.
+    is_wanted: bool,
     /// As leader, it has waited for longer than a follower may lag.
-    is_stalled: AtomicBool,
+    is_stalled: bool,
+    /// Why the last turn has failed.
+    error: Option<StorageError>,
 }
 
 impl FlushQueue {
@@ -78,43 +79,65 @@ impl FlushQueue {
 }
 
 impl Partition {
-    /// Has the log flushed if it owes that.
+    /// Has a turn begin after this call. It takes place even if something else, such as the sweep, flushes the log
+    /// first, because only a turn moves the high watermark and wakes those who wait.
     pub(in crate::runtime) fn flush_soon(self: &Arc<Self>) {
-        if self.begin_flushing() {
-            self.context.flushes().push(Arc::downgrade(self));
+        let mut flushing = self.flushing.lock();
+        flushing.is_wanted = true;
+        if flushing.since_ms.is_none() {
+            flushing.since_ms = Some(self.context.now_ms());
+            drop(flushing);
+            self.flush_queue().push(Arc::downgrade(self));
         }
     }
 
-    /// Whether a flush is owed that nobody sees to; the caller has to then.
-    fn begin_flushing(&self) -> bool {
-        let begins = self.log.is_flush_owed() && !self.flushing.is_begun.swap(true, SeqCst);
-        if begins {
-            self.flushing.since_ms.store(self.context.now_ms(), Relaxed);
-        }
-        begins
+    fn flush_queue(&self) -> Arc<FlushQueue> {
+        self.context.flush_queue(self.log.log_dir())
     }
 
-    /// Flushes once. Returns whether it needs another turn, because more was appended meanwhile.
+    /// Flushes once. Returns whether another turn was asked for meanwhile.
     fn take_flush_turn(self: &Arc<Self>) -> bool {
-        match self.flush_now() {
-            Ok(()) => {
-                // No append is missed: it finds the flag cleared, or its batch is seen after this exchange.
-                self.flushing.is_begun.swap(false, SeqCst);
-                return self.begin_flushing();
-            }
-            // The log has reported each of these.
-            Err(StorageError::Closed(_)) => {}
-            Err(_) if self.log.failure().is_some() => self.wake_all(),
-            Err(_) if Handle::try_current().is_err() => self.flushing.is_begun.store(false, SeqCst),
-            Err(_) => {
-                let (queue, this) = (Arc::clone(self.context.flushes()), Arc::downgrade(self));
-                task::spawn(async move {
-                    tokio::time::sleep(RETRY_BACKOFF).await;
-                    queue.push(this);
-                });
-            }
+        self.flushing.lock().is_wanted = false;
+        if let Err(error) = self.flush_now() {
+            self.on_flush_error(error);
+            return false;
         }
-        false
+        let mut flushing = self.flushing.lock();
+        let is_wanted = flushing.is_wanted;
+        let next = Flushing {
+            since_ms: is_wanted.then(|| self.context.now_ms()),
+            is_wanted,
+            ..Flushing::default()
+        };
+        if std::mem::replace(&mut *flushing, next).is_stalled {
+            self.context.on_places_changed();
+        }
+        is_wanted
+    }
+
+    /// Fails those who wait, and tries again later unless the log has ended.
+    fn on_flush_error(self: &Arc<Self>, error: StorageError) {
+        let has_ended = matches!(error, StorageError::Closed(_)) || self.log.failure().is_some();
+        let is_first = self.flushing.lock().error.replace(error.clone()).is_none();
+        if is_first && !has_ended {
+            tracing::error!(topic_partition = %self.topic_partition, %error, "cannot flush: nothing is committed until a later try succeeds");
+        }
+        self.on_storage_error(&error);
+        self.wake_all();
+        if has_ended || Handle::try_current().is_err() {
+            self.flushing.lock().since_ms = None;
+            return;
+        }
+        let (queue, this) = (self.flush_queue(), Arc::downgrade(self));
+        task::spawn(async move {
+            tokio::time::sleep(RETRY_BACKOFF).await;
+            queue.push(this);
+        });
+    }
+
+    /// Why the log is not flushed, if the last try has failed.
+    pub(in crate::runtime) fn flush_error(&self) -> Option<StorageError> {
+        self.flushing.lock().error.clone()
     }
 
     /// Makes the flush that is owed on this thread, and wakes those who wait for it.
@@ -122,17 +145,14 @@ impl Partition {
         self.log.flush_owed()?;
         self.move_high_watermark();
         self.flush_watch.advance(self.log.synced_offset());
-        if self.flushing.is_stalled.swap(false, Relaxed) {
-            self.context.on_places_changed();
-        }
         Ok(())
     }
 
-    /// Completes when the log owes no flush, or has failed.
+    /// Completes when the log owes no flush, or the flush has failed.
     pub(in crate::runtime) async fn flushed(&self) {
         let notify = Arc::new(Notify::new());
         let _registration = self.flush_watch.register(i64::MIN, Arc::clone(&notify));
-        while self.log.is_flush_owed() && self.log.failure().is_none() {
+        while self.log.is_flush_owed() && self.flush_error().is_none() {
             notify.notified().await;
         }
     }
@@ -149,11 +169,11 @@ impl Partition {
     /// A leader whose disk hangs still answers heartbeats and fetches, so nobody else would notice. It lets another
     /// replica lead after the time for which a follower may lag.
     pub(super) fn check_flush_lag(&self) {
-        let lag_ms = self.context.now_ms() - self.flushing.since_ms.load(Relaxed);
-        if self.flushing.is_begun.load(SeqCst)
-            && lag_ms > self.context.settings().replica_lag_time_max_ms
-            && !self.flushing.is_stalled.swap(true, Relaxed)
-        {
+        let mut flushing = self.flushing.lock();
+        let lag_ms = (flushing.since_ms).map_or(0, |since_ms| self.context.now_ms() - since_ms);
+        if lag_ms > self.context.settings().replica_lag_time_max_ms && !flushing.is_stalled {
+            flushing.is_stalled = true;
+            drop(flushing);
             let topic_partition = &self.topic_partition;
             tracing::warn!(%topic_partition, lag_ms, "a flush does not end: another in-sync replica shall lead, if there is one");
             self.context.on_places_changed();
@@ -162,6 +182,6 @@ impl Partition {
 
     /// Whether it has waited for too long for a flush as leader, and still does.
     pub(in crate::runtime) fn is_flush_stalled(&self) -> bool {
-        self.flushing.is_stalled.load(Relaxed) && self.log.is_flush_owed()
+        self.flushing.lock().is_stalled
     }
 }

@@ -174,7 +174,7 @@ impl Partition {
             }
             let before = self.log.high_watermark();
             if has_unverifiable_tail(sent.leader_epoch, leader_log_start_offset, &*self.log) {
-                self.log.truncate_fully_and_start_at(sent.fetch_offset)?;
+                aside::run(|| self.log.truncate_fully_and_start_at(sent.fetch_offset))?;
             }
             self.maybe_restart_at_batch(records, leader_log_start_offset)?;
             let follow_log_start = || {
@@ -254,7 +254,7 @@ impl Partition {
             && first.base_offset < log_end_offset
             && first.last_offset() >= log_end_offset
         {
-            self.log.truncate_fully_and_start_at(first.base_offset)?;
+            aside::run(|| self.log.truncate_fully_and_start_at(first.base_offset))?;
         }
         Ok(())
     }

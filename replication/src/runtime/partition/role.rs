@@ -35,7 +35,9 @@ pub struct Partition {
     pub(super) low_watermark_watch: Arc<OffsetWatch>,
     /// Where those wait who need their records on this replica's disk.
     pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
-    pub(super) flushing: Flushing,
+    pub(super) flushing: Mutex<Flushing>,
+    /// Of the producers that wait for a role lock which is held over disk I/O, one at a time takes a thread for that.
+    pub(super) turnstile: tokio::sync::Mutex<()>,
     /// Whether this replica is throttled as leader, and as follower.
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
@@ -112,7 +114,8 @@ impl Partition {
             log_end_watch: Arc::default(),
             low_watermark_watch: Arc::default(),
             flush_watch: Arc::default(),
-            flushing: Flushing::default(),
+            flushing: Mutex::default(),
+            turnstile: tokio::sync::Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
@@ -439,7 +442,9 @@ impl Partition {
         if deferred.wake_all {
             self.wake_all();
             // A truncation that has failed may have left a flush owed.
-            self.flush_soon();
+            if self.log.is_flush_owed() {
+                self.flush_soon();
+            }
         } else if let Some(high_watermark) = deferred.high_watermark {
             self.high_watermark_watch.advance(high_watermark);
         }

@@ -25,6 +25,11 @@ pub(super) struct Turn {
 }
 
 impl Turn {
+    /// Several requests were handled at once, so the clock is read before the next.
+    pub(super) fn count_many(&mut self) {
+        self.requests = REQUESTS_PER_LOOK - 1;
+    }
+
     /// Whether another request may begin.
     pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.requests += 1;

@@ -139,6 +139,7 @@ async fn finish(
     while let Some(expensive) = next {
         ctx.session
             .parks(running_bytes(request, appending.record_errors));
+        expensive.partition().until_free().await;
         let jobs = if expensive.is_extreme() {
             &part.inflating_extreme
         } else {
@@ -217,6 +218,12 @@ fn reply(
         return Reply::Ready(encode(part, ctx, response));
     }
     ctx.session.parks(detach(&mut response));
+    // As in Kafka, the timeout is for followers. It does not cut short the wait of `acks=1` for the leader's flush.
+    let timeout_ms = if acks == Some(Acks::All) {
+        timeout_ms
+    } else {
+        i32::MAX
+    };
     let timeout = Duration::from_millis(timeout_ms.max(0).unsigned_abs().into());
     let deadline = clock::now() + timeout;
     Reply::Parked(Box::pin(answer_when_committed(

@@ -51,6 +51,7 @@ fn batches_that_share_writes_fare_as_if_each_came_alone() {
         let [(alone, calls_alone), (together, calls)] = [1, usize::MAX].map(|at_most| {
             let fixture = Fixture::new(LogConfig {
                 segment_ms: 1000,
+                segment_index_bytes: [36, 1024][seed as usize % 2],
                 ..small_segments()
             });
             let log = fixture.open();

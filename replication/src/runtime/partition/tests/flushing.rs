@@ -144,3 +144,67 @@ fn without_a_runtime_the_append_itself_flushes() {
     }
     assert_eq!((fixture.high_watermark(), disk.syncs.load(SeqCst)), (3, 2));
 }
+
+#[tokio::test]
+async fn a_turn_commits_what_something_else_has_flushed() {
+    let fixture = leading(&[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let first = produce(&fixture, Acks::All);
+    until(|| disk.syncs.load(SeqCst) == 1).await;
+    let second = produce(&fixture, Acks::All);
+    {
+        // The first turn stands before the high watermark while a sweep flushes the second batch.
+        let _role = fixture.partition.role.lock();
+        drop(held);
+        fixture.partition.log().flush().unwrap();
+    }
+    first.committed().await.unwrap();
+    second.committed().await.unwrap();
+    assert_eq!(fixture.high_watermark(), 3);
+}
+
+#[tokio::test]
+async fn a_flush_that_leaves_the_log_online_fails_those_who_wait_and_is_tried_again() {
+    let fixture = Fixture::leading(1, &[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    fixture.append(1, Acks::None).unwrap();
+    let obstacle = (fixture.partition.log().dir()).join("leader-epoch-checkpoint.tmp");
+    let log = fixture.partition.log();
+    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
+    log.set_config(highwater_storage::LogConfig {
+        segment_bytes: 100,
+        ..highwater_storage::LogConfig::clone(&log.config())
+    });
+    let held = disk.gate.lock().await;
+    let wait = produce(&fixture, Acks::All);
+    std::fs::create_dir(&obstacle).unwrap();
+    drop(held);
+    let failed = wait.committed().await;
+    assert!(
+        matches!(failed, Err(PartitionError::Storage(_))),
+        "{failed:?}"
+    );
+    assert_eq!(fixture.high_watermark(), 1);
+    std::fs::remove_dir(obstacle).unwrap();
+    until(|| fixture.high_watermark() == 2).await;
+}
+
+#[tokio::test]
+async fn an_only_replica_acknowledges_nothing_that_it_does_not_show() {
+    let fixture = leading(&[B1]);
+    fixture.become_as(Leadership {
+        replicas: vec![B1],
+        ..leadership(Some(B1), 1, 2, &[B1])
+    });
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let due = produce(&fixture, Acks::Leader);
+    let log = fixture.partition.log();
+    log.set_config(highwater_storage::LogConfig::default());
+    let behind_it = produce(&fixture, Acks::Leader);
+    assert!(is_waiting(&due) && is_waiting(&behind_it));
+    drop(held);
+    behind_it.committed().await.unwrap();
+    assert_eq!(fixture.high_watermark(), 3);
+}

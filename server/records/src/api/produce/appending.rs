@@ -48,7 +48,7 @@ struct Admitted {
     check: TxnCheck,
 }
 
-/// An entry whose batch has to be validated on a blocking thread.
+/// An entry whose batch has to be validated on a blocking thread, or whose partition is held up.
 pub(super) struct Expensive(Admitted, Bytes);
 
 /// An entry with the outcome of its validation.
@@ -59,6 +59,10 @@ impl Expensive {
     pub(super) fn is_extreme(&self) -> bool {
         let Expensive(entry, records) = self;
         inflating_cost(records, &entry.partition.log().config()) > EXTREME_COST
+    }
+
+    pub(super) fn partition(&self) -> &Arc<Partition> {
+        &self.0.partition
     }
 
     pub(super) fn validate(self) -> Validated {
@@ -150,6 +154,9 @@ impl Appending {
                 let response = PartitionProduceResponse::default().with_index(data.index);
                 self.responses[place].partition_responses.push(response);
                 match self.admit(part, ctx, topic, data, index) {
+                    Ok((entry, records)) if entry.partition.is_held_up() => {
+                        return Some(Expensive(entry, records.clone()));
+                    }
                     Ok((entry, records)) => {
                         let log = entry.partition.log();
                         let batch = log.validate(records, AppendOrigin::Client, now_ms, effort);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_network::RequestContext;
+use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::EXPENSIVE_COST;
 use highwater_wire::{DecodeError, Dispatched, Reply, decode};
 use kafka_protocol::messages::ProduceRequest;
@@ -42,7 +43,10 @@ impl Together {
         }
         let request: ProduceRequest = decode(ctx.api_version, body)?;
         let is_known = is_known(part, ctx, &request);
-        if !is_known || transactional::is_transactional(&request) {
+        // A failure with `acks=0` closes the connection, and nothing behind it may be stored that would get no answer.
+        let follows_unanswered = request.acks != 0
+            && (self.appendings.last()).is_some_and(|last| last.acks == Some(Acks::None));
+        if !is_known || follows_unanswered || transactional::is_transactional(&request) {
             return Ok(Some(handle_later(part, ctx, request, is_known)));
         }
         let mut appending = Appending::new(&request, denials(part, ctx, &request));

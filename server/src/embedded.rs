@@ -57,9 +57,7 @@ impl EmbeddedBroker {
         ];
         let entries = defaults.into_iter().chain(settings.iter().copied());
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
-        for warning in config.static_config().check_protection(&config.current())? {
-            tracing::warn!("{warning}");
-        }
+
         let (on_started, started) = mpsc::channel();
         let (stop, stopped) = oneshot::channel();
         let run = move || runtime::build()?.block_on(run(config, on_started, stopped));
@@ -159,6 +157,32 @@ mod tests {
         let started = EmbeddedBroker::start_with(&[("ssl.client.auth", "required")]);
         let error = started.err().expect("no listener has TLS").to_string();
         assert!(error.contains("ssl.client.auth"), "{error}");
+    }
+
+    #[test]
+    fn a_misspelt_section_of_the_jaas_file_is_refused() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let entry =
+            "{ org.apache.kafka.common.security.plain.PlainLoginModule required user_a=\"b\"; };";
+        std::fs::write(
+            &file,
+            format!("KafkaServer {entry} SASL_PLAINTEXT.KafkaServer {entry}"),
+        )
+        .expect("written");
+        let started = EmbeddedBroker::start_with(&[
+            ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("sasl.mechanism.inter.broker.protocol", "PLAIN"),
+            (
+                "java.security.auth.login.config",
+                &file.path().to_string_lossy(),
+            ),
+        ]);
+        let error = started.err().expect("refused").to_string();
+        assert!(
+            error.contains("write sasl_plaintext.KafkaServer"),
+            "{error}"
+        );
     }
 
     #[tokio::test]

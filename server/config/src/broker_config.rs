@@ -18,7 +18,6 @@ use crate::roles::QuorumConfig;
 use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
-use crate::static_config::StaticConfig;
 
 /// The type of the field for a key of this type, with or without a default.
 macro_rules! field_type {
@@ -82,29 +81,32 @@ macro_rules! broker_config {
         const FIELDS: &[(&str, &str)] = &[$($(($key, stringify!($field)),)?)*];
 
         impl BrokerConfig {
-            fn fields(layers: &Layers<'_>, derived: Derived) -> Result<Self, ConfigError> {
-                Ok(BrokerConfig {
+            pub(super) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {
+                check_node_id(layers)?;
+                let quorum = QuorumConfig::from_layers(layers)?;
+                check_requirements(layers)?;
+                let log_dirs = log_dirs(layers)?;
+                let listeners = listeners(layers, &quorum)?;
+                let is_alone = quorum.is_quorum_of_one();
+                let config = BrokerConfig {
+                    max_connections_per_ip_overrides: connection_overrides(layers)?,
+                    http_listeners: http_listeners(layers)?,
+                    topic_defaults: topic_defaults(layers)?,
                     $($($field: layers.get($key)?,)?)*
-                    security: SecurityConfig::from_layers(
-                        layers,
-                        &derived.listeners,
-                        derived.quorum.is_quorum_of_one(),
-                    )?,
-                    listener_limits: listener_limits(layers, &derived.listeners),
-                    quorum: derived.quorum,
-                    listeners: derived.listeners.broker,
-                    controller_listeners: derived.listeners.controller,
-                    inter_broker_listener_name: derived.listeners.inter_broker_name,
-                    log_dirs: derived.log_dirs,
-                    max_connections_per_ip_overrides: derived.max_connections_per_ip_overrides,
-                    http_listeners: derived.http_listeners,
+                    security: SecurityConfig::from_layers(layers, &listeners, is_alone)?,
+                    listener_limits: listener_limits(layers, &listeners),
+                    quorum,
+                    listeners: listeners.broker,
+                    controller_listeners: listeners.controller,
+                    inter_broker_listener_name: listeners.inter_broker_name,
+                    log_dirs,
                     http_security: HttpSecurityConfig::from_layers(layers)?,
-                    topic_defaults: derived.topic_defaults,
                     consumer_groups: consumer_group_config(layers)?,
                     authorizer: authorizer_config(layers)?,
                     inter_broker_security: ClientSecurity::default(),
                     controller_security: ClientSecurity::default(),
-                })
+                };
+                config.check(layers).map(|()| config)
             }
         }
     };
@@ -112,46 +114,11 @@ macro_rules! broker_config {
 
 keys::with_rows!();
 
-struct Derived {
-    quorum: QuorumConfig,
-    listeners: Listeners,
-    log_dirs: Vec<PathBuf>,
-    max_connections_per_ip_overrides: BTreeMap<IpAddr, i32>,
-    http_listeners: Vec<HttpAddress>,
-    topic_defaults: BTreeMap<&'static str, String>,
-}
-
 impl BrokerConfig {
-    /// The configuration of these static entries alone.
-    ///
-    /// # Errors
-    /// When a value is not allowed, or two keys contradict each other.
-    pub fn from_static(config: &StaticConfig) -> Result<Self, ConfigError> {
-        Self::from_layers(&Layers(vec![config.entries()])).map_err(|error| config.explain(error))
-    }
-
     /// The secret of delegation tokens, if there are any: an empty one turns them off.
     pub fn delegation_token_secret(&self) -> Option<&Secret> {
         let secret = self.delegation_token_secret_key.as_ref();
         secret.filter(|secret| !secret.expose().is_empty())
-    }
-
-    pub(super) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {
-        check_node_id(layers)?;
-        let quorum = QuorumConfig::from_layers(layers)?;
-        check_requirements(layers)?;
-        let log_dirs = log_dirs(layers)?;
-        let derived = Derived {
-            listeners: listeners(layers, &quorum)?,
-            quorum,
-            log_dirs,
-            max_connections_per_ip_overrides: connection_overrides(layers)?,
-            http_listeners: http_listeners(layers)?,
-            topic_defaults: topic_defaults(layers)?,
-        };
-        let config = Self::fields(layers, derived)?;
-        config.check(layers)?;
-        Ok(config)
     }
 
     /// What one key must be in view of another.

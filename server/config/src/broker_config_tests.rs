@@ -2,6 +2,7 @@
 
 use super::super::{Support, UpdateMode};
 use super::*;
+use crate::StaticConfig;
 
 fn config(entries: &[(&str, &str)]) -> Result<BrokerConfig, String> {
     StaticConfig::from_entries(entries.iter().copied())

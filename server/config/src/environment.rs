@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::container::bitnami;
+use crate::bitnami_variables;
 
 /// Variables with the prefix that are no configuration keys: they belong to Kafka's scripts and images.
 const NOT_KEYS: &[&str] = &[
@@ -48,7 +48,7 @@ pub fn environment_properties(
 ) -> Vec<(String, String)> {
     let mut entries = BTreeMap::new();
     for (name, value) in variables {
-        if bitnami::is_variable(&name) {
+        if bitnami_variables::is_variable(&name) {
             continue;
         }
         if let Some(rest) = name.strip_prefix("KAFKA_CFG_") {

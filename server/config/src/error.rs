@@ -61,3 +61,10 @@ pub enum ConfigError {
         reason: String,
     },
 }
+
+/// What stops a start, and what is only logged.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Findings {
+    pub(crate) refusals: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}

@@ -1,7 +1,7 @@
 //! The entries of a node as they were written, and errors in those terms.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use highwater_host::java::SystemProperties;
 
@@ -16,37 +16,52 @@ use crate::providers::{Variables, resolve_references};
 use crate::stray_keys::{LooseLines, loose_lines};
 use crate::text::{Place, TextError};
 
-/// The entry that counts for each key, with its references resolved.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Given(Vec<Property>, SystemProperties);
+/// How a node is started, which decides what its variables mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// Variables set keys.
+    Process,
+    /// Variables set keys, and what suits a container lies under all entries.
+    Container,
+    /// As by Kafka's scripts: variables serve only config providers and have the options for Java.
+    Script,
+}
 
-impl Given {
-    /// The entries of the file, the environment over it, and the overrides over both.
-    pub(crate) fn read(
+/// The entries of the file, the environment over it, and the overrides over both. They are read once, since the file
+/// may be a pipe, and more can be set over them.
+pub struct Sources {
+    pub(crate) origin: Origin,
+    pub(crate) file: Option<PathBuf>,
+    pub(crate) environment: BTreeMap<String, String>,
+    java: SystemProperties,
+    properties: Vec<Property>,
+}
+
+impl Sources {
+    /// Reads the entries.
+    ///
+    /// # Errors
+    /// When the file cannot be read, or an override has no equals sign.
+    pub fn read(
+        origin: Origin,
         file: Option<&Path>,
-        environment: &BTreeMap<String, String>,
+        environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let entries = environment_properties(environment.clone());
-        Self::read_with(file, entries, overrides, environment)
-    }
-
-    /// As [`read`](Self::read), with `entries` over the file; the environment serves only config providers and
-    /// has the options for Java.
-    pub(crate) fn read_with(
-        file: Option<&Path>,
-        entries: Vec<(String, String)>,
-        overrides: &[String],
-        environment: &BTreeMap<String, String>,
-    ) -> Result<Self, ConfigError> {
+        let environment = BTreeMap::from_iter(environment);
         let java = SystemProperties::of_server(|name| environment.get(name).cloned());
-        let defaults = java_defaults(&java, "server").into_iter();
-        let mut properties = Vec::from_iter(defaults.map(|(key, value)| Property::new(key, value)));
+        let property = |(key, value): (String, String)| Property::new(key, value);
+        let mut properties =
+            Vec::from_iter(java_defaults(&java, "server").into_iter().map(property));
         if let Some(file) = file {
             properties.extend(read_properties_file(file)?);
         }
-        for (key, value) in entries {
-            properties.push(Property::new(key, value));
+        if origin != Origin::Script {
+            properties.extend(
+                environment_properties(environment.clone())
+                    .into_iter()
+                    .map(property),
+            );
         }
         for text in overrides {
             let (key, value) = text
@@ -55,16 +70,44 @@ impl Given {
                 .ok_or_else(|| ConfigError::malformed_override(text))?;
             properties.push(Property::new(key.trim(), value));
         }
-        let given = Self::new(properties, &|name| environment.get(name).cloned())?;
-        Ok(Given(given.0, java))
+        let file = file.map(Path::to_owned);
+        Ok(Sources {
+            origin,
+            file,
+            environment,
+            java,
+            properties,
+        })
     }
 
+    /// Whether an entry has this key.
+    pub fn has(&self, key: &str) -> bool {
+        self.properties.iter().any(|property| property.key == key)
+    }
+
+    /// Sets a key over all entries.
+    pub fn set(&mut self, key: &str, value: &str) {
+        self.properties.push(Property::new(key, value));
+    }
+
+    pub(crate) fn resolve(&self) -> Result<Given, ConfigError> {
+        let variable = |name: &str| self.environment.get(name).cloned();
+        Given::new(self.properties.clone(), self.java.clone(), &variable)
+    }
+}
+
+/// The entry that counts for each key, with its references resolved.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Given(Vec<Property>, SystemProperties);
+
+impl Given {
     pub(crate) fn new(
         mut properties: Vec<Property>,
+        java: SystemProperties,
         variables: Variables<'_>,
     ) -> Result<Self, ConfigError> {
         drop_overridden(&mut properties);
-        let mut given = Given(properties, SystemProperties::default());
+        let mut given = Given(properties, java);
         resolve_references(&mut given.0, variables).map_err(|error| given.explain(error))?;
         Ok(given)
     }

@@ -280,42 +280,30 @@ impl ConfigKey {
             _ => (i64::MIN, i64::MAX),
         };
         let real = self.config_type == ConfigType::Double;
-        match self.allowed {
-            Allowed::AtLeast(minimum) if real => {
-                format!("a number of at least {minimum} is expected")
+        let whole = |minimum, maximum| format!("a whole number from {minimum} to {maximum}");
+        let expected = match self.allowed {
+            Allowed::AtLeast(minimum) if real => format!("a number of at least {minimum}"),
+            Allowed::AtLeast(minimum) => whole(minimum, maximum),
+            Allowed::Between(least, most) if real => format!("a number from {least} to {most}"),
+            Allowed::Between(minimum, maximum) => whole(minimum, maximum),
+            Allowed::BetweenOrMinusOne(minimum, maximum) => whole(minimum, maximum) + ", or -1,",
+            Allowed::BetweenReal(least, most) => format!("a number from {least} to {most}"),
+            Allowed::OneOf(texts) | Allowed::OneOfIgnoringCase(texts) => {
+                format!("one of {}", texts.join(", "))
             }
-            Allowed::AtLeast(minimum) => {
-                format!("a whole number from {minimum} to {maximum} is expected")
-            }
-            Allowed::Between(minimum, maximum) if real => {
-                format!("a number from {minimum} to {maximum} is expected")
-            }
-            Allowed::Between(minimum, maximum) => {
-                format!("a whole number from {minimum} to {maximum} is expected")
-            }
-            Allowed::BetweenOrMinusOne(minimum, maximum) => {
-                format!("a whole number from {minimum} to {maximum}, or -1, is expected")
-            }
-            Allowed::BetweenReal(minimum, maximum) => {
-                format!("a number from {minimum} to {maximum} is expected")
-            }
-            Allowed::OneOf(texts) => format!("one of {} is expected", texts.join(", ")),
-            Allowed::OneOfIgnoringCase(texts) => format!("one of {} is expected", texts.join(", ")),
-            Allowed::ListOf(texts) => format!("a list of some of {} is expected", texts.join(", ")),
-            Allowed::NotEmpty => "a text that is not empty is expected".to_owned(),
+            Allowed::ListOf(texts) => format!("a list of some of {}", texts.join(", ")),
+            Allowed::NotEmpty => "a text that is not empty".to_owned(),
             Allowed::Any => match self.config_type {
-                ConfigType::Boolean => "true or false is expected".to_owned(),
-                ConfigType::Short | ConfigType::Int | ConfigType::Long => {
-                    format!("a whole number from {minimum} to {maximum} is expected")
-                }
-                ConfigType::Double => "a number is expected".to_owned(),
+                ConfigType::Boolean => "true or false".to_owned(),
+                ConfigType::Short | ConfigType::Int | ConfigType::Long => whole(minimum, maximum),
+                ConfigType::Double => "a number".to_owned(),
                 ConfigType::List => {
-                    "texts separated by commas, none of them twice, are expected".to_owned()
+                    return "texts separated by commas, none of them twice, are expected"
+                        .to_owned();
                 }
-                ConfigType::Text | ConfigType::Class | ConfigType::Password => {
-                    "a text is expected".to_owned()
-                }
+                ConfigType::Text | ConfigType::Class | ConfigType::Password => "a text".to_owned(),
             },
-        }
+        };
+        format!("{expected} is expected")
     }
 }

@@ -8,6 +8,7 @@
 //! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, the default.
 
 mod authorizer;
+mod bitnami_variables;
 mod broker_config;
 mod consumer_groups;
 mod container;
@@ -51,6 +52,8 @@ pub use documentation::markdown;
 pub use dynamic::{DynamicConfig, DynamicScope};
 pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
+#[doc(hidden)]
+pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey, validate_group_settings};
 pub use http::{HttpAddress, HttpSecurityConfig};
 #[doc(hidden)]

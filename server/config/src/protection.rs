@@ -5,12 +5,12 @@
 
 use std::path::Path;
 
-use highwater_sasl::Mechanism;
+use highwater_sasl::{JaasFile, Mechanism};
 use strsim::levenshtein;
 
 use crate::broker_config::BrokerConfig;
 use crate::environment::environment_properties;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Findings};
 use crate::keys;
 use crate::layers::Entries;
 use crate::listeners::{ListenerConfig, SecurityProtocol};
@@ -43,13 +43,6 @@ const DEMANDS: [&str; 14] = [
     HTTP_PASSWORD,
     "http.bearer.token.file",
 ];
-
-/// What stops a start, and what is only logged.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Findings {
-    pub(crate) refusals: Vec<String>,
-    pub(crate) warnings: Vec<String>,
-}
 
 /// Whether a value is a secret by which others get in, with a reference that no config provider has replaced.
 pub(crate) fn is_unresolved_secret(name: &str, value: &str) -> bool {
@@ -117,6 +110,7 @@ impl Protection<'_> {
         }
         self.judge_client_auth(findings);
         findings.refusals.extend(self.unsigned_tokens());
+        findings.refusals.extend(self.misspelt_jaas_section());
         if self.config.authorizer.is_none() {
             let value = |key: &str| self.entries.get(key).map(|value| value.trim());
             let key = "allow.everyone.if.no.acl.found";
@@ -316,6 +310,27 @@ impl Protection<'_> {
         } else {
             (findings.refusals).push(format!("{text}: give one TLS, or remove the key"));
         }
+    }
+
+    /// A section of the JAAS file that is nearly a listener's, or why that file cannot be read.
+    fn misspelt_jaas_section(&self) -> Option<String> {
+        let path = self.config.security.jaas_file.as_ref()?;
+        let mut listeners = self.config.security.listeners.iter();
+        listeners.find_map(|(name, listener)| {
+            let mut mechanisms = listener.mechanisms.iter();
+            if mechanisms.all(|it| it.settings.0.contains_key(JAAS_CONFIG)) {
+                return None;
+            }
+            match JaasFile::read(path) {
+                Ok(file) => Some(format!(
+                    "the section {} of {} has no effect, so the users of KafkaServer would count: write {}.KafkaServer",
+                    file.misspelt_section(name)?,
+                    path.display(),
+                    name.to_lowercase()
+                )),
+                Err(error) => Some(error.to_string()),
+            }
+        })
     }
 
     /// Keys about signed tokens on a listener that would take any token, as an empty variable for the URL leaves it.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use highwater_host::java::SystemProperties;
 use highwater_sasl::Mechanism;
 
 use crate::authorizer::authorizer_warnings;
@@ -10,10 +11,11 @@ use crate::broker_config::BrokerConfig;
 use crate::consumer_groups::assignor_warnings;
 use crate::container::{bitnami, in_container};
 use crate::error::ConfigError;
-use crate::given::Given;
+use crate::given::{Given, Origin, Sources};
 use crate::java_options::{check_java_options, java_defaults};
 use crate::key::Support;
 use crate::keys;
+use crate::layers::Layers;
 use crate::property::Property;
 use crate::protection::{Protection, judge_empty_variables};
 use crate::providers::is_provider_key;
@@ -82,9 +84,7 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let environment = environment.into_iter().collect();
-        let given = Given::read(file, &environment, overrides)?;
-        Self::with_image(given.entries(), given, &environment, file)
+        Sources::read(Origin::Process, file, environment, overrides)?.config()
     }
 
     /// As [`StaticConfig::load`], and under all of them what suits a container
@@ -97,9 +97,7 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let environment = environment.into_iter().collect();
-        let given = Given::read(file, &environment, overrides)?;
-        Self::with_image(in_container(given.entries())?, given, &environment, file)
+        Sources::read(Origin::Container, file, environment, overrides)?.config()
     }
 
     /// As [`StaticConfig::load`], but variables set no keys: only config providers see them.
@@ -111,9 +109,7 @@ impl StaticConfig {
         environment: impl IntoIterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<Self, ConfigError> {
-        let environment = environment.into_iter().collect();
-        let given = Given::read_with(file, Vec::new(), overrides, &environment)?;
-        Self::checked(given.entries(), given)
+        Sources::read(Origin::Script, file, environment, overrides)?.config()
     }
 
     /// A configuration of these entries, checked as [`StaticConfig::load`] does.
@@ -126,23 +122,10 @@ impl StaticConfig {
         let properties = entries
             .into_iter()
             .map(|(key, value)| Property::new(key, value));
-        let given = Given::new(properties.collect(), &|name| std::env::var(name).ok())?;
+        let given = Given::new(properties.collect(), SystemProperties::default(), &|name| {
+            std::env::var(name).ok()
+        })?;
         Self::checked(given.entries(), given)
-    }
-
-    /// As [`checked`](Self::checked), with what the variables of Bitnami's image stand for.
-    fn with_image(
-        mut entries: BTreeMap<String, String>,
-        given: Given,
-        environment: &BTreeMap<String, String>,
-        file: Option<&Path>,
-    ) -> Result<Self, ConfigError> {
-        let mut of_image = bitnami::apply(&mut entries, environment, file)?;
-        judge_empty_variables(environment, file, &entries, &mut of_image.findings)?;
-        Ok(StaticConfig {
-            of_image,
-            ..Self::checked(entries, given)?
-        })
     }
 
     /// The SCRAM users that the variables give a new cluster: mechanism, name and password.
@@ -280,6 +263,38 @@ impl StaticConfig {
             .chain(authorizer_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .collect()
+    }
+}
+
+impl Sources {
+    /// The configuration that these entries give.
+    ///
+    /// # Errors
+    /// As [`StaticConfig::load`].
+    pub fn config(&self) -> Result<StaticConfig, ConfigError> {
+        let given = self.resolve()?;
+        let mut entries = match self.origin {
+            Origin::Script => return StaticConfig::checked(given.entries(), given),
+            Origin::Container => in_container(given.entries())?,
+            Origin::Process => given.entries(),
+        };
+        let (environment, file) = (&self.environment, self.file.as_deref());
+        let mut of_image = bitnami::apply(&mut entries, environment, file)?;
+        judge_empty_variables(environment, file, &entries, &mut of_image.findings)?;
+        Ok(StaticConfig {
+            of_image,
+            ..StaticConfig::checked(entries, given)?
+        })
+    }
+}
+
+impl BrokerConfig {
+    /// The configuration of these static entries alone.
+    ///
+    /// # Errors
+    /// When a value is not allowed, or two keys contradict each other.
+    pub fn from_static(config: &StaticConfig) -> Result<Self, ConfigError> {
+        Self::from_layers(&Layers(vec![config.entries()])).map_err(|error| config.explain(error))
     }
 }
 

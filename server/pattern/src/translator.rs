@@ -199,17 +199,16 @@ impl<'a> Translator<'a> {
     /// character that is not in the class.
     fn never_gives_back(&self, repeated: &str) -> bool {
         let mut following = self.rest.trim_start_matches(')').chars();
+        let excludes =
+            |text: &str| regex::Regex::new(repeated).is_ok_and(|class| !class.is_match(text));
         let is_distinct = match following.next() {
             None | Some('$') => !self.has('m'),
-            Some('\\') => following.next().is_some_and(|c| {
-                c.is_ascii_punctuation()
-                    && regex::Regex::new(repeated)
-                        .is_ok_and(|class| !class.is_match(&c.to_string()))
-            }),
+            Some('\\') => following
+                .next()
+                .is_some_and(|c| c.is_ascii_punctuation() && excludes(&c.to_string())),
             Some(c) => {
                 let cases = String::from_iter(c.to_lowercase().chain(c.to_uppercase()));
-                (c.is_alphanumeric() || ",=@/:;_-".contains(c))
-                    && regex::Regex::new(repeated).is_ok_and(|class| !class.is_match(&cases))
+                (c.is_alphanumeric() || ",=@/:;_-".contains(c)) && excludes(&cases)
             }
         };
         let is_optional = following.next().is_some_and(|c| "?*{".contains(c));

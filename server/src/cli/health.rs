@@ -11,7 +11,7 @@ use highwater_tls::{ClientTls, Settings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::settings::SettingsArguments;
-use super::{failed, print, secure};
+use super::{print, secure};
 
 /// Most that is read of what the node answers.
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;
@@ -27,18 +27,10 @@ pub(super) struct HealthArguments {
     timeout_ms: u64,
 }
 
-/// Asks, tells, and returns the exit code.
-pub(super) fn health(arguments: &HealthArguments) -> ExitCode {
-    match ask(arguments) {
-        Ok(()) => print("healthy\n"),
-        Err(error) => failed(&error),
-    }
-}
-
 /// Asks the HTTP port, which knows most, or else a listener.
-fn ask(arguments: &HealthArguments) -> anyhow::Result<()> {
+pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
     let settings = &arguments.settings;
-    let (config, _) = match settings.load(std::env::vars_os()) {
+    let config = match settings.load(std::env::vars_os()) {
         // A start script may have completed the variables, which a health check does not see.
         Err(error) if settings.container => {
             let of_http = std::env::vars_os()
@@ -47,10 +39,9 @@ fn ask(arguments: &HealthArguments) -> anyhow::Result<()> {
         }
         loaded => loaded?,
     };
-    within(
-        Duration::from_millis(arguments.timeout_ms),
-        ask_node(&config.current()),
-    )
+    let time_limit = Duration::from_millis(arguments.timeout_ms);
+    within(time_limit, ask_node(&config.current()))?;
+    Ok(print("healthy\n"))
 }
 
 fn within(

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::Args;
 
-use super::{failed, scripts};
+use super::scripts;
 
 /// Where the links go, and what they point to.
 #[derive(Debug, Args)]
@@ -23,14 +23,7 @@ pub(super) struct LinkToolsArguments {
 }
 
 /// Makes the links and returns the exit code.
-pub(super) fn link_tools(arguments: &LinkToolsArguments) -> ExitCode {
-    match link(arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failed(&error),
-    }
-}
-
-fn link(arguments: &LinkToolsArguments) -> anyhow::Result<()> {
+pub(super) fn link_tools(arguments: &LinkToolsArguments) -> anyhow::Result<ExitCode> {
     let program = match &arguments.to {
         Some(program) => program.clone(),
         None => std::env::current_exe().context("cannot tell where this program is")?,
@@ -41,7 +34,7 @@ fn link(arguments: &LinkToolsArguments) -> anyhow::Result<()> {
     for script in scripts::names() {
         link_one(&directory.join(script), &program)?;
     }
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }
 
 /// A link of before is replaced, a file is not.
@@ -67,9 +60,9 @@ mod tests {
             directory: dir.path().join("bin"),
             to: Some(PathBuf::from("/usr/bin/one")),
         };
-        link(&arguments).expect("links");
+        link_tools(&arguments).expect("links");
         arguments.to = Some(PathBuf::from("/usr/bin/highwater"));
-        link(&arguments).expect("links");
+        link_tools(&arguments).expect("links");
         let script = arguments.directory.join("kafka-delete-records.sh");
         assert_eq!(
             fs::read_link(&script).expect("a link"),
@@ -77,7 +70,7 @@ mod tests {
         );
         fs::remove_file(&script).expect("removed");
         fs::write(&script, "").expect("written");
-        let error = link(&arguments).expect_err("a file").to_string();
+        let error = link_tools(&arguments).expect_err("a file").to_string();
         assert!(
             error.ends_with("kafka-delete-records.sh is there and no link"),
             "{error}"

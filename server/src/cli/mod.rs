@@ -8,12 +8,12 @@ mod entrypoint;
 mod exposure;
 mod health;
 mod help;
+mod initial_users;
 mod link_tools;
 mod log_budget;
 mod log_targets;
 mod logging;
 mod playground;
-mod protection;
 mod ready;
 mod recover_metadata;
 mod scripts;
@@ -99,9 +99,6 @@ pub struct StartArguments {
     settings: settings::SettingsArguments,
 
     #[command(flatten)]
-    shortcuts: shortcuts::Shortcuts,
-
-    #[command(flatten)]
     security: secure::SecurityArguments,
 
     /// Id of the cluster: an empty data directory gets it, one with another id is refused [env: CLUSTER_ID]
@@ -143,36 +140,36 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(arguments) => arguments.command,
         Err(error) => return called.refuse(&error),
     };
-    match command {
+    let done = match command {
         Command::Start(arguments) => start::start(&arguments, || Ok(())),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::Health(arguments) => health::health(&arguments),
-        Command::Certs(arguments) => secure::certs(&arguments),
-        Command::RecoverMetadata(arguments) => recover_metadata::recover_metadata(&arguments),
+        Command::Certs(arguments) => secure::make_certs(&arguments).map(|message| print(&message)),
+        Command::RecoverMetadata(arguments) => Ok(recover_metadata::recover_metadata(&arguments)),
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
-        Command::Playground(arguments) => playground::playground(&arguments),
-        Command::ConfigDocs => print(&config::markdown()),
-        Command::PrintSettings(settings) => match settings.load(std::env::vars_os()) {
-            Ok((config, _)) => print(&container::properties(config.static_config().entries())),
-            Err(error) => failed(&error),
-        },
-        Command::Completions { shell } => print(&completions::script(shell)),
-        Command::Tool(tool) => tool.run(),
+        Command::Playground(arguments) => Ok(playground::playground(&arguments)),
+        Command::ConfigDocs => Ok(print(&config::markdown())),
+        Command::PrintSettings(settings) => settings
+            .load(std::env::vars_os())
+            .map(|config| print(&container::properties(config.static_config().entries()))),
+        Command::Completions { shell } => Ok(print(&completions::script(shell))),
+        Command::Tool(tool) => Ok(tool.run()),
         Command::NodeScript(script) => {
             let start = |settings, on_opened| {
                 let arguments = StartArguments {
                     settings,
                     ..StartArguments::default()
                 };
-                start::start(&arguments, on_opened)
+                start::start(&arguments, on_opened).unwrap_or_else(|error| failed(&error))
             };
-            script.run(called.script(), start).unwrap_or_else(|error| {
+            return script.run(called.script(), start).unwrap_or_else(|error| {
                 // Without the program's name, as Kafka's scripts print it.
                 let _ = writeln!(std::io::stderr().lock(), "{}", in_full(&error));
                 ExitCode::from(FAILURE)
-            })
+            });
         }
-    }
+    };
+    done.unwrap_or_else(|error| failed(&error))
 }
 
 /// The definition of all arguments.

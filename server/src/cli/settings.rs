@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use highwater_config::{
-    ConfigError, ConfigNotice, DynamicConfig, StaticConfig, VARIABLE_PREFIX, container_file,
+    ConfigError, ConfigNotice, DynamicConfig, Origin, Sources, VARIABLE_PREFIX, container_file,
     environment_properties, other_container_file,
 };
 
+use super::shortcuts::{Shortcuts, is_among};
 use super::wrong_arguments::speaks_of_secrets;
 
 /// What a configuration is read from.
@@ -21,6 +22,9 @@ pub(super) struct SettingsArguments {
     /// Set a configuration key; wins over the environment (KAFKA_NODE_ID and so on) and the file
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub(super) overrides: Vec<String>,
+
+    #[command(flatten)]
+    shortcuts: Shortcuts,
 
     /// Take what suits a container where nothing else is said: a server.properties mounted in /mnt/shared/config or
     /// /etc/highwater, data in /var/lib/highwater, all interfaces
@@ -43,14 +47,19 @@ impl SettingsArguments {
         }
     }
 
-    /// The configuration that these arguments and the variables of the environment make, and what is to be said about it.
-    ///
-    /// # Errors
-    /// As [`StaticConfig::load`] and [`DynamicConfig::new`]; where a variable is to blame the text names it.
+    /// The configuration that these arguments and the variables of the environment make.
     pub(super) fn load(
         &self,
         variables: impl Iterator<Item = (OsString, OsString)>,
-    ) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>)> {
+    ) -> anyhow::Result<DynamicConfig> {
+        self.read(variables)?.config()
+    }
+
+    /// Reads the file, the variables of the environment and the arguments.
+    pub(super) fn read(
+        &self,
+        variables: impl Iterator<Item = (OsString, OsString)>,
+    ) -> anyhow::Result<Settings> {
         let variables = text_variables(variables)?;
         let mut file = self.file.clone();
         if self.container && file.is_none() {
@@ -67,47 +76,63 @@ impl SettingsArguments {
             !(file.as_deref().is_some_and(is_stray) && speaks_of_secrets(std::env::args_os())),
             "the argument that stands for the configuration file names none: a value with blanks needs quotes"
         );
-        let load = match self.container {
-            true => StaticConfig::load_in_container,
-            false if self.without_variables => StaticConfig::load_file,
-            false => StaticConfig::load,
+        let origin = match self.container {
+            true => Origin::Container,
+            false if self.without_variables => Origin::Script,
+            false => Origin::Process,
         };
-        let loaded = load(file.as_deref(), variables.clone(), &self.overrides).and_then(|config| {
-            let notices = config.notices();
-            Ok((DynamicConfig::new(config)?, notices))
-        });
-        loaded.map_err(|error| match self.variable_to_blame(&error, &variables) {
+        let mut sources =
+            Sources::read(origin, file.as_deref(), variables.clone(), &self.overrides)?;
+        let notice = self.shortcuts.apply(&mut sources, &self.overrides)?;
+        Ok(Settings {
+            sources,
+            notices: Vec::from_iter(notice),
+            overrides: self.overrides.clone(),
+            variables: if self.without_variables {
+                Vec::new()
+            } else {
+                variables
+            },
+        })
+    }
+}
+
+/// The entries of a node, to which a command may add its own.
+pub(super) struct Settings {
+    pub(super) sources: Sources,
+    /// What is to be said about the arguments, besides what the configuration says about the entries.
+    pub(super) notices: Vec<ConfigNotice>,
+    overrides: Vec<String>,
+    /// Those that may set keys.
+    variables: Vec<(String, String)>,
+}
+
+impl Settings {
+    /// The configuration that the entries give. Where a variable is to blame for an error, the text names it.
+    pub(super) fn config(&self) -> anyhow::Result<DynamicConfig> {
+        let config = self.sources.config().and_then(DynamicConfig::new);
+        config.map_err(|error| match self.variable_to_blame(&error) {
             Some(variable) => anyhow::Error::new(error).context(variable),
             None => error.into(),
         })
     }
 
     /// The variable that gave the key of this error.
-    fn variable_to_blame(
-        &self,
-        error: &ConfigError,
-        variables: &[(String, String)],
-    ) -> Option<String> {
+    fn variable_to_blame(&self, error: &ConfigError) -> Option<String> {
         let (ConfigError::InvalidValue { key: wrong, .. }
         | ConfigError::NotSupported { key: wrong, .. }) = error
         else {
             return None;
         };
-        let is_overridden = self.overrides.iter().any(|text| {
-            text.split_once('=')
-                .is_some_and(|(key, _)| key.trim() == wrong)
-        });
         let sets_key = |variable: &&(String, String)| {
             environment_properties([(*variable).clone()])
                 .iter()
                 .any(|(key, _)| key == wrong)
         };
         // KAFKA_X wins over KAFKA_CFG_X.
-        let variable = variables
-            .iter()
-            .filter(sets_key)
-            .min_by_key(|(name, _)| name.len())?;
-        (!is_overridden && !self.without_variables).then(|| variable.0.clone())
+        let setting = self.variables.iter().filter(sets_key);
+        let (variable, _) = setting.min_by_key(|(name, _)| name.len())?;
+        (!is_among(wrong, &self.overrides)).then(|| variable.clone())
     }
 }
 
@@ -140,6 +165,7 @@ mod tests {
     use std::os::unix::ffi::OsStringExt as _;
     use std::sync::Arc;
 
+    use clap::FromArgMatches as _;
     use highwater_config::BrokerConfig;
 
     use super::*;
@@ -153,7 +179,7 @@ mod tests {
             .map(|(name, value)| (OsString::from(name), OsString::from_vec(value.to_vec())));
         let loaded = arguments.load(variables);
         loaded
-            .map(|(config, _)| config.current())
+            .map(|config| config.current())
             .map_err(|error| super::super::in_full(&error))
     }
 
@@ -175,6 +201,22 @@ mod tests {
         assert!(
             error.starts_with("invalid value 'two' for node.id: "),
             "{error}"
+        );
+    }
+
+    #[test]
+    fn an_override_that_loses_to_a_flag_is_named() {
+        let command = SettingsArguments::augment_args(clap::Command::new("start"));
+        let line = "start --data-dir a --override log.dirs=b".split(' ');
+        let arguments = SettingsArguments::from_arg_matches(&command.get_matches_from(line));
+        let settings = arguments
+            .expect("parsed")
+            .read([].into_iter())
+            .expect("read");
+        let text = "--override log.dirs has no effect beside --data-dir";
+        assert_eq!(
+            settings.notices,
+            [ConfigNotice::Suspicious(text.to_owned())]
         );
     }
 

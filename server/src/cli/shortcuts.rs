@@ -1,10 +1,10 @@
-//! `--port` and `--data-dir` of `start`, which stand for the two settings that people change most.
+//! `--port` and `--data-dir`, which stand for the two settings that people change most.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use highwater_config::{ConfigNotice, Sources};
 
 /// The flags.
 #[derive(Debug, Clone, Default, Args)]
@@ -19,34 +19,45 @@ pub(super) struct Shortcuts {
 }
 
 impl Shortcuts {
-    /// The overrides that the flags stand for. `given` has the settings without them.
-    pub(super) fn overrides(
+    /// Sets the keys that the flags stand for. Returns a notice if that takes the effect from one of the `overrides`.
+    pub(super) fn apply(
         &self,
-        given: &BTreeMap<String, String>,
-    ) -> anyhow::Result<Vec<String>> {
-        let mut overrides = Vec::new();
+        sources: &mut Sources,
+        overrides: &[String],
+    ) -> anyhow::Result<Option<ConfigNotice>> {
         if let Some(port) = self.port {
             // Replacing them could put an open listener in the place of a secure one.
             for key in ["listeners", "advertised.listeners"] {
                 ensure!(
-                    !given.contains_key(key),
+                    !sources.has(key),
                     "--port is for the default listener, but {key} is set: change the port there"
                 );
             }
-            overrides.push(format!("listeners=PLAINTEXT://127.0.0.1:{port}"));
+            sources.set("listeners", &format!("PLAINTEXT://127.0.0.1:{port}"));
         }
-        if let Some(dir) = &self.data_dir {
-            // As a setting, the name is read as a list and as a reference to a config provider.
-            let is_plain =
-                |text: &&str| !text.contains(',') && !text.contains("${") && text.trim() == *text;
-            let text = dir.to_str().filter(is_plain).with_context(|| {
+        let Some(dir) = &self.data_dir else {
+            return Ok(None);
+        };
+        // As a setting, the name is read as a list and as a reference to a config provider.
+        let is_plain =
+            |text: &&str| !text.contains(',') && !text.contains("${") && text.trim() == *text;
+        let text = dir.to_str().filter(is_plain).with_context(|| {
                 format!(
                     "--data-dir '{}': the name must be UTF-8, without a comma, ${{ or blanks at its ends",
                     dir.display()
                 )
             })?;
-            overrides.push(format!("log.dirs={text}"));
-        }
-        Ok(overrides)
+        sources.set("log.dirs", text);
+        let lost = ["log.dirs", "log.dir"]
+            .into_iter()
+            .find(|key| is_among(key, overrides));
+        let text = lost.map(|key| format!("--override {key} has no effect beside --data-dir"));
+        Ok(text.map(ConfigNotice::Suspicious))
     }
+}
+
+/// Whether one of the `overrides` sets `key`.
+pub(super) fn is_among(key: &str, overrides: &[String]) -> bool {
+    let mut entries = overrides.iter().filter_map(|text| text.split_once('='));
+    entries.any(|(name, _)| name.trim() == key)
 }

@@ -12,10 +12,12 @@ use highwater_config::{BrokerConfig, ConfigNotice, DynamicConfig};
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
+use super::initial_users::initial_users;
 use super::ready::Ready;
-use super::secure::{Secured, has_made_certificates};
+use super::secure::{Secured, Wanted, has_made_certificates};
+use super::settings::Settings;
 use super::signals::StopSignals;
-use super::{StartArguments, add_scram, container, exposure, failed, logging, print, protection};
+use super::{StartArguments, add_scram, container, exposure, logging, print};
 use crate::{COMMIT, runtime};
 
 /// Variable with the cluster id when the command line has none, as for Apache Kafka's container image.
@@ -23,19 +25,11 @@ const CLUSTER_ID_VARIABLE: &str = "CLUSTER_ID";
 
 /// Starts the broker, serves until a signal ends it, and returns the exit code. `on_opened` is called once the node
 /// has its addresses and directories.
-pub(super) fn start(arguments: &StartArguments, on_opened: fn() -> anyhow::Result<()>) -> ExitCode {
-    let began = Instant::now();
-    match run(arguments, began, on_opened) {
-        Ok(code) => code,
-        Err(error) => failed(&error),
-    }
-}
-
-fn run(
+pub(super) fn start(
     arguments: &StartArguments,
-    began: Instant,
     on_opened: fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
+    let began = Instant::now();
     let variable = |name: &str| std::env::var(name).ok();
     logging::begin(arguments, variable).map_err(anyhow::Error::msg)?;
     let (config, notices, secured) = load(arguments)?;
@@ -45,7 +39,8 @@ fn run(
     for notice in &notices {
         log_notice(notice);
     }
-    protection::check(&config)?;
+    // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
+    config.static_config().check_protection(&config.current())?;
     runtime::raise_open_file_limit();
     let mut cluster_id = arguments
         .cluster_id
@@ -73,25 +68,26 @@ fn run(
 fn load(
     arguments: &StartArguments,
 ) -> anyhow::Result<(DynamicConfig, Vec<ConfigNotice>, Option<Secured>)> {
-    let mut settings = arguments.settings.clone();
+    let file = arguments.settings.file.as_deref();
     let wanted = arguments.security.wanted(std::env::vars_os())?;
     // The error of a missing file would repeat the password.
     let is_user = |file: &Path| !file.exists() && file.to_string_lossy().contains(':');
     anyhow::ensure!(
-        wanted.is_none() || !settings.file.as_deref().is_some_and(is_user),
+        wanted.is_none() || !file.is_some_and(is_user),
         "the argument that stands for the configuration file names none: each user needs a --sasl of its own"
     );
-    let (mut config, mut notices) = settings.load(std::env::vars_os())?;
-    let shortcuts = arguments
-        .shortcuts
-        .overrides(config.static_config().entries())?;
-    if !shortcuts.is_empty() {
-        settings.overrides.extend(shortcuts);
-        (config, _) = settings.load(std::env::vars_os())?;
-    }
-    let Some(wanted) = wanted else {
-        return Ok((config, notices, None));
-    };
+    let mut settings = arguments.settings.read(std::env::vars_os())?;
+    let secured = wanted
+        .map(|wanted| secure(&mut settings, wanted))
+        .transpose()?;
+    let config = settings.config()?;
+    let notices = [config.static_config().notices(), settings.notices].concat();
+    Ok((config, notices, secured))
+}
+
+/// Adds the entries that `--tls` and `--sasl` stand for. They depend on the listeners that the other entries give.
+fn secure(settings: &mut Settings, wanted: Wanted) -> anyhow::Result<Secured> {
+    let config = settings.config()?;
     let open = config.current();
     anyhow::ensure!(
         !wanted.has_tls() || open.quorum.is_quorum_of_one(),
@@ -104,17 +100,16 @@ fn load(
         key.ends_with(".ssl.client.auth") && value.trim() == "required"
     };
     if added.iter().any(requires_certificate) {
-        notices.push(ConfigNotice::Suspicious(
+        settings.notices.push(ConfigNotice::Suspicious(
             "ssl.client.auth beside --tls and --sasl: clients need a certificate as well as a password, unlike on a \
              SASL_SSL listener of Apache Kafka; client.properties has one"
                 .to_owned(),
         ));
     }
-    settings
-        .overrides
-        .extend(added.iter().map(|(key, value)| format!("{key}={value}")));
-    let (config, _) = settings.load(std::env::vars_os())?;
-    Ok((config, notices, Some(secured)))
+    for (key, value) in &added {
+        settings.sources.set(key, value);
+    }
+    Ok(secured)
 }
 
 fn log_notice(notice: &ConfigNotice) {
@@ -138,7 +133,7 @@ async fn serve(
         signals.watch_stdin();
     }
     let current = config.current();
-    let mut credentials = protection::initial_users(&config);
+    let mut credentials = initial_users(&config);
     credentials.0.extend(arguments.add_scram.parse()?.0);
     // Before any directory: with an address in use nothing changes on disk.
     let listeners = BoundListeners::bind(&current)?;

@@ -1,5 +1,6 @@
 //! The flags for a port and a folder, and the order in which the ports open.
 
+use std::io::Write as _;
 use std::net::TcpStream;
 use std::process::Stdio;
 
@@ -18,6 +19,8 @@ fn a_port_and_a_folder_are_chosen_by_flags() {
     assert_eq!(running.address("PLAINTEXT://"), address.to_string());
     assert!(dir.path().join("a b/meta.properties").exists());
     assert!(!dir.path().join("other").exists());
+    let health = highwater(&["health", "--port", &address.port().to_string()]).output();
+    assert!(health.expect("it runs").status.success());
     running.stop();
 }
 
@@ -37,6 +40,19 @@ fn the_flags_are_refused_where_they_would_mean_something_else() {
         assert!(stderr(&output).contains(reason), "{}", stderr(&output));
     }
     assert_eq!(dir.path().read_dir().expect("listed").count(), 0);
+}
+
+#[test]
+fn a_file_that_can_be_read_only_once_counts_beside_the_flags() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (file, mut writer) = std::io::pipe().expect("a pipe");
+    writer.write_all(b"node.id=7\n").expect("written");
+    drop(writer);
+    let mut command = highwater(&["start", "/dev/stdin", "--port", "0", "--tls"]);
+    command.stdin(file).current_dir(dir.path());
+    Running::start(command).stop();
+    let meta = std::fs::read_to_string(dir.path().join("highwater-data/meta.properties"));
+    assert!(meta.expect("formatted").contains("node.id=7"));
 }
 
 #[test]

@@ -94,7 +94,8 @@ impl RunningBroker {
     /// Blocks on the disk and must run inside a tokio runtime, on a thread that may block.
     ///
     /// # Errors
-    /// When the data or the metadata cannot be used, or the controllers do not let the broker in.
+    /// When the node would be more open than its settings ask, the data or the metadata cannot be used, or the
+    /// controllers do not let the broker in.
     pub async fn start(
         listeners: BoundListeners,
         log_dirs: LogDirs,
@@ -138,6 +139,11 @@ impl RunningBroker {
         } = log_dirs;
         let logs = Arc::new(manager);
         let configured = config.current();
+        let judged = config.static_config().check_protection(&configured);
+        let refused = |error| not_started(&logs, StartError::Security(format!("{error}")));
+        for warning in judged.map_err(refused)? {
+            tracing::warn!("{warning}");
+        }
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());

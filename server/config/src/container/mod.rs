@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use crate::bitnami_variables::MOUNTED_VARIABLE;
 use crate::environment::environment_properties;
 use crate::error::ConfigError;
 
@@ -54,7 +55,7 @@ pub fn other_container_file(
 ) -> Result<Option<PathBuf>, ConfigError> {
     let mounted = variables
         .iter()
-        .find(|(name, dir)| name == bitnami::MOUNTED_VARIABLE && !dir.is_empty());
+        .find(|(name, dir)| name == MOUNTED_VARIABLE && !dir.is_empty());
     let has_keys = !environment_properties(variables.iter().cloned()).is_empty();
     let dirs = (mounted.map(|(_, dir)| dir.as_str()).into_iter())
         .chain((!has_keys).then_some("/etc/kafka/docker"));

@@ -20,7 +20,7 @@ use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::secure::{self, Mode, Secured, SecurityArguments};
 use super::signals::StopSignals;
-use super::{FAILURE, failed, print};
+use super::{FAILURE, print};
 use crate::runtime;
 
 /// How long the nodes may take to stop; longer than a controlled shutdown with its retries.
@@ -54,14 +54,8 @@ pub(super) struct ClusterArguments {
 }
 
 /// Starts the cluster, serves until a signal ends it, and returns the exit code.
-pub(super) fn cluster(arguments: &ClusterArguments) -> ExitCode {
-    let done = runtime::build()
-        .map_err(anyhow::Error::from)
-        .and_then(|runtime| runtime.block_on(run(arguments)));
-    match done {
-        Ok(code) => code,
-        Err(error) => failed(&error),
-    }
+pub(super) fn cluster(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
+    runtime::build()?.block_on(run(arguments))
 }
 
 async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {

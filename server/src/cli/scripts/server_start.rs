@@ -40,7 +40,7 @@ pub(super) fn run(
 ) -> anyhow::Result<ExitCode> {
     let settings =
         SettingsArguments::of_script(arguments.file.clone(), arguments.overrides.clone());
-    let config = settings.load(std::env::vars_os())?.0.current();
+    let config = settings.load(std::env::vars_os())?.current();
     if arguments.daemon {
         spawn_daemon(arguments, &log_dir(called_as))?;
         return Ok(ExitCode::SUCCESS);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -13,7 +12,6 @@ use super::arguments::Wanted;
 use super::certificates::{CLIENT, Folder, STORE_PASSWORD, authority_file};
 use super::clients::Clients;
 use super::files::properties;
-use crate::cli::{failed, print};
 
 /// Which certificates to make.
 #[derive(Debug, Args)]
@@ -29,13 +27,6 @@ pub(in crate::cli) struct CertsArguments {
     /// A client, whose principal is User:CN=NAME; may be repeated
     #[arg(long = "client", value_name = "NAME", default_value = CLIENT)]
     clients: Vec<String>,
-}
-
-pub(in crate::cli) fn certs(arguments: &CertsArguments) -> ExitCode {
-    match make(arguments) {
-        Ok(message) => print(&message),
-        Err(error) => failed(&error),
-    }
 }
 
 /// The hosts of each node.
@@ -76,7 +67,8 @@ fn checked_nodes(arguments: &CertsArguments) -> anyhow::Result<Vec<Vec<String>>>
     Ok(nodes)
 }
 
-fn make(arguments: &CertsArguments) -> anyhow::Result<String> {
+/// Makes the certificates; returns what is to be printed.
+pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<String> {
     let nodes = checked_nodes(arguments)?;
     let dir = std::path::absolute(&arguments.dir)?;
     std::fs::create_dir_all(&dir).with_context(|| format!("cannot make {}", dir.display()))?;

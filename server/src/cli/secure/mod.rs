@@ -8,7 +8,7 @@ mod files;
 mod node;
 mod settings;
 
-pub(super) use arguments::{SecurityArguments, VARIABLES};
-pub(super) use certs::{CertsArguments, certs};
+pub(super) use arguments::{SecurityArguments, VARIABLES, Wanted};
+pub(super) use certs::{CertsArguments, make_certs};
 pub(super) use files::{Mode, properties, write};
 pub(super) use node::{Secured, has_made_certificates};

@@ -11,10 +11,14 @@ use std::path::{Path, PathBuf};
 use highwater_sasl::Mechanism;
 
 use super::listeners::{list, listeners};
-use crate::error::ConfigError;
+use crate::bitnami_variables::{
+    ALIASES, ALLOW_PLAINTEXT, MECHANISMS_FILE, MOUNTED_VARIABLE, PASSWORDS, STORE_PASSWORD,
+    TLS_CLIENT_AUTH, USERS, VARIABLES,
+};
+use crate::error::{ConfigError, Findings};
 use crate::layers::Entries;
 use crate::listeners::SecurityProtocol;
-use crate::protection::Findings;
+
 use crate::secret::Secret;
 use crate::security::{CLIENT_AUTH, JAAS_FILE};
 use crate::text::read_text;
@@ -22,74 +26,6 @@ use crate::text::read_text;
 /// The scripts copy what is mounted in the first folder into the second.
 const MOUNTED: &str = "/bitnami/kafka/config";
 const OWN: &str = "/opt/bitnami/kafka/config";
-
-pub(super) const MOUNTED_VARIABLE: &str = "KAFKA_MOUNTED_CONF_DIR";
-const TLS_CLIENT_AUTH: &str = "KAFKA_TLS_CLIENT_AUTH";
-const TLS_TYPE: &str = "KAFKA_TLS_TYPE";
-const TRUST_STORE: &str = "KAFKA_TLS_TRUSTSTORE_FILE";
-const STORE_PASSWORD: &str = "KAFKA_CERTIFICATE_PASSWORD";
-const USERS: &str = "KAFKA_CLIENT_USERS";
-const PASSWORDS: &str = "KAFKA_CLIENT_PASSWORDS";
-const ALLOW_PLAINTEXT: &str = "ALLOW_PLAINTEXT_LISTENER";
-const MECHANISMS_FILE: &str = "KAFKA_CFG_SASL_ENABLED_MECHANISMS_FILE";
-
-/// Who a node logs in as.
-struct Role {
-    user: &'static str,
-    default_user: &'static str,
-    password: &'static str,
-    mechanism_key: &'static str,
-}
-
-const BROKER: Role = Role {
-    user: "KAFKA_INTER_BROKER_USER",
-    default_user: "user",
-    password: "KAFKA_INTER_BROKER_PASSWORD",
-    mechanism_key: "sasl.mechanism.inter.broker.protocol",
-};
-const CONTROLLER: Role = Role {
-    user: "KAFKA_CONTROLLER_USER",
-    default_user: "controller_user",
-    password: "KAFKA_CONTROLLER_PASSWORD",
-    mechanism_key: "sasl.mechanism.controller.protocol",
-};
-
-/// Older names, which win.
-const ALIASES: [(&str, &str); 2] = [
-    ("KAFKA_BROKER_USER", USERS),
-    ("KAFKA_BROKER_PASSWORD", PASSWORDS),
-];
-
-/// The variables that are read here. Each may also be given as `NAME_FILE`.
-const VARIABLES: [&str; 11] = [
-    MOUNTED_VARIABLE,
-    TLS_CLIENT_AUTH,
-    TLS_TYPE,
-    TRUST_STORE,
-    STORE_PASSWORD,
-    USERS,
-    PASSWORDS,
-    BROKER.user,
-    BROKER.password,
-    CONTROLLER.user,
-    CONTROLLER.password,
-];
-
-/// Whether a variable is read here, and so is not the name of a key.
-pub(crate) fn is_variable(name: &str) -> bool {
-    VARIABLES.contains(&name)
-        || (name.strip_suffix("_FILE")).is_some_and(|name| VARIABLES.contains(&name))
-        || ALIASES.iter().any(|(alias, _)| *alias == name)
-        || listener_of(name).is_some()
-        || name == MECHANISMS_FILE
-}
-
-/// `X` of `KAFKA_TLS_X_CLIENT_AUTH`.
-fn listener_of(variable: &str) -> Option<&str> {
-    variable
-        .strip_prefix("KAFKA_TLS_")?
-        .strip_suffix("_CLIENT_AUTH")
-}
 
 /// A SCRAM user of a new cluster: mechanism, name and password.
 pub(crate) type InitialUser = (Mechanism, String, Secret);

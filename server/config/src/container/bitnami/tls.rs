@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use super::{Image, STORE_PASSWORD, TLS_CLIENT_AUTH, TLS_TYPE, TRUST_STORE, listener_of};
+use super::Image;
+use crate::bitnami_variables::{
+    STORE_PASSWORD, TLS_CLIENT_AUTH, TLS_TYPE, TRUST_STORE, listener_of,
+};
 use crate::container::listeners::{has_tls, listeners};
 use crate::error::ConfigError;
 use crate::layers::Entries;

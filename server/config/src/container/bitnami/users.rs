@@ -4,7 +4,8 @@ use std::path::Path;
 
 use highwater_sasl::{JaasEntry, Mechanism};
 
-use super::{BROKER, CONTROLLER, Image, OWN, PASSWORDS, Role, USERS};
+use super::{Image, OWN};
+use crate::bitnami_variables::{BROKER, CONTROLLER, PASSWORDS, Role, USERS};
 use crate::container::listeners::{list, listeners};
 use crate::error::ConfigError;
 use crate::security::{JAAS_CONFIG, JAAS_FILE, MECHANISMS, listener_prefix};

@@ -53,7 +53,7 @@ pub(crate) struct ConfigFile {
 impl ConfigFile {
     fn load(self) -> anyhow::Result<Arc<BrokerConfig>> {
         let settings = SettingsArguments::of_script(self.config, Vec::new());
-        Ok(settings.load(std::env::vars_os())?.0.current())
+        Ok(settings.load(std::env::vars_os())?.current())
     }
 }
 

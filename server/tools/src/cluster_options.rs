@@ -82,9 +82,7 @@ pub(crate) fn connect(
 ) -> Result<Cluster, KafkaError> {
     let mut properties = ClientProperties::load(command_config)?;
     for (key, value) in defaults {
-        if properties.get(key).is_none() {
-            properties.set(key, value);
-        }
+        properties.set_default(key, value);
     }
     Cluster::new(bootstrap_server, &properties, CLIENT_ID)
 }

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Error, Result};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use bytes::Bytes;
@@ -22,13 +23,16 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::cluster_options::connect;
 use crate::date::DateFormat;
-use crate::error::ToolError;
+use crate::options::{Given, only_action};
 use crate::principal::split_principal;
-use crate::printable::cell;
+use crate::table::Table;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct DelegationTokensArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to; the others are discovered
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: String,
@@ -78,91 +82,64 @@ pub struct DelegationTokensArguments {
     hmac: Option<Secret>,
 }
 
-/// What is to be done, with the time in milliseconds.
+/// What is to be done.
+#[derive(Clone, Copy)]
 enum Action {
-    Create(i64),
-    Renew(Bytes, i64),
-    Expire(Bytes, i64),
+    Create,
+    Renew,
+    Expire,
     Describe,
 }
 
 impl DelegationTokensArguments {
-    fn action(&self) -> Result<Action, ToolError> {
-        let life = ("max-life-time-period", self.max_life_time_period.is_some());
-        let renewal = ("renew-time-period", self.renew_time_period.is_some());
-        let expiry = ("expiry-time-period", self.expiry_time_period.is_some());
-        let hmac = ("hmac", self.hmac.is_some());
-        let owner = ("owner-principal", !self.owner_principal.is_empty());
-        let renewer = ("renewer-principal", !self.renewer_principal.is_empty());
-        let missing = |(name, _): (&str, bool)| {
-            ToolError::failed(format!("Missing required argument \"[{name}]\""))
+    fn action(&self) -> Result<Action> {
+        const LIFE: &str = "max-life-time-period";
+        const RENEWAL: &str = "renew-time-period";
+        const EXPIRY: &str = "expiry-time-period";
+        const OWNER: &str = "owner-principal";
+        const RENEWER: &str = "renewer-principal";
+        let actions = [
+            (self.create, ("create", Action::Create)),
+            (self.renew, ("renew", Action::Renew)),
+            (self.expire, ("expire", Action::Expire)),
+            (self.describe, ("describe", Action::Describe)),
+        ];
+        let (name, action) = only_action(&actions, "--create, --renew, --expire or --describe")?;
+        let (needed, excluded): (&[&str], &[&str]) = match action {
+            Action::Create => (&[LIFE], &["hmac", RENEWAL, EXPIRY]),
+            Action::Renew => (&["hmac", RENEWAL], &[RENEWER, LIFE, EXPIRY, OWNER]),
+            Action::Expire => (&["hmac", EXPIRY], &[LIFE, RENEWAL, OWNER]),
+            Action::Describe => (&[], &[RENEWAL, LIFE, "hmac", EXPIRY]),
         };
-        let decoded = || {
-            let text = self.hmac.as_ref().ok_or_else(|| missing(hmac))?.expose();
-            let bytes = STANDARD_NO_PAD.decode(text.trim().trim_end_matches('='));
-            bytes
-                .map(Bytes::from)
-                .map_err(|_| ToolError::failed("--hmac is not base64"))
-        };
-        let (name, action, excluded) = match (self.create, self.renew, self.expire, self.describe) {
-            (true, false, false, false) => {
-                let period = self.max_life_time_period.ok_or_else(|| missing(life))?;
-                (
-                    "create",
-                    Action::Create(period),
-                    vec![hmac, renewal, expiry],
-                )
-            }
-            (false, true, false, false) => {
-                let action = Action::Renew(
-                    decoded()?,
-                    self.renew_time_period.ok_or_else(|| missing(renewal))?,
-                );
-                ("renew", action, vec![renewer, life, expiry, owner])
-            }
-            (false, false, true, false) => {
-                let action = Action::Expire(
-                    decoded()?,
-                    self.expiry_time_period.ok_or_else(|| missing(expiry))?,
-                );
-                ("expire", action, vec![life, renewal, owner])
-            }
-            (false, false, false, true) => (
-                "describe",
-                Action::Describe,
-                vec![renewal, life, hmac, expiry],
-            ),
-            _ => {
-                return ToolError::refuse(
-                    "Command must include exactly one action: --create, --renew, --expire or --describe",
-                );
-            }
-        };
-        ToolError::exclude((name, true), &excluded).map(|()| action)
+        needed.iter().try_for_each(|it| self.given.require(it))?;
+        self.given.exclude(name, excluded).map(|()| action)
+    }
+
+    /// The one period that the action takes, in milliseconds.
+    fn period(&self) -> i64 {
+        let period = self.max_life_time_period.or(self.renew_time_period);
+        period.or(self.expiry_time_period).unwrap_or_default()
+    }
+
+    fn hmac(&self) -> Result<Bytes> {
+        let text = self.hmac.as_ref().map_or("", Secret::expose);
+        let bytes = STANDARD_NO_PAD.decode(text.trim().trim_end_matches('='));
+        Ok(bytes.ok().context("--hmac is not base64")?.into())
     }
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: DelegationTokensArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: DelegationTokensArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;
-    let (owners, renewers) = (
-        principals(&arguments.owner_principal)?,
-        principals(&arguments.renewer_principal)?,
-    );
-    let cluster = connect(
-        &arguments.bootstrap_server,
-        Some(&arguments.command_config),
-        &[],
-    )?;
+    let (hmac, period) = (arguments.hmac()?, arguments.period());
+    let owners = principals(&arguments.owner_principal)?;
+    let renewers = principals(&arguments.renewer_principal)?;
+    let file = Some(arguments.command_config.as_path());
+    let cluster = connect(&arguments.bootstrap_server, file, &[])?;
     let (verb, error_code, expiry) = match action {
-        Action::Create(period) => {
-            return create(&cluster, owners.first(), &renewers, period, out).await;
-        }
+        Action::Create => return create(&cluster, owners.first(), &renewers, period, out).await,
         Action::Describe => return describe(&cluster, &owners, out).await,
-        Action::Renew(hmac, period) => {
+        Action::Renew => {
             writeln!(
                 out,
                 "Calling renew token operation with hmac :[hidden] , renew-time-period :{period}"
@@ -173,7 +150,7 @@ pub(super) async fn run(
             let response = cluster.call_any("renewDelegationToken", &request).await?;
             ("renew", response.error_code, response.expiry_timestamp_ms)
         }
-        Action::Expire(hmac, period) => {
+        Action::Expire => {
             writeln!(
                 out,
                 "Calling expire token operation with hmac :[hidden] , expire-time-period :{period}"
@@ -196,7 +173,7 @@ pub(super) async fn run(
 /// Type and name.
 type Principal = (StrBytes, StrBytes);
 
-fn principals(texts: &[String]) -> Result<Vec<Principal>, ToolError> {
+fn principals(texts: &[String]) -> Result<Vec<Principal>> {
     let owned = |(kind, name): (&str, &str)| (kind.to_owned().into(), name.to_owned().into());
     texts
         .iter()
@@ -210,8 +187,8 @@ fn listed<'a>(principals: impl Iterator<Item = (&'a StrBytes, &'a StrBytes)>) ->
     format!("[{}]", Vec::from_iter(texts).join(", "))
 }
 
-fn dates() -> Result<DateFormat, ToolError> {
-    DateFormat::parse("yyyy-MM-dd'T'HH:mm").map_err(ToolError::failed)
+fn dates() -> Result<DateFormat> {
+    DateFormat::parse("yyyy-MM-dd'T'HH:mm").map_err(Error::msg)
 }
 
 async fn create(
@@ -220,7 +197,7 @@ async fn create(
     renewers: &[Principal],
     period: i64,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let list = listed(renewers.iter().map(|(kind, name)| (kind, name)));
     writeln!(
         out,
@@ -264,11 +241,7 @@ async fn create(
     print(&[token], out)
 }
 
-async fn describe(
-    cluster: &Cluster,
-    owners: &[Principal],
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+async fn describe(cluster: &Cluster, owners: &[Principal], out: &mut dyn Write) -> Result<()> {
     match owners {
         [] => writeln!(out, "Calling describe token operation for current user.")?,
         _ => {
@@ -292,47 +265,24 @@ async fn describe(
     print(&response.tokens, out)
 }
 
-fn print(tokens: &[DescribedDelegationToken], out: &mut dyn Write) -> Result<(), ToolError> {
-    const COLUMNS: [(&str, usize); 8] = [
-        ("TOKENID", 15),
-        ("HMAC", 30),
-        ("OWNER", 15),
-        ("REQUESTER", 15),
-        ("RENEWERS", 25),
-        ("ISSUEDATE", 15),
-        ("EXPIRYDATE", 15),
-        ("MAXDATE", 15),
-    ];
+fn print(tokens: &[DescribedDelegationToken], out: &mut dyn Write) -> Result<()> {
     let dates = dates()?;
-    let rows = tokens.iter().map(|token| {
-        [
-            token.token_id.to_string(),
-            STANDARD.encode(&token.hmac),
-            format!("{}:{}", token.principal_type, token.principal_name),
-            format!(
-                "{}:{}",
-                token.token_requester_principal_type, token.token_requester_principal_name
-            ),
-            listed(
-                token
-                    .renewers
-                    .iter()
-                    .map(|one| (&one.principal_type, &one.principal_name)),
-            ),
-            dates.format(token.issue_timestamp),
-            dates.format(token.expiry_timestamp),
-            dates.format(token.max_timestamp),
-        ]
+    let mut table = Table::new(tokens);
+    table.fixed("TOKENID", 15, |token| &token.token_id);
+    table.fixed("HMAC", 30, |token| STANDARD.encode(&token.hmac));
+    table.fixed("OWNER", 15, |token| {
+        format!("{}:{}", token.principal_type, token.principal_name)
     });
-    for row in [COLUMNS.map(|(title, _)| title.to_owned())]
-        .into_iter()
-        .chain(rows)
-    {
-        let cells = row
-            .iter()
-            .zip(COLUMNS)
-            .map(|(text, (_, width))| format!("{:<width$}", cell(text)));
-        writeln!(out, "\n{}", Vec::from_iter(cells).join(" "))?;
-    }
-    Ok(())
+    table.fixed("REQUESTER", 15, |token| {
+        let kind = &token.token_requester_principal_type;
+        format!("{kind}:{}", token.token_requester_principal_name)
+    });
+    table.fixed("RENEWERS", 25, |token| {
+        let renewers = token.renewers.iter();
+        listed(renewers.map(|one| (&one.principal_type, &one.principal_name)))
+    });
+    table.fixed("ISSUEDATE", 15, |token| dates.format(token.issue_timestamp));
+    table.fixed("EXPIRYDATE", 15, |it| dates.format(it.expiry_timestamp));
+    table.fixed("MAXDATE", 15, |token| dates.format(token.max_timestamp));
+    Ok(write!(out, "{}", table.text("\n", "\n"))?)
 }

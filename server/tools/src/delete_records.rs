@@ -1,9 +1,10 @@
 //! `delete-records`: records below an offset are deleted, at their leaders.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic, topic_name,
@@ -15,9 +16,8 @@ use kafka_protocol::messages::delete_records_request::{
 use kafka_protocol::messages::delete_records_response::DeleteRecordsResponse;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
 use crate::json;
-use crate::lists::joined;
+use crate::lists::{duplicates, joined};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -32,10 +32,7 @@ pub struct DeleteRecordsArguments {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: DeleteRecordsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: DeleteRecordsArguments, out: &mut dyn Write) -> Result<()> {
     let offsets = parse_offsets(&json::read_file(&arguments.offset_json_file)?)?;
     let cluster = arguments.cluster.cluster()?;
     writeln!(out, "Executing records delete operation")?;
@@ -53,24 +50,16 @@ pub(super) async fn run(
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-fn parse_offsets(text: &str) -> Result<Offsets, ToolError> {
-    let mut offsets = BTreeMap::new();
-    let mut duplicates = BTreeSet::new();
+fn parse_offsets(text: &str) -> Result<Offsets> {
+    let mut offsets = Vec::new();
     for entry in json::array(&json::parse(text)?, "partitions")? {
-        let topic = json::text(entry, "topic")?;
-        let partition = TopicPartition::new(topic, json::integer(entry, "partition")?);
-        let offset = json::integer(entry, "offset")?;
-        if offsets.insert(partition.clone(), offset).is_some() {
-            duplicates.insert(partition.to_string());
-        }
+        offsets.push((json::partition(entry)?, json::integer(entry, "offset")?));
     }
-    if duplicates.is_empty() {
-        return Ok(offsets);
+    let repeated = joined(&duplicates(offsets.iter().map(|it| it.0.to_string())));
+    if !repeated.is_empty() {
+        bail!("Offset json file contains duplicate topic partitions: {repeated}");
     }
-    Err(ToolError::failed(format!(
-        "Offset json file contains duplicate topic partitions: {}",
-        joined(&duplicates)
-    )))
+    Ok(offsets.into_iter().collect())
 }
 
 async fn delete(cluster: &Cluster, offsets: &Offsets) -> Result<Results<i64>, KafkaError> {
@@ -102,17 +91,15 @@ fn request(offsets: &Offsets, partitions: &[TopicPartition]) -> DeleteRecordsReq
 }
 
 fn results(response: &DeleteRecordsResponse) -> Results<i64> {
-    let topics = response.topics.iter();
-    topics
-        .flat_map(|topic| {
-            topic.partitions.iter().map(|partition| {
-                (
-                    TopicPartition::new(topic.name.0.as_str(), partition.partition_index),
-                    KafkaError::check(partition.error_code, None).map(|()| partition.low_watermark),
-                )
-            })
-        })
-        .collect()
+    let mut results = Results::new();
+    for topic in &response.topics {
+        for found in &topic.partitions {
+            let partition = TopicPartition::new(topic.name.as_str(), found.partition_index);
+            let result = KafkaError::check(found.error_code, None);
+            results.insert(partition, result.map(|()| found.low_watermark));
+        }
+    }
+    results
 }
 
 #[cfg(test)]

@@ -1,104 +1,49 @@
-//! How a tool fails.
+//! How a tool fails. An error is one clear sentence for stderr, unless it is one of these:
+//!
+//! - a [`KafkaError`]: the cluster refused or did not answer, which each of Kafka's tools words in its own way;
+//! - an [`io::Error`]: the output cannot be written;
+//! - an [`Exit`].
 
 use std::io;
-use std::io::Write as _;
+use std::io::Write;
 
+use anyhow::{Error, Result, bail};
 use highwater_cluster_client::admin::KafkaError;
-use highwater_config::text::TextError;
 
 use crate::{printable, secrets};
 
-/// Why a tool ends with an exit code other than 0.
+/// Everything was reported already; only the exit code is left.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ToolError {
-    /// Reported on stderr as it stands, one clear sentence; exit code 1.
-    #[error("{0}")]
-    Failed(String),
-    /// Everything was reported already; only the exit code is left.
-    #[error("the tool ends with exit code {0}")]
-    Exit(u8),
-    /// The output cannot be written.
-    #[error("cannot write: {0}")]
-    Output(#[from] io::Error),
-}
+#[error("the tool ends with exit code {0}")]
+pub(crate) struct Exit(pub(crate) u8);
 
-impl ToolError {
-    /// A failure with this text.
-    pub(crate) fn failed(text: impl Into<String>) -> Self {
-        ToolError::Failed(text.into())
-    }
-
-    /// Ends with [`failed`](Self::failed), as options that make no sense do.
-    ///
-    /// # Errors
-    /// Always.
-    pub(crate) fn refuse<T>(text: impl Into<String>) -> Result<T, Self> {
-        Err(Self::failed(text))
-    }
-
-    /// Refuses `option` together with any of `others`, as Kafka's tools do. Each is a name and whether it is given.
-    pub(crate) fn exclude(
-        (name, is_given): (&str, bool),
-        others: &[(&str, bool)],
-    ) -> Result<(), Self> {
-        match others
-            .iter()
-            .find(|(_, is_also_given)| is_given && *is_also_given)
-        {
-            Some((other, _)) => Self::refuse(format!(
-                "Option \"[{name}]\" can't be used with option \"[{other}]\""
-            )),
-            None => Ok(()),
-        }
-    }
-
-    /// Writes a line to stderr, without control characters and the arguments' secrets; where stderr is gone, the line is lost.
-    pub(crate) fn warn(text: &str) {
-        let arguments = std::env::args_os().skip(1);
-        let text = secrets::hide(
-            text,
-            arguments.map(|one| one.to_string_lossy().into_owned()),
-        );
-        let _ = writeln!(io::stderr().lock(), "{}", printable::lines(&text));
+/// The text of an error. That of the cluster is as Java prints the throwable: with its class and package.
+pub(crate) fn in_full(error: &Error) -> String {
+    match error.downcast_ref::<KafkaError>() {
+        Some(error) => error.in_full(),
+        None if error.is::<io::Error>() => format!("cannot write: {error}"),
+        None => error.to_string(),
     }
 }
 
-impl From<KafkaError> for ToolError {
-    /// As Java prints the throwable: class with its package, and the text.
-    fn from(error: KafkaError) -> Self {
-        ToolError::Failed(error.in_full())
+/// The text of an error, for a tool that puts words of its own around it. Passes on what has no text for the user.
+pub(crate) fn reason(error: Error) -> Result<String> {
+    if error.is::<Exit>() || error.is::<io::Error>() {
+        return Err(error);
     }
+    Ok(in_full(&error))
 }
 
-impl From<TextError> for ToolError {
-    fn from(error: TextError) -> Self {
-        ToolError::Failed(error.to_string())
-    }
+/// Fails as those of Kafka's tools do that report on stdout.
+pub(crate) fn fail_on(out: &mut dyn Write, text: &str) -> Result<()> {
+    writeln!(out, "{text}")?;
+    bail!(Exit(1))
 }
 
-/// Who failed: they are reported in different words.
-#[derive(Debug)]
-pub(crate) enum Failure {
-    /// The cluster refused or did not answer.
-    Cluster(KafkaError),
-    /// Something here.
-    Tool(ToolError),
-}
-
-impl From<KafkaError> for Failure {
-    fn from(error: KafkaError) -> Self {
-        Failure::Cluster(error)
-    }
-}
-
-impl From<ToolError> for Failure {
-    fn from(error: ToolError) -> Self {
-        Failure::Tool(error)
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Failure::Tool(error.into())
-    }
+/// Writes a line to stderr, without control characters and the arguments' secrets; where stderr is gone, the line is lost.
+pub(crate) fn warn(text: &str) {
+    let arguments = std::env::args_os().skip(1);
+    let arguments = arguments.map(|one| one.to_string_lossy().into_owned());
+    let text = secrets::hide(text, arguments);
+    let _ = writeln!(io::stderr().lock(), "{}", printable::lines(&text));
 }

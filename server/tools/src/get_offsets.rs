@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::ops::Range;
 
+use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{TopicListing, TopicPartition};
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
+use crate::error::{reason, warn};
 use crate::patterns::TopicPattern;
 
 /// The offset where there is none for the time.
@@ -46,31 +47,19 @@ pub struct GetOffsetsArguments {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: GetOffsetsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
-    print_offsets(arguments, out)
-        .await
-        .map_err(|error| match error {
-            ToolError::Failed(text) => ToolError::failed(format!("Error occurred: {text}")),
-            error => error,
-        })
+pub(super) async fn run(arguments: GetOffsetsArguments, out: &mut dyn Write) -> Result<()> {
+    let printed = print_offsets(arguments, out).await;
+    printed.or_else(|error| bail!("Error occurred: {}", reason(error)?))
 }
 
-async fn print_offsets(
-    arguments: GetOffsetsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+async fn print_offsets(arguments: GetOffsetsArguments, out: &mut dyn Write) -> Result<()> {
     let filter = Filter::of(&arguments)?;
     let timestamp = parse_time(&arguments.time)?;
     let cluster = arguments.cluster.cluster_named("GetOffsetShell")?;
     let topics = cluster.list_topics().await?;
     let partitions = filter.choose(&topics, arguments.exclude_internal_topics);
     if partitions.is_empty() {
-        return Err(ToolError::failed(
-            "Could not match any topic-partitions with the specified filters",
-        ));
+        bail!("Could not match any topic-partitions with the specified filters");
     }
     let offsets = cluster
         .list_offsets(partitions, timestamp, READ_UNCOMMITTED)
@@ -81,7 +70,7 @@ async fn print_offsets(
         match offset {
             Ok(NO_OFFSET) => {}
             Ok(offset) => writeln!(out, "{}:{}:{offset}", partition.topic, partition.partition)?,
-            Err(error) => ToolError::warn(&format!(
+            Err(error) => warn(&format!(
                 "Skip getting offsets for topic-partition {partition} due to error: {}",
                 error.in_full()
             )),
@@ -90,7 +79,7 @@ async fn print_offsets(
     Ok(())
 }
 
-fn parse_time(text: &str) -> Result<i64, ToolError> {
+fn parse_time(text: &str) -> Result<i64> {
     match text {
         "latest" => Ok(-1),
         "earliest" => Ok(-2),
@@ -99,11 +88,11 @@ fn parse_time(text: &str) -> Result<i64, ToolError> {
         "latest-tiered" => Ok(-5),
         "earliest-pending-upload" => Ok(-6),
         _ => text.parse().map_err(|_| {
-            ToolError::failed(format!(
+            anyhow!(
                 "Malformed time argument {text}. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / \
                  -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload, or a specified long \
                  format timestamp"
-            ))
+)
         }),
     }
 }
@@ -129,7 +118,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn of(arguments: &GetOffsetsArguments) -> Result<Self, ToolError> {
+    fn of(arguments: &GetOffsetsArguments) -> Result<Self> {
         let Some(list) = arguments.topic_partitions.as_deref() else {
             let topics = arguments.topic.as_deref().unwrap_or(".*");
             let rule = Rule {
@@ -139,9 +128,7 @@ impl Filter {
             return Ok(Filter { rules: vec![rule] });
         };
         if arguments.topic.is_some() || arguments.partitions.is_some() {
-            return Err(ToolError::failed(
-                "--topic-partitions cannot be used with --topic or --partitions",
-            ));
+            bail!("--topic-partitions cannot be used with --topic or --partitions");
         }
         let rules = list.split(',').map(parse_rule).collect::<Result<_, _>>()?;
         Ok(Filter { rules })
@@ -173,21 +160,21 @@ impl Rule {
     }
 }
 
-fn parse_indexes(text: &str) -> Result<Partitions, ToolError> {
+fn parse_indexes(text: &str) -> Result<Partitions> {
     if text.is_empty() {
         return Ok(Partitions::Any);
     }
     let indexes = text.split(',').map(str::parse).collect::<Result<_, _>>();
     indexes.map(Partitions::Of).map_err(|_| {
-        ToolError::failed(format!(
+        anyhow!(
             "--partitions expects a comma separated list of numeric partition ids, but received: {text}"
-        ))
+)
     })
 }
 
 /// Reads `TOPIC`, `TOPIC:1`, `TOPIC:0-3`, `TOPIC:5-` or `TOPIC:-3`; the topic may be left out.
-fn parse_rule(text: &str) -> Result<Rule, ToolError> {
-    let invalid = || ToolError::failed(format!("Invalid rule specification: {text}"));
+fn parse_rule(text: &str) -> Result<Rule> {
+    let invalid = || anyhow!("Invalid rule specification: {text}");
     let (topics, partitions) = text.split_once(':').unwrap_or((text, ""));
     let number = |digits: &str, default: i32| match digits {
         "" => Ok(default),

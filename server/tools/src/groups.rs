@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use kafka_protocol::messages::ListGroupsRequest;
@@ -9,7 +10,7 @@ use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
+use crate::error::fail_on;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
@@ -48,27 +49,22 @@ pub struct GroupsArguments {
 }
 
 /// Runs the tool.
-pub(super) async fn run(arguments: GroupsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: GroupsArguments, out: &mut dyn Write) -> Result<()> {
     if !arguments.list {
-        return ToolError::refuse("Command must include exactly one action: --list.");
+        bail!("Command must include exactly one action: --list.");
     }
     let wanted_type = match &arguments.group_type {
-        Some(name) => Some(
-            type_name(name)
-                .ok_or_else(|| ToolError::failed("--group-type must be a valid group type."))?,
-        ),
+        Some(name) => Some(type_name(name).context("--group-type must be a valid group type.")?),
         None if arguments.share => Some("Share"),
         None => arguments.streams.then_some("Streams"),
     };
     let mut groups = match list(&arguments.cluster.cluster()?, &[], &[]).await {
         Ok(groups) => groups,
-        Err(error) => {
-            writeln!(
+        Err(KafkaError { message, .. }) => {
+            return fail_on(
                 out,
-                "Error while executing groups command : {}",
-                error.message
-            )?;
-            return Err(ToolError::Exit(1));
+                &format!("Error while executing groups command : {message}"),
+            );
         }
     };
     hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
@@ -117,14 +113,9 @@ pub(crate) async fn list(
 ) -> Result<Vec<ListedGroup>, KafkaError> {
     let texts = |list: &[String]| list.iter().cloned().map(StrBytes::from_string).collect();
     let request = |version| {
-        let mut request = ListGroupsRequest::default();
-        if version >= 4 {
-            request = request.with_states_filter(texts(states));
-        }
-        if version >= 5 {
-            request = request.with_types_filter(texts(types));
-        }
-        request
+        ListGroupsRequest::default()
+            .with_states_filter(texts(if version >= 4 { states } else { &[] }))
+            .with_types_filter(texts(if version >= 5 { types } else { &[] }))
     };
     let mut groups = Vec::new();
     for node in cluster.nodes().await? {

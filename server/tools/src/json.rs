@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use anyhow::{Context as _, Result, anyhow, bail};
+use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{TextError, is_invisible, numbered_lines, read_text};
 use serde_json::Value;
-
-use crate::error::ToolError;
 
 /// The only version of the formats.
 const VERSION: i64 = 1;
@@ -14,7 +14,7 @@ const VERSION: i64 = 1;
 ///
 /// # Errors
 /// One sentence with the file's name.
-pub(super) fn read_file(file: &Path) -> Result<String, ToolError> {
+pub(super) fn read_file(file: &Path) -> Result<String> {
     let text = with_plain_blanks(&read_text(file)?);
     if !text.trim().is_empty() {
         check_syntax(&text).map_err(|error| TextError::at(file, error))?;
@@ -66,16 +66,14 @@ fn check_syntax(text: &str) -> Result<(), (usize, String)> {
 ///
 /// # Errors
 /// In Kafka's words.
-pub(super) fn parse(text: &str) -> Result<Value, ToolError> {
-    let document: Value = serde_json::from_str(text).map_err(|error| {
-        ToolError::failed(format!("The input string is not a valid JSON: {error}"))
-    })?;
+pub(super) fn parse(text: &str) -> Result<Value> {
+    let document: Value = serde_json::from_str(text)
+        .map_err(|error| anyhow!("The input string is not a valid JSON: {error}"))?;
     match document.get("version") {
         None => Ok(document),
         Some(version) if version.as_i64() == Some(VERSION) => Ok(document),
         Some(version) => {
-            let text = format!("Not supported version field value {version}");
-            Err(ToolError::failed(text))
+            bail!("Not supported version field value {version}")
         }
     }
 }
@@ -84,31 +82,37 @@ pub(super) fn parse(text: &str) -> Result<Value, ToolError> {
 ///
 /// # Errors
 /// When it is not there or is no array.
-pub(super) fn array<'a>(value: &'a Value, key: &str) -> Result<&'a [Value], ToolError> {
+pub(super) fn array<'a>(value: &'a Value, key: &str) -> Result<&'a [Value]> {
     let value = value
         .get(key)
-        .ok_or_else(|| ToolError::failed(format!("Missing {key} field")))?;
+        .with_context(|| format!("Missing {key} field"))?;
     let array = value.as_array().map(Vec::as_slice);
-    array.ok_or_else(|| ToolError::failed(format!("{key} is no array: {value}")))
+    array.with_context(|| format!("{key} is no array: {value}"))
 }
 
 /// A text that must be there.
 ///
 /// # Errors
 /// When it is not there or is no text.
-pub(super) fn text<'a>(value: &'a Value, key: &str) -> Result<&'a str, ToolError> {
+pub(super) fn text<'a>(value: &'a Value, key: &str) -> Result<&'a str> {
     let found = value.get(key).and_then(Value::as_str);
-    found.ok_or_else(|| ToolError::failed(format!("{key} must be a text in {value}")))
+    found.with_context(|| format!("{key} must be a text in {value}"))
 }
 
 /// An integer that must be there and fit.
 ///
 /// # Errors
 /// When it is not there or is no such integer.
-pub(super) fn integer<N: TryFrom<i64>>(value: &Value, key: &str) -> Result<N, ToolError> {
+pub(super) fn integer<N: TryFrom<i64>>(value: &Value, key: &str) -> Result<N> {
     let found = value.get(key).and_then(Value::as_i64);
     let found = found.and_then(|number| N::try_from(number).ok());
-    found.ok_or_else(|| ToolError::failed(format!("{key} must be an integer in {value}")))
+    found.with_context(|| format!("{key} must be an integer in {value}"))
+}
+
+/// The partition that an entry names by `topic` and `partition`.
+pub(super) fn partition(entry: &Value) -> Result<TopicPartition> {
+    let topic = text(entry, "topic")?;
+    Ok(TopicPartition::new(topic, integer(entry, "partition")?))
 }
 
 #[cfg(test)]

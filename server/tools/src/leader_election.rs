@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
 use highwater_cluster_client::admin::{KafkaError, TopicPartition, by_topic, topic_name};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
 use crate::cluster_options::connect;
-use crate::error::ToolError;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::json;
+use crate::lists::duplicates;
 
 /// ELECTION_NOT_NEEDED
 const NOT_NEEDED: i16 = 84;
@@ -78,10 +79,7 @@ fn parse_type(text: &str) -> Result<ElectionType, String> {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: LeaderElectionArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: LeaderElectionArguments, out: &mut dyn Write) -> Result<()> {
     let partitions = wanted(&arguments)?;
     let cluster = connect(
         &arguments.bootstrap_server,
@@ -100,7 +98,7 @@ pub(super) async fn run(
         Ok(response) => response,
         Err(error) if error.class == "TimeoutException" => {
             writeln!(out, "Timeout waiting for election results")?;
-            return Err(ToolError::failed("Timeout waiting for election results"));
+            bail!("Timeout waiting for election results");
         }
         Err(error) => return Err(error.into()),
     };
@@ -110,7 +108,7 @@ pub(super) async fn run(
 type Wanted = BTreeSet<TopicPartition>;
 
 /// The partitions, or none for all.
-fn wanted(arguments: &LeaderElectionArguments) -> Result<Option<Wanted>, ToolError> {
+fn wanted(arguments: &LeaderElectionArguments) -> Result<Option<Wanted>> {
     if let Some(file) = &arguments.path_to_json_file {
         return parse_partitions(&json::read_file(file)?).map(Some);
     }
@@ -120,32 +118,19 @@ fn wanted(arguments: &LeaderElectionArguments) -> Result<Option<Wanted>, ToolErr
         .map(|(topic, partition)| BTreeSet::from([TopicPartition::new(topic, partition)])))
 }
 
-fn parse_partitions(text: &str) -> Result<Wanted, ToolError> {
+fn parse_partitions(text: &str) -> Result<Wanted> {
     let document = json::parse(text)?;
     if document.get("partitions").is_none() {
-        return Err(ToolError::failed(
-            "Replica election data is missing \"partitions\" field",
-        ));
+        bail!("Replica election data is missing \"partitions\" field");
     }
-    let mut partitions = BTreeSet::new();
-    let mut duplicates = BTreeSet::new();
-    for entry in json::array(&document, "partitions")? {
-        let topic = json::text(entry, "topic")?;
-        let partition = TopicPartition::new(topic, json::integer(entry, "partition")?);
-        if !partitions.insert(partition.clone()) {
-            duplicates.insert(partition.to_string());
-        }
+    let entries = json::array(&document, "partitions")?.iter();
+    let partitions: Vec<_> = entries.map(json::partition).collect::<Result<_>>()?;
+    let repeated =
+        Vec::from_iter(duplicates(partitions.iter().map(ToString::to_string))).join(", ");
+    if !repeated.is_empty() {
+        bail!("Replica election data contains duplicate partitions: [{repeated}]");
     }
-    match duplicates.is_empty() {
-        true => Ok(partitions),
-        false => {
-            let duplicates: Vec<_> = duplicates.into_iter().collect();
-            Err(ToolError::failed(format!(
-                "Replica election data contains duplicate partitions: [{}]",
-                duplicates.join(", ")
-            )))
-        }
-    }
+    Ok(partitions.into_iter().collect())
 }
 
 fn request(election_type: ElectionType, partitions: Option<&Wanted>) -> ElectLeadersRequest {
@@ -167,7 +152,7 @@ fn print(
     election_type: ElectionType,
     response: &ElectLeadersResponse,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let mut elected = Vec::new();
     let mut unneeded = Vec::new();
     let mut failed = Vec::new();
@@ -210,9 +195,7 @@ fn print(
         )?;
     }
     let count = failed.len();
-    Err(ToolError::failed(format!(
-        "{count} replica(s) could not be elected"
-    )))
+    bail!("{count} replica(s) could not be elected")
 }
 
 fn in_javas_order(mut partitions: Vec<TopicPartition>) -> String {

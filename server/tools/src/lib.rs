@@ -27,6 +27,7 @@ mod leader_election;
 mod lists;
 mod log_dirs;
 mod metadata_quorum;
+mod options;
 mod patterns;
 mod principal;
 mod printable;

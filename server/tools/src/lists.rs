@@ -1,6 +1,8 @@
 //! Lists as Kafka's tools read and print them.
 
-use crate::error::ToolError;
+use std::collections::BTreeSet;
+
+use anyhow::{Result, anyhow};
 
 /// The items with commas between them.
 pub(super) fn joined<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {
@@ -12,9 +14,21 @@ pub(super) fn joined<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T
 ///
 /// # Errors
 /// In Java's words.
-pub(super) fn java_int(text: &str) -> Result<i32, ToolError> {
+pub(super) fn java_int(text: &str) -> Result<i32> {
     text.parse()
-        .map_err(|_| ToolError::failed(format!("For input string: \"{text}\"")))
+        .map_err(|_| anyhow!("For input string: \"{text}\""))
+}
+
+/// What is there more than once.
+pub(super) fn duplicates<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> BTreeSet<T> {
+    let mut seen = BTreeSet::new();
+    let mut repeated = BTreeSet::new();
+    for item in items {
+        if !seen.insert(item.clone()) {
+            repeated.insert(item);
+        }
+    }
+    repeated
 }
 
 #[cfg(test)]

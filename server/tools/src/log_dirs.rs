@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use anyhow::{Result, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{KafkaError, replicas_in};
 use kafka_protocol::messages::DescribeLogDirsResponse;
@@ -10,7 +11,6 @@ use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order, hash_map_order_by, partition_hash};
 use crate::lists::{java_int, joined};
 
@@ -25,39 +25,29 @@ pub struct LogDirsArguments {
     describe: bool,
 
     /// Topics; all by default
-    #[arg(
-        long,
-        value_name = "TOPIC,...",
-        default_value = "",
-        hide_default_value = true
-    )]
-    topic_list: String,
+    #[arg(long, value_name = "TOPIC,...")]
+    topic_list: Option<String>,
 
     /// Broker ids; all by default
-    #[arg(
-        long,
-        value_name = "ID,...",
-        default_value = "",
-        hide_default_value = true
-    )]
-    broker_list: String,
+    #[arg(long, value_name = "ID,...")]
+    broker_list: Option<String>,
 }
 
 /// Runs the tool.
-pub(super) async fn run(arguments: LogDirsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
-    let topics: BTreeSet<_> = entries(&arguments.topic_list).collect();
-    let wanted = parse_ids(&arguments.broker_list)?;
+pub(super) async fn run(arguments: LogDirsArguments, out: &mut dyn Write) -> Result<()> {
+    let topics: BTreeSet<_> =
+        entries(arguments.topic_list.as_deref().unwrap_or_default()).collect();
+    let wanted = parse_ids(arguments.broker_list.as_deref().unwrap_or_default())?;
     let cluster = arguments.cluster.cluster_named("log-dirs-tool")?;
     let nodes = cluster.nodes().await?;
     let existing: BTreeSet<_> = nodes.iter().map(|node| node.id).collect();
     let missing: BTreeSet<_> = wanted.difference(&existing).copied().collect();
-    if !missing.is_empty() {
-        return Err(ToolError::failed(format!(
-            "ERROR: The given brokers do not exist from --broker-list: {}. Current existent brokers: {}",
-            joined(&missing),
-            joined(&existing)
-        )));
-    }
+    ensure!(
+        missing.is_empty(),
+        "ERROR: The given brokers do not exist from --broker-list: {}. Current existent brokers: {}",
+        joined(&missing),
+        joined(&existing)
+    );
     let brokers = if wanted.is_empty() { existing } else { wanted };
     writeln!(out, "Querying brokers for log directories information")?;
     out.flush()?;
@@ -71,18 +61,15 @@ pub(super) async fn run(arguments: LogDirsArguments, out: &mut dyn Write) -> Res
         "Received log directory information from brokers {}",
         joined(&brokers)
     )?;
-    let report = report(&answers, &topics);
-    let json =
-        serde_json::to_string(&report).map_err(|error| ToolError::failed(error.to_string()))?;
-    writeln!(out, "{json}")?;
-    Ok(())
+    let json = serde_json::to_string(&report(&answers, &topics))?;
+    Ok(writeln!(out, "{json}")?)
 }
 
 fn entries(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').filter(|entry| !entry.is_empty())
 }
 
-fn parse_ids(list: &str) -> Result<BTreeSet<i32>, ToolError> {
+fn parse_ids(list: &str) -> Result<BTreeSet<i32>> {
     entries(list).map(java_int).collect()
 }
 

@@ -1,9 +1,8 @@
 //! Patterns of topic names, as Kafka's tools take them for `--topic`.
 
+use anyhow::{Result, anyhow};
 use highwater_cluster_client::consumer::Subscription;
 use regex::Regex;
-
-use crate::error::ToolError;
 
 /// A regular expression for whole topic names; commas separate alternatives, blanks and quotes around it do not count.
 #[derive(Debug, Clone)]
@@ -16,11 +15,11 @@ impl TopicPattern {
     ///
     /// # Errors
     /// In Kafka's words.
-    pub(super) fn new(raw: &str) -> Result<Self, ToolError> {
+    pub(super) fn new(raw: &str) -> Result<Self> {
         let pattern = raw.trim().replace(',', "|").replace(' ', "");
         let pattern = pattern.trim_matches(['"', '\'']);
         let regex = highwater_pattern::whole(pattern)
-            .map_err(|_| ToolError::failed(format!("{pattern} is an invalid regex.")))?;
+            .map_err(|_| anyhow!("{pattern} is an invalid regex."))?;
         Ok(TopicPattern { regex })
     }
 
@@ -34,12 +33,9 @@ impl TopicPattern {
 ///
 /// # Errors
 /// When `pattern` is not a regular expression.
-pub(crate) fn included_topics(pattern: &str) -> Result<Subscription, ToolError> {
-    Subscription::matching(pattern).map_err(|error| {
-        ToolError::failed(format!(
-            "--include {pattern} is no regular expression: {error}"
-        ))
-    })
+pub(crate) fn included_topics(pattern: &str) -> Result<Subscription> {
+    Subscription::matching(pattern)
+        .map_err(|error| anyhow!("--include {pattern} is no regular expression: {error}"))
 }
 
 #[cfg(test)]

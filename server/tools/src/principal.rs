@@ -1,6 +1,6 @@
 //! Principals as options give them.
 
-use crate::error::ToolError;
+use anyhow::{Context as _, Result};
 
 /// A name as Kafka's tools trim it. Java's `trim` leaves Unicode spaces, and a name with one is another name.
 pub(crate) fn trim(text: &str) -> &str {
@@ -11,11 +11,9 @@ pub(crate) fn trim(text: &str) -> &str {
 ///
 /// # Errors
 /// In Kafka's words, when there is no colon.
-pub(crate) fn split_principal(text: &str) -> Result<(&str, &str), ToolError> {
+pub(crate) fn split_principal(text: &str) -> Result<(&str, &str)> {
     let text = trim(text);
-    text.split_once(':').ok_or_else(|| {
-        ToolError::failed(format!(
-            "expected a string in format principalType:principalName but got {text}"
-        ))
+    text.split_once(':').with_context(|| {
+        format!("expected a string in format principalType:principalName but got {text}")
     })
 }

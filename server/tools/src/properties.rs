@@ -1,7 +1,8 @@
 //! Properties as a file and options give them: `KEY=VALUE`, later ones over earlier ones.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{ClientProperties, KafkaError, read_properties};
 
 /// Properties of what a tool reads lines with or prints records with. Unlike those of a client, a value keeps its blanks:
@@ -10,13 +11,21 @@ use highwater_cluster_client::admin::{ClientProperties, KafkaError, read_propert
 pub(super) struct Properties(Vec<(String, String)>);
 
 impl Properties {
-    /// The properties in a file; none without one.
+    /// The properties of a file, overridden by those of options (`KEY=VALUE`).
     ///
     /// # Errors
-    /// When the file cannot be read or is no properties file; the text begins with its name.
-    pub(super) fn load(file: Option<&Path>) -> Result<Self, String> {
-        let entries = file.map(read_properties).transpose()?;
-        Ok(Properties(entries.unwrap_or_default()))
+    /// When the file cannot be read or is no properties file, or an option is not a property.
+    pub(super) fn load<'a>(
+        file: Option<&Path>,
+        options: impl IntoIterator<Item = &'a String>,
+    ) -> Result<Self> {
+        let entries = file.map(read_properties).transpose().map_err(Error::msg)?;
+        let mut properties = Properties(entries.unwrap_or_default());
+        for option in options {
+            let (key, value) = key_value(option)?;
+            properties.set(key, value);
+        }
+        Ok(properties)
     }
 
     /// Sets a property over what was there.
@@ -54,14 +63,15 @@ impl Properties {
     }
 }
 
-/// The client properties of a file, overridden by those of options (`KEY=VALUE`).
+/// The client properties of a file, named by an option or by its deprecated form, overridden by those of options.
 ///
 /// # Errors
 /// When the file cannot be loaded or an option is not a property.
 pub(crate) fn client_properties<'a>(
-    file: Option<&Path>,
+    files: [&Option<PathBuf>; 2],
     options: impl IntoIterator<Item = &'a String>,
 ) -> Result<ClientProperties, KafkaError> {
+    let file = files.into_iter().find_map(Option::as_deref);
     let options = options.into_iter().map(|option| key_value(option));
     ClientProperties::load_with(file, &options.collect::<Result<Vec<_>, _>>()?)
 }
@@ -70,7 +80,7 @@ pub(crate) fn client_properties<'a>(
 ///
 /// # Errors
 /// When there is no key or no `=`.
-pub(crate) fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
+fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
     match property.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key, value)),
         _ => {
@@ -123,8 +133,9 @@ mod tests {
 
     #[test]
     fn a_file_that_is_none_is_named() {
-        let error = Properties::load(Some(Path::new("/no/such.properties"))).expect_err("missing");
+        let error = Properties::load(Some(Path::new("/no/such.properties")), []);
+        let error = error.expect_err("missing").to_string();
         assert!(error.starts_with("/no/such.properties: "), "{error}");
-        assert_eq!(Properties::load(None), Ok(Properties::default()));
+        assert_eq!(Properties::load(None, []).ok(), Some(Properties::default()));
     }
 }

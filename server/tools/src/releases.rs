@@ -1,5 +1,6 @@
 //! Apache Kafka's releases and the levels of their features, for `features` and `storage`. Errors are Kafka's sentences.
 
+use anyhow::{Context as _, Result, anyhow, bail};
 use highwater_cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
 
 /// The level of the first of `METADATA_VERSIONS`; the others follow without gaps.
@@ -35,24 +36,24 @@ fn metadata_versions() -> impl Iterator<Item = (i16, &'static str)> {
 ///
 /// # Errors
 /// When there is no such level.
-pub fn metadata_version_name(level: i16) -> Result<&'static str, String> {
+pub fn metadata_version_name(level: i16) -> Result<&'static str> {
     metadata_versions()
         .find_map(|(known, name)| (known == level).then_some(name))
-        .ok_or_else(|| format!("Unknown metadata.version {level}"))
+        .with_context(|| format!("Unknown metadata.version {level}"))
 }
 
 /// The level of `3.7-IV1`; of `3.7` or `3.7.1`, the last one of that release.
 ///
 /// # Errors
 /// When there is no such release.
-pub fn metadata_version(release: &str) -> Result<i16, String> {
+pub fn metadata_version(release: &str) -> Result<i16> {
     let wanted = release.split('.').take(2).collect::<Vec<_>>().join(".");
     let prefix = format!("{wanted}-");
     metadata_versions()
         .filter(|(_, name)| *name == wanted || name.starts_with(&prefix))
         .map(|(level, _)| level)
         .max()
-        .ok_or_else(|| {
+        .with_context(|| {
             let known = METADATA_VERSIONS.join(", ");
             format!("Unknown metadata.version '{release}'. Supported metadata.version are: {known}")
         })
@@ -72,8 +73,8 @@ pub fn default_levels(metadata_version: i16) -> impl Iterator<Item = (&'static s
 ///
 /// # Errors
 /// When it has another form.
-pub fn parse_level(text: &str) -> Result<(&str, i16), String> {
-    let refuse = |reason: &str| format!("Can't parse feature=level string {text}: {reason}.");
+pub fn parse_level(text: &str) -> Result<(&str, i16)> {
+    let refuse = |reason: &str| anyhow!("Can't parse feature=level string {text}: {reason}.");
     let (name, level) = text
         .split_once('=')
         .ok_or_else(|| refuse("equals sign not found"))?;
@@ -88,7 +89,7 @@ pub fn parse_level(text: &str) -> Result<(&str, i16), String> {
 ///
 /// # Errors
 /// When there is no such release.
-pub fn version_mapping(release: &str) -> Result<String, String> {
+pub fn version_mapping(release: &str) -> Result<String> {
     let level = metadata_version(release)?;
     let mut lines = vec![format!("{METADATA_VERSION_FEATURE}={level} ({release})")];
     lines.extend(default_levels(level).map(|(name, level)| format!("{name}={level}")));
@@ -99,7 +100,7 @@ pub fn version_mapping(release: &str) -> Result<String, String> {
 ///
 /// # Errors
 /// When there is no such feature or level.
-pub fn dependencies(feature: &str) -> Result<String, String> {
+pub fn dependencies(feature: &str) -> Result<String> {
     let (name, level) = parse_level(feature)?;
     let named = |level| {
         metadata_version_name(level)
@@ -110,9 +111,9 @@ pub fn dependencies(feature: &str) -> Result<String, String> {
     }
     let (_, highest) = default_levels(i16::MAX)
         .find(|(known, _)| *known == name)
-        .ok_or_else(|| format!("Unknown feature: {name}"))?;
+        .with_context(|| format!("Unknown feature: {name}"))?;
     if !(0..=highest).contains(&level) {
-        return Err(format!("No feature:{name} with feature level {level}"));
+        bail!("No feature:{name} with feature level {level}");
     }
     Ok(match name == ELR_FEATURE && level > 0 {
         true => format!("{name}={level} requires:\n    {}", named(ELR_REQUIRES)?),
@@ -127,7 +128,7 @@ mod tests {
     #[test]
     fn a_release_stands_for_its_last_metadata_version() {
         for (release, level) in [("3.7-IV1", 16), ("3.7", 19), ("3.7.1", 19), (LATEST, 33)] {
-            assert_eq!(metadata_version(release), Ok(level));
+            assert_eq!(metadata_version(release).unwrap(), level);
         }
         for unknown in ["", "3", "3.7-IV", "9.9"] {
             assert!(metadata_version(unknown).is_err(), "{unknown}");

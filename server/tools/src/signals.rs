@@ -1,8 +1,7 @@
 //! SIGINT and SIGTERM, for tools that have something to finish before they end.
 
+use anyhow::{Result, anyhow};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::error::ToolError;
 
 /// Exit code of a JVM that SIGINT has ended.
 const INTERRUPTED: u8 = 130;
@@ -21,11 +20,9 @@ impl Signals {
     ///
     /// # Errors
     /// When the operating system does not let it.
-    pub(super) fn listen() -> Result<Self, ToolError> {
-        let listen = |kind| {
-            signal(kind)
-                .map_err(|error| ToolError::failed(format!("cannot listen for signals: {error}")))
-        };
+    pub(super) fn listen() -> Result<Self> {
+        let listen =
+            |kind| signal(kind).map_err(|error| anyhow!("cannot listen for signals: {error}"));
         Ok(Signals {
             interrupt: listen(SignalKind::interrupt())?,
             terminate: listen(SignalKind::terminate())?,

@@ -6,9 +6,10 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
+use anyhow::{Error, Result, anyhow};
 use clap::Subcommand;
 
-use crate::error::ToolError;
+use crate::error::{Exit, in_full, warn};
 use crate::printable::Printable;
 use crate::{
     acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
@@ -108,7 +109,7 @@ pub enum Tool {
 impl Tool {
     /// Does what the tool is asked to; its output goes to stdout, an error to stderr.
     pub fn run(self) -> ExitCode {
-        highwater_cluster_client::set_warning_handler(ToolError::warn);
+        highwater_cluster_client::set_warning_handler(warn);
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build();
@@ -117,25 +118,25 @@ impl Tool {
                 let mut out = BufWriter::new(io::stdout().lock());
                 let result = runtime.block_on(self.dispatch(&mut out));
                 // What was printed before an error is seen before it.
-                result.and(out.flush().map_err(ToolError::from))
+                result.and(out.flush().map_err(Error::from))
             }
-            Err(error) => Err(ToolError::failed(format!("cannot start: {error}"))),
+            Err(error) => Err(anyhow!("cannot start: {error}")),
         };
-        match result {
-            Ok(()) => ExitCode::SUCCESS,
+        let Err(error) = result else {
+            return ExitCode::SUCCESS;
+        };
+        match (error.downcast_ref::<io::Error>(), error.downcast_ref()) {
             // A reader that has gone away is no failure.
-            Err(ToolError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
-                ExitCode::SUCCESS
-            }
-            Err(ToolError::Exit(code)) => ExitCode::from(code),
-            Err(error) => {
-                ToolError::warn(&error.to_string());
+            (Some(error), _) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+            (_, Some(Exit(code))) => ExitCode::from(*code),
+            _ => {
+                warn(&in_full(&error));
                 ExitCode::from(FAILURE)
             }
         }
     }
 
-    async fn dispatch(self, raw: &mut dyn Write) -> Result<(), ToolError> {
+    async fn dispatch(self, raw: &mut dyn Write) -> Result<()> {
         let out = &mut Printable(raw);
         match self {
             Tool::Topics(arguments) => topics::run(arguments, out).await,

@@ -9,7 +9,8 @@ use std::time::Duration;
 use highwater_client::{Backoff, Client, ClientConfig};
 use highwater_host::random;
 use kafka_protocol::messages::{
-    BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
+    ApiVersionsRequest, BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest,
+    MetadataResponse,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 use parking_lot::Mutex;
@@ -54,6 +55,13 @@ pub struct NodeInfo {
     pub rack: Option<String>,
 }
 
+/// ApiVersions, with the software's name that nodes insist on.
+pub fn api_versions_request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("highwater"))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+}
+
 /// A node that is known, and the connection to it.
 struct KnownNode {
     info: NodeInfo,
@@ -95,7 +103,7 @@ impl Cluster {
         properties: &ClientProperties,
         client_id: &str,
     ) -> Result<Self, KafkaError> {
-        properties.check()?;
+        properties.security_protocol()?;
         let config = properties.client_config(client_id)?;
         let nodes = resolvable(parse_bootstrap(bootstrap_servers)?)?.into_iter();
         let client = |(host, port): (String, u16)| Client::new(host, port, Arc::clone(&config));
@@ -134,21 +142,36 @@ impl Cluster {
         let deadline = Instant::now() + self.api_timeout;
         let mut failures = 0;
         loop {
-            let error = match attempt().await {
+            match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(error) if error.is_retriable => error,
-                Err(error) => return Err(error),
-            };
-            failures += 1;
-            let rest = self.retry_backoff.after(failures, random::u32());
-            if Instant::now() + rest >= deadline {
-                return Err(timed_out(call, &error));
+                Err(error) => {
+                    failures += 1;
+                    sleep(self.backoff(call, error, failures, deadline)?).await;
+                }
             }
-            if failures == 1 && error.code == 0 {
-                warn_retrying(&error);
-            }
-            sleep(rest).await;
         }
+    }
+
+    /// How long to wait before the next attempt, or the error that ends the call. It is apart from
+    /// [`retry`](Self::retry), which is compiled once for every call.
+    fn backoff(
+        &self,
+        call: &str,
+        error: KafkaError,
+        failures: u32,
+        deadline: Instant,
+    ) -> Result<Duration, KafkaError> {
+        if !error.is_retriable {
+            return Err(error);
+        }
+        let rest = self.retry_backoff.after(failures, random::u32());
+        if Instant::now() + rest >= deadline {
+            return Err(timed_out(call, &error));
+        }
+        if failures == 1 && error.code == 0 {
+            warn(&format!("{}; trying again", error.message));
+        }
+        Ok(rest)
     }
 
     /// Asks any node that answers: what is known first, then the bootstrap addresses. Retried.
@@ -421,9 +444,4 @@ fn timed_out(call: &str, cause: &KafkaError) -> KafkaError {
         _ => format!("Call {call} timed out: {cause}"),
     };
     KafkaError::of_client("TimeoutException", message)
-}
-
-/// Reports once that a call waits for a node.
-fn warn_retrying(error: &KafkaError) {
-    warn(&format!("{}; trying again", error.message));
 }

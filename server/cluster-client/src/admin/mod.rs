@@ -18,7 +18,7 @@ mod topic_partition;
 mod topics;
 mod transactions;
 
-pub use cluster::{Cluster, Endpoint, NodeInfo};
+pub use cluster::{Cluster, Endpoint, NodeInfo, api_versions_request};
 pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
 pub use error::KafkaError;
 pub use log_dirs::replicas_in;

@@ -7,9 +7,7 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use kafka_protocol::messages::offset_fetch_request::{
-    OffsetFetchRequestGroup, OffsetFetchRequestTopic,
-};
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::{
     BrokerId, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
     OffsetFetchResponse,
@@ -99,23 +97,7 @@ impl Cluster {
         &self,
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
-        let id = GroupId(StrBytes::from_string(group.to_owned()));
-        self.ask_coordinator("listConsumerGroupOffsets", group, async |coordinator| {
-            let client = self.client(coordinator).await?;
-            let request = |version| match version {
-                8.. => OffsetFetchRequest::default().with_groups(vec![
-                    OffsetFetchRequestGroup::default()
-                        .with_group_id(id.clone())
-                        .with_topics(None),
-                ]),
-                _ => OffsetFetchRequest::default()
-                    .with_group_id(id.clone())
-                    .with_topics(None),
-            };
-            let (_, response) = client.call_within(2..=9, request).await?;
-            committed(&response)
-        })
-        .await
+        self.fetch_offsets(group, None).await
     }
 
     /// What a group has committed for these partitions, once no transaction has offsets for them pending (KIP-447).
@@ -129,12 +111,27 @@ impl Cluster {
                 .with_name(topic_name(topic))
                 .with_partition_indexes(indexes)
         });
+        self.fetch_offsets(group, Some(topics.collect())).await
+    }
+
+    /// The offsets of all topics as they are, or the stable ones of these topics.
+    async fn fetch_offsets(
+        &self,
+        group: &str,
+        topics: Option<Vec<OffsetFetchRequestTopic>>,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
+        let is_stable = topics.is_some();
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
-            .with_topics(Some(topics.collect()));
+            .with_topics(topics);
         self.ask_coordinator("listConsumerGroupOffsets", group, async |coordinator| {
             let client = self.client(coordinator).await?;
-            let request = |version| request.clone().with_require_stable(version >= 7);
+            let request = |version| {
+                request
+                    .clone()
+                    .with_require_stable(is_stable && version >= 7)
+            };
+            // Later versions only add several groups, members and the ids of topics.
             committed(&client.call_within(2..=7, request).await?.1)
         })
         .await
@@ -225,39 +222,27 @@ fn list_request(
         .with_topics(topics.collect())
 }
 
-/// The offsets that there are: those of the one group that was asked for, which has a place of its own from version 8.
+/// The offsets that there are.
 fn committed(
     response: &OffsetFetchResponse,
 ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
     KafkaError::check(response.error_code, None)?;
-    for group in &response.groups {
-        KafkaError::check(group.error_code, None)?;
-    }
-    let before_8 = response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|p| {
-            let partition = TopicPartition::new(topic.name.0.as_str(), p.partition_index);
-            let (offset, leader_epoch) = (p.committed_offset, p.committed_leader_epoch);
-            (partition, p.error_code, offset, leader_epoch)
-        })
-    });
-    let topics = response.groups.iter().flat_map(|group| &group.topics);
-    let from_8 = topics.flat_map(|topic| {
-        topic.partitions.iter().map(|p| {
-            let partition = TopicPartition::new(topic.name.0.as_str(), p.partition_index);
-            let (offset, leader_epoch) = (p.committed_offset, p.committed_leader_epoch);
-            (partition, p.error_code, offset, leader_epoch)
-        })
-    });
     let mut committed = BTreeMap::new();
-    for (partition, error_code, offset, leader_epoch) in before_8.chain(from_8) {
-        KafkaError::check(error_code, None)?;
-        if offset >= 0 {
-            let leader_epoch = (leader_epoch >= 0).then_some(leader_epoch);
-            let found = Committed {
-                offset,
-                leader_epoch,
-            };
-            committed.insert(partition, found);
+    for topic in &response.topics {
+        for found in &topic.partitions {
+            KafkaError::check(found.error_code, None)?;
+            let offset = found.committed_offset;
+            let leader_epoch = Some(found.committed_leader_epoch).filter(|epoch| *epoch >= 0);
+            if offset >= 0 {
+                let partition = TopicPartition::new(topic.name.as_str(), found.partition_index);
+                committed.insert(
+                    partition,
+                    Committed {
+                        offset,
+                        leader_epoch,
+                    },
+                );
+            }
         }
     }
     Ok(committed)
@@ -270,14 +255,12 @@ fn commit_request(
     let topics = by_topic(offsets.keys())
         .into_iter()
         .map(|(topic, indexes)| {
-            let partitions = indexes.into_iter().filter_map(|index| {
-                let offset = offsets.get(&TopicPartition::new(topic, index))?;
-                let partition = OffsetCommitRequestPartition::default()
+            let partitions = indexes.into_iter().map(|index| {
+                OffsetCommitRequestPartition::default()
                     .with_partition_index(index)
-                    .with_committed_offset(*offset)
+                    .with_committed_offset(offsets[&TopicPartition::new(topic, index)])
                     .with_committed_leader_epoch(-1)
-                    .with_committed_metadata(Some(StrBytes::from_static_str("")));
-                Some(partition)
+                    .with_committed_metadata(Some(StrBytes::from_static_str("")))
             });
             OffsetCommitRequestTopic::default()
                 .with_name(topic_name(topic))
@@ -294,8 +277,7 @@ fn commit_request(
 #[cfg(test)]
 mod tests {
     use kafka_protocol::messages::offset_fetch_response::{
-        OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
-        OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+        OffsetFetchResponsePartition, OffsetFetchResponseTopic,
     };
 
     use super::*;
@@ -316,14 +298,14 @@ mod tests {
     }
 
     #[test]
-    fn committed_offsets_are_read_in_both_shapes() {
+    fn committed_offsets_are_read() {
         let partition = |index, offset, epoch| {
             OffsetFetchResponsePartition::default()
                 .with_partition_index(index)
                 .with_committed_offset(offset)
                 .with_committed_leader_epoch(epoch)
         };
-        let before_8 = OffsetFetchResponse::default().with_topics(vec![
+        let response = OffsetFetchResponse::default().with_topics(vec![
             OffsetFetchResponseTopic::default()
                 .with_name(topic_name("t"))
                 .with_partitions(vec![
@@ -332,22 +314,6 @@ mod tests {
                     partition(2, -1, -1),
                 ]),
         ]);
-        let partition = |index, offset, epoch| {
-            OffsetFetchResponsePartitions::default()
-                .with_partition_index(index)
-                .with_committed_offset(offset)
-                .with_committed_leader_epoch(epoch)
-        };
-        let group = OffsetFetchResponseGroup::default().with_topics(vec![
-            OffsetFetchResponseTopics::default()
-                .with_name(topic_name("t"))
-                .with_partitions(vec![
-                    partition(0, 5, 2),
-                    partition(1, 6, -1),
-                    partition(2, -1, -1),
-                ]),
-        ]);
-        let from_8 = OffsetFetchResponse::default().with_groups(vec![group.clone()]);
         let found = |index, offset, leader_epoch| {
             let found = Committed {
                 offset,
@@ -356,12 +322,9 @@ mod tests {
             (TopicPartition::new("t", index), found)
         };
         let expected = BTreeMap::from([found(0, 5, Some(2)), found(1, 6, None)]);
-        assert_eq!(committed(&before_8), Ok(expected.clone()));
-        assert_eq!(committed(&from_8), Ok(expected));
-        let code = |response: OffsetFetchResponse| committed(&response).map_err(|error| error.code);
-        assert_eq!(code(before_8.with_error_code(16)), Err(16));
-        let refused = group.with_error_code(30);
-        assert_eq!(code(from_8.with_groups(vec![refused])), Err(30));
+        assert_eq!(committed(&response), Ok(expected));
+        let refused = committed(&response.with_error_code(16));
+        assert_eq!(refused.map_err(|error| error.code), Err(16));
     }
 
     #[test]

@@ -31,6 +31,37 @@ const AT_LEAST_ONE: &[&str] = &[
     "max.poll.interval.ms",
 ];
 
+/// Properties that every client here knows.
+const KNOWN: &[&str] = &[
+    "bootstrap.servers",
+    "client.id",
+    "default.api.timeout.ms",
+    "reconnect.backoff.max.ms",
+    "reconnect.backoff.ms",
+    "request.timeout.ms",
+    "retry.backoff.max.ms",
+    "retry.backoff.ms",
+    "security.protocol",
+    "socket.connection.setup.timeout.ms",
+];
+
+/// Properties that Kafka's producer and consumer both know besides; those that end in a dot are all that begin so.
+const REFUSED: &[&str] = &[
+    "bootstrap.resolve.timeout.ms",
+    "client.dns.lookup",
+    "client.rack",
+    "connections.max.idle.ms",
+    "enable.metrics.push",
+    "interceptor.classes",
+    "metadata.",
+    "metric.reporters",
+    "metrics.",
+    "receive.buffer.bytes",
+    "security.providers",
+    "send.buffer.bytes",
+    "socket.connection.setup.timeout.max.ms",
+];
+
 /// Properties of a client; later ones override earlier ones.
 #[derive(Debug, Clone, Default)]
 pub struct ClientProperties {
@@ -71,13 +102,18 @@ impl ClientProperties {
         }
         resolved.map_err(|error| KafkaError::config(error.to_string()))?;
         let properties = ClientProperties { entries, given };
-        properties.check()?;
+        properties.security_protocol()?;
         Ok(properties)
     }
 
     /// Sets a property over what was there.
     pub fn set(&mut self, key: &str, value: &str) {
         self.entries.push(Property::new(key, value));
+    }
+
+    /// Sets a property unless it is set.
+    pub fn set_default(&mut self, key: &str, value: &str) {
+        self.entries.insert(0, Property::new(key, value));
     }
 
     /// The value of a property, if it is set.
@@ -109,18 +145,22 @@ impl ClientProperties {
         let (property, value) = (self.find(key), self.shown(key));
         let mistake = property.and_then(Property::mistake);
         let reason = mistake.as_deref().unwrap_or(reason);
-        let place = property.and_then(|property| property.place.as_ref());
-        let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
-        KafkaError::config(format!(
-            "Invalid value {value} for configuration {key}: {reason}{place}"
-        ))
+        self.placed(
+            key,
+            format!("Invalid value {value} for configuration {key}: {reason}"),
+        )
     }
 
     /// Refuses a setting whose value may be a secret, with its place in the file.
     pub(super) fn unusable(&self, key: &str, reason: &str) -> KafkaError {
-        let place = self.find(key).and_then(|property| property.place.as_ref());
-        let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
-        KafkaError::config(format!("{key}: {reason}{place}"))
+        self.placed(key, format!("{key}: {reason}"))
+    }
+
+    fn placed(&self, key: &str, text: String) -> KafkaError {
+        match self.find(key).and_then(|property| property.place.as_ref()) {
+            Some(place) => KafkaError::config(format!("{text} ({place})")),
+            None => KafkaError::config(text),
+        }
     }
 
     /// A property that is `true` or `false`, in any case.
@@ -138,7 +178,7 @@ impl ClientProperties {
 
     /// Refuses what a client of Kafka knows and this one does not, rather than to do without it. A property that no such
     /// client knows has no effect, and a warning says so, as Kafka's log does: a file may be meant for several clients.
-    /// `refused` are names, or what names begin with where it ends in a dot.
+    /// `known` and `refused` are this client's own, besides those of all clients.
     ///
     /// # Errors
     /// For the first property that is refused.
@@ -148,6 +188,7 @@ impl ClientProperties {
         known: &[&str],
         refused: &[&str],
     ) -> Result<(), KafkaError> {
+        let (known, refused) = ([known, KNOWN].concat(), [refused, REFUSED].concat());
         let is_refused = |key: &str| {
             refused.iter().any(|name| match name.ends_with('.') {
                 true => key.starts_with(name),
@@ -218,14 +259,6 @@ impl ClientProperties {
     /// When it is no number.
     pub fn millis(&self, key: &str, default: u64) -> Result<Duration, KafkaError> {
         self.number(key, default).map(Duration::from_millis)
-    }
-
-    /// Refuses what this client cannot do.
-    ///
-    /// # Errors
-    /// For an unknown security protocol.
-    pub fn check(&self) -> Result<(), KafkaError> {
-        self.security_protocol().map(drop)
     }
 
     /// How the network client is to behave.

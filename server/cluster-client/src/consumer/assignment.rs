@@ -55,7 +55,7 @@ impl Consumer {
     }
 
     /// Who reads the partitions next begins where this one has ended.
-    async fn hand_over(&mut self) -> Result<(), KafkaError> {
+    pub(super) async fn hand_over(&mut self) -> Result<(), KafkaError> {
         match self.config.auto_commit {
             Some(_) => self.commit().await,
             None => Ok(()),

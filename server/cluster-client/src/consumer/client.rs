@@ -325,10 +325,7 @@ impl Consumer {
     }
 
     pub(super) async fn commit_and_leave(mut self) -> Result<(), KafkaError> {
-        let committed = match self.config.auto_commit {
-            Some(_) => self.commit().await,
-            None => Ok(()),
-        };
+        let committed = self.hand_over().await;
         let left = match &self.membership {
             Some(membership) => membership.leave().await,
             None => Ok(()),

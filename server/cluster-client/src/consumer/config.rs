@@ -4,13 +4,10 @@ use std::time::Duration;
 
 use crate::admin::{ClientProperties, KafkaError};
 
-/// Properties that this consumer knows.
+/// Properties that this consumer knows, besides those of every client.
 const KNOWN: &[&str] = &[
     "auto.commit.interval.ms",
     "auto.offset.reset",
-    "bootstrap.servers",
-    "client.id",
-    "default.api.timeout.ms",
     "enable.auto.commit",
     "fetch.max.bytes",
     "fetch.max.wait.ms",
@@ -22,38 +19,18 @@ const KNOWN: &[&str] = &[
     "isolation.level",
     "max.partition.fetch.bytes",
     "max.poll.interval.ms",
-    "reconnect.backoff.max.ms",
-    "reconnect.backoff.ms",
-    "request.timeout.ms",
-    "retry.backoff.max.ms",
-    "retry.backoff.ms",
-    "security.protocol",
     "session.timeout.ms",
-    "socket.connection.setup.timeout.ms",
 ];
 
 /// Properties that Kafka's consumer knows besides; those that end in a dot are all that begin so.
 const REFUSED: &[&str] = &[
     "allow.auto.create.topics",
-    "bootstrap.resolve.timeout.ms",
     "check.crcs",
-    "client.dns.lookup",
-    "client.rack",
-    "connections.max.idle.ms",
-    "enable.metrics.push",
     "exclude.internal.topics",
     "group.instance.id",
-    "interceptor.classes",
     "key.deserializer",
     "max.poll.records",
-    "metadata.",
-    "metric.reporters",
-    "metrics.",
     "partition.assignment.strategy",
-    "receive.buffer.bytes",
-    "security.providers",
-    "send.buffer.bytes",
-    "socket.connection.setup.timeout.max.ms",
     "value.deserializer",
 ];
 

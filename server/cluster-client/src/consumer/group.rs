@@ -207,27 +207,19 @@ impl Membership {
             .with_group_id(self.group_id())
             .with_generation_id(self.generation)
             .with_member_id(self.member_id.clone());
-        let coordinator = match self.cluster.try_coordinator(&self.group).await {
-            Ok(coordinator) => coordinator,
-            Err(error) if error.is_retriable => return Ok(HeartbeatOutcome::Fine),
-            Err(error) => return Err(error),
+        let sent = async {
+            let coordinator = self.cluster.try_coordinator(&self.group).await?;
+            let response = self.cluster.try_node(coordinator, &request).await?;
+            KafkaError::check(response.error_code, None)
         };
-        let code = match self.cluster.try_node(coordinator, &request).await {
-            Ok(response) => response.error_code,
-            Err(error) if error.is_retriable => return Ok(HeartbeatOutcome::Fine),
-            Err(error) => return Err(error),
-        };
-        match code {
-            0 => Ok(HeartbeatOutcome::Fine),
-            REBALANCING => Ok(HeartbeatOutcome::Rebalance),
-            code if EVICTED.contains(&code) => {
+        match sent.await {
+            Err(error) if error.code == REBALANCING => Ok(HeartbeatOutcome::Rebalance),
+            Err(error) if EVICTED.contains(&error.code) => {
                 self.forget();
                 Ok(HeartbeatOutcome::Evicted)
             }
-            code => match KafkaError::new(code, None) {
-                error if error.is_retriable => Ok(HeartbeatOutcome::Fine),
-                error => Err(error),
-            },
+            Err(error) if !error.is_retriable => Err(error),
+            _ => Ok(HeartbeatOutcome::Fine),
         }
     }
 

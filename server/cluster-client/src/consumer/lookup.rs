@@ -1,6 +1,6 @@
 //! Where partitions are read: their leaders, and the offsets to begin at.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 
@@ -143,20 +143,12 @@ impl Consumer {
     }
 
     async fn find_leaders(&mut self) -> Result<(), KafkaError> {
-        let missing: Vec<_> = self
-            .positions
-            .iter()
-            .filter(|(_, position)| position.leader.is_none())
-            .map(|(partition, _)| partition.clone())
-            .collect();
+        let unled = self.positions.iter().filter(|(_, it)| it.leader.is_none());
+        let missing = BTreeSet::from_iter(unled.map(|(partition, _)| partition.clone()));
         if missing.is_empty() {
             return Ok(());
         }
-        let leaders = match self
-            .cluster
-            .leaders_now(&missing.into_iter().collect())
-            .await
-        {
+        let leaders = match self.cluster.leaders_now(&missing).await {
             Err(error) if error.is_retriable => return Ok(()),
             result => result?,
         };

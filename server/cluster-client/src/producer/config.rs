@@ -6,52 +6,29 @@ use highwater_storage::record_batch::Compression;
 
 use crate::admin::{ClientProperties, KafkaError};
 
-/// Properties that this producer knows.
+/// Properties that this producer knows, besides those of every client.
 const KNOWN: &[&str] = &[
     "acks",
     "batch.size",
-    "bootstrap.servers",
     "buffer.memory",
-    "client.id",
     "compression.type",
-    "default.api.timeout.ms",
     "delivery.timeout.ms",
     "enable.idempotence",
     "linger.ms",
     "max.block.ms",
     "max.in.flight.requests.per.connection",
     "max.request.size",
-    "reconnect.backoff.max.ms",
-    "reconnect.backoff.ms",
-    "request.timeout.ms",
     "retries",
-    "retry.backoff.max.ms",
-    "retry.backoff.ms",
-    "security.protocol",
-    "socket.connection.setup.timeout.ms",
     "transaction.timeout.ms",
     "transactional.id",
 ];
 
 /// Properties that Kafka's producer knows besides; those that end in a dot are all that begin so.
 const REFUSED: &[&str] = &[
-    "bootstrap.resolve.timeout.ms",
     "buffer.memory.allocation.strategy",
-    "client.dns.lookup",
-    "client.rack",
     "compression.",
-    "connections.max.idle.ms",
-    "enable.metrics.push",
-    "interceptor.classes",
     "key.serializer",
-    "metadata.",
-    "metric.reporters",
-    "metrics.",
     "partitioner.",
-    "receive.buffer.bytes",
-    "security.providers",
-    "send.buffer.bytes",
-    "socket.connection.setup.timeout.max.ms",
     "transaction.",
     "value.serializer",
 ];

@@ -5,13 +5,11 @@ use std::ops::RangeInclusive;
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ApiVersionsRequest, EndTxnRequest,
-    TransactionalId,
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, EndTxnRequest, TransactionalId,
 };
-use kafka_protocol::protocol::StrBytes;
 
 use super::batch::ProducerId;
-use crate::admin::{Cluster, KafkaError, topic_name, transactional_id};
+use crate::admin::{Cluster, KafkaError, api_versions_request, topic_name, transactional_id};
 
 /// The current transaction of a transactional id. It begins with its first partition.
 pub(super) struct Transaction {
@@ -31,9 +29,7 @@ impl Transaction {
         id: &str,
         timeout_ms: i32,
     ) -> Result<Self, KafkaError> {
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(StrBytes::from_static_str("highwater"))
-            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+        let request = api_versions_request();
         let response = cluster.call_any("describeFeatures", &request).await?;
         KafkaError::check(response.error_code, None)?;
         let is_version_2 = response.finalized_features.iter().any(|feature| {

@@ -2,15 +2,19 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster::acls::PatternType;
 
 use crate::cluster_options::EitherBootstrap;
-use crate::error::ToolError;
+use crate::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct AclsArguments {
+    #[command(flatten)]
+    given: Given,
+
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 
@@ -117,57 +121,35 @@ pub(super) enum Action {
 
 impl AclsArguments {
     /// The action, if the options fit it and each other.
-    pub(super) fn action(&self) -> Result<Action, ToolError> {
-        let action = match (self.add, self.remove, self.list) {
-            (true, false, false) => Action::Add,
-            (false, true, false) => Action::Remove,
-            (false, false, true) => Action::List,
-            _ => {
-                return ToolError::refuse(
-                    "Command must include exactly one action: --list, --add, --remove. ",
-                );
-            }
-        };
-        let given = |name, values: &[String]| (name, !values.is_empty());
-        let (producer, consumer) = (("producer", self.producer), ("consumer", self.consumer));
-        let deny_host = given("deny-host", &self.deny_host);
-        let deny_principal = given("deny-principal", &self.deny_principal);
-        let allow_host = given("allow-host", &self.allow_host);
-        let allow_principal = given("allow-principal", &self.allow_principal);
-        let not_listed = [
-            producer,
-            consumer,
-            allow_host,
-            allow_principal,
-            deny_host,
-            deny_principal,
+    pub(super) fn action(&self) -> Result<Action> {
+        let actions = [
+            (self.add, Action::Add),
+            (self.remove, Action::Remove),
+            (self.list, Action::List),
         ];
-        ToolError::exclude(("list", self.list), &not_listed)?;
-        for role in [producer, consumer] {
-            ToolError::exclude(
-                role,
-                &[
-                    given("operation", &self.operation),
-                    deny_principal,
-                    deny_host,
-                ],
-            )?;
+        let action = only_action(&actions, "--list, --add, --remove. ")?;
+        let given = &self.given;
+        given.exclude("list", &["producer", "consumer"])?;
+        given.exclude("list", &["allow-host", "allow-principal"])?;
+        given.exclude("list", &["deny-host", "deny-principal"])?;
+        for role in ["producer", "consumer"] {
+            given.exclude(role, &["operation", "deny-principal", "deny-host"])?;
         }
         let is_for_producers = self.cluster || !self.transactional_id.is_empty();
         if !self.principal.is_empty() && !self.list {
-            ToolError::refuse("The --principal option is only available if --list is set")
+            bail!("The --principal option is only available if --list is set")
         } else if self.producer && self.topic.is_empty() {
-            ToolError::refuse("With --producer you must specify a --topic")
+            bail!("With --producer you must specify a --topic")
         } else if self.idempotent && !self.producer {
-            ToolError::refuse("The --idempotent option is only available if --producer is set")
+            bail!("The --idempotent option is only available if --producer is set")
         } else if self.consumer
             && (self.topic.is_empty()
                 || self.group.is_empty()
                 || (is_for_producers && !self.producer))
         {
-            ToolError::refuse(
+            bail!(
                 "With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id \
-                 option should be specified.",
+                 option should be specified."
             )
         } else {
             Ok(action)

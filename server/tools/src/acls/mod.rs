@@ -7,16 +7,17 @@ mod requests;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use anyhow::{Result, bail};
 use highwater_cluster::acls::PatternType;
-use highwater_cluster_client::admin::Cluster;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
 
 pub(crate) use self::arguments::AclsArguments;
 use self::arguments::Action;
 use self::plan::{Bindings, Entry};
-use crate::error::{Failure, ToolError};
+use crate::error::fail_on;
 
 /// Runs the tool.
-pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;
     let done = async {
         let cluster = arguments
@@ -28,37 +29,24 @@ pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result
             Action::List => list(&arguments, &cluster, out).await,
         }
     };
-    match done.await {
-        Ok(()) => Ok(()),
-        Err(Failure::Tool(error)) => Err(error),
-        Err(Failure::Cluster(error)) => {
-            writeln!(
-                out,
-                "Error while executing ACL command: {}",
-                error.in_full()
-            )?;
-            Err(ToolError::Exit(1))
-        }
-    }
+    done.await.or_else(|error| {
+        let error = error.downcast::<KafkaError>()?.in_full();
+        fail_on(out, &format!("Error while executing ACL command: {error}"))
+    })
 }
 
-async fn add(
-    arguments: &AclsArguments,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<(), Failure> {
+async fn add(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let pattern_type = arguments.resource_pattern_type;
     if !matches!(pattern_type, PatternType::Literal | PatternType::Prefixed) {
-        let text = format!(
+        bail!(
             "A '--resource-pattern-type' value of '{pattern_type}' is not valid when adding acls."
         );
-        return Err(ToolError::failed(text).into());
     }
     let bindings = plan::bindings(arguments)?;
     if bindings.values().any(BTreeSet::is_empty) {
-        let text =
-            "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.";
-        return Err(ToolError::failed(text).into());
+        bail!(
+            "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs."
+        );
     }
     for (pattern, wanted) in &bindings {
         let existing = requests::describe(cluster, Some(pattern))
@@ -84,11 +72,7 @@ async fn add(
     Ok(())
 }
 
-async fn remove(
-    arguments: &AclsArguments,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<(), Failure> {
+async fn remove(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     for (filter, entries) in &plan::bindings(arguments)? {
         let what = match entries.is_empty() {
             true => "delete all ACLs for".to_owned(),
@@ -101,24 +85,18 @@ async fn remove(
     Ok(())
 }
 
-fn confirm(what: &str, out: &mut dyn Write) -> Result<bool, ToolError> {
+fn confirm(what: &str, out: &mut dyn Write) -> Result<bool> {
     writeln!(out, "Are you sure you want to {what}? (y/n)")?;
     out.flush()?;
     let mut answer = String::new();
     match io::stdin().read_line(&mut answer) {
-        Ok(0) => ToolError::refuse(
-            "There is no answer on standard input; --force removes without asking.",
-        ),
+        Ok(0) => bail!("There is no answer on standard input; --force removes without asking."),
         Ok(_) => Ok(answer.trim().eq_ignore_ascii_case("y")),
-        Err(error) => ToolError::refuse(format!("The answer cannot be read: {error}")),
+        Err(error) => bail!("The answer cannot be read: {error}"),
     }
 }
 
-async fn list(
-    arguments: &AclsArguments,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<(), Failure> {
+async fn list(arguments: &AclsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let principals = plan::principals(&arguments.principal)?;
     let filters = plan::patterns(arguments);
     let mut found = Bindings::new();

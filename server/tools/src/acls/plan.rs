@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use anyhow::{Result, bail, ensure};
 use highwater_cluster::acls::Operation::{self, *};
 use highwater_cluster::acls::{CLUSTER_NAME, PatternType, Permission, ResourceType, WILDCARD};
 
 use super::arguments::AclsArguments;
-use crate::error::ToolError;
+use crate::error::warn;
 use crate::principal::{split_principal, trim};
 use crate::printable::cell;
 
@@ -21,15 +22,10 @@ pub(super) struct Pattern {
 
 impl fmt::Display for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            resource_type,
-            name,
-            pattern_type,
-        } = self;
-        let name = cell(name);
+        let (kind, name, pattern_type) = (self.resource_type, cell(&self.name), self.pattern_type);
         write!(
             f,
-            "ResourcePattern(resourceType={resource_type}, name={name}, patternType={pattern_type})"
+            "ResourcePattern(resourceType={kind}, name={name}, patternType={pattern_type})"
         )
     }
 }
@@ -45,13 +41,8 @@ pub(super) struct Entry {
 
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            principal,
-            host,
-            operation,
-            permission,
-        } = self;
-        let (principal, host) = (cell(principal), cell(host));
+        let (principal, host) = (cell(&self.principal), cell(&self.host));
+        let (operation, permission) = (self.operation, self.permission);
         write!(
             f,
             "(principal={principal}, host={host}, operation={operation}, permissionType={permission})"
@@ -92,16 +83,14 @@ pub(super) fn patterns(arguments: &AclsArguments) -> BTreeSet<Pattern> {
     }
     match (arguments.cluster, pattern_type) {
         (true, PatternType::Literal) => patterns.extend([cluster()]),
-        (true, _) => {
-            ToolError::warn("--cluster has no effect unless --resource-pattern-type is literal")
-        }
+        (true, _) => warn("--cluster has no effect unless --resource-pattern-type is literal"),
         (false, _) => {}
     }
     patterns
 }
 
 /// The principals of an option, each once.
-pub(super) fn principals(texts: &[String]) -> Result<BTreeSet<&str>, ToolError> {
+pub(super) fn principals(texts: &[String]) -> Result<BTreeSet<&str>> {
     texts
         .iter()
         .map(|text| split_principal(text).map(|_| trim(text)))
@@ -109,20 +98,19 @@ pub(super) fn principals(texts: &[String]) -> Result<BTreeSet<&str>, ToolError> 
 }
 
 /// What is to be added or removed. Without a principal the patterns have no entries.
-pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings, ToolError> {
+pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings> {
     let mut patterns = patterns(arguments);
-    if patterns.is_empty() {
-        return ToolError::refuse(
-            "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or \
-             --delegation-token <Delegation Token ID>",
-        );
-    }
+    ensure!(
+        !patterns.is_empty(),
+        "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or \
+             --delegation-token <Delegation Token ID>"
+    );
     patterns.extend(arguments.idempotent.then(cluster));
     let mut bindings = Bindings::new();
     for pattern in patterns {
         let operations = operations(arguments, pattern.resource_type);
         if operations.is_empty() {
-            ToolError::warn(&format!(
+            warn(&format!(
                 "--producer and --consumer give no right on {pattern}"
             ));
             continue;
@@ -135,21 +123,12 @@ pub(super) fn bindings(arguments: &AclsArguments) -> Result<Bindings, ToolError>
 }
 
 fn operations(arguments: &AclsArguments, resource_type: ResourceType) -> Vec<Operation> {
-    let AclsArguments {
-        producer,
-        consumer,
-        idempotent,
-        ..
-    } = *arguments;
-    if !producer && !consumer {
-        return match arguments.operation.is_empty() {
-            true => vec![All],
-            false => arguments
-                .operation
-                .iter()
-                .map(|name| operation(name))
-                .collect(),
-        };
+    let (producer, consumer) = (arguments.producer, arguments.consumer);
+    let (idempotent, names) = (arguments.idempotent, &arguments.operation);
+    match (producer || consumer, names.is_empty()) {
+        (false, true) => return vec![All],
+        (false, false) => return names.iter().map(|name| operation(name)).collect(),
+        (true, _) => {}
     }
     let roles: [(bool, ResourceType, &[Operation]); 5] = [
         (producer, ResourceType::Topic, &[Write, Describe, Create]),
@@ -175,24 +154,12 @@ fn operation(name: &str) -> Operation {
         .unwrap_or(Unknown(0))
 }
 
-fn entries(
-    arguments: &AclsArguments,
-    operations: &[Operation],
-) -> Result<BTreeSet<Entry>, ToolError> {
+fn entries(arguments: &AclsArguments, operations: &[Operation]) -> Result<BTreeSet<Entry>> {
     let everywhere = vec![WILDCARD.to_owned()];
+    let allowed = (&arguments.allow_principal, &arguments.allow_host);
+    let denied = (&arguments.deny_principal, &arguments.deny_host);
     let mut entries = BTreeSet::new();
-    for (permission, names, hosts) in [
-        (
-            Permission::Allow,
-            &arguments.allow_principal,
-            &arguments.allow_host,
-        ),
-        (
-            Permission::Deny,
-            &arguments.deny_principal,
-            &arguments.deny_host,
-        ),
-    ] {
+    for (permission, (names, hosts)) in [(Permission::Allow, allowed), (Permission::Deny, denied)] {
         for principal in principals(names)? {
             for host in if hosts.is_empty() { &everywhere } else { hosts } {
                 entries.extend(operations.iter().map(|operation| Entry {
@@ -207,10 +174,7 @@ fn entries(
     Ok(entries)
 }
 
-fn check_operations(
-    resource_type: ResourceType,
-    entries: &BTreeSet<Entry>,
-) -> Result<(), ToolError> {
+fn check_operations(resource_type: ResourceType, entries: &BTreeSet<Entry>) -> Result<()> {
     let supported: &[Operation] = match resource_type {
         ResourceType::Topic => &[
             All,
@@ -246,7 +210,5 @@ fn check_operations(
         return Ok(());
     }
     let names = Vec::from_iter(supported.iter().map(|operation| operation.name())).join(", ");
-    ToolError::refuse(format!(
-        "ResourceType {resource_type} only supports operations [{names}]"
-    ))
+    bail!("ResourceType {resource_type} only supports operations [{names}]")
 }

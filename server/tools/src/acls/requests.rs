@@ -15,18 +15,12 @@ pub(super) async fn describe(
     cluster: &Cluster,
     filter: Option<&Pattern>,
 ) -> Result<Bindings, KafkaError> {
+    let resource_type = filter.map_or(ResourceType::Any, |filter| filter.resource_type);
+    let pattern_type = filter.map_or(PatternType::Any, |filter| filter.pattern_type);
     let request = DescribeAclsRequest::default()
-        .with_resource_type_filter(
-            filter
-                .map_or(ResourceType::Any, |filter| filter.resource_type)
-                .code(),
-        )
+        .with_resource_type_filter(resource_type.code())
         .with_resource_name_filter(filter.map(|filter| filter.name.clone().into()))
-        .with_pattern_type_filter(
-            filter
-                .map_or(PatternType::Any, |filter| filter.pattern_type)
-                .code(),
-        )
+        .with_pattern_type_filter(pattern_type.code())
         .with_principal_filter(None)
         .with_host_filter(None)
         .with_operation(Operation::Any.code())

@@ -3,17 +3,15 @@
 mod apis;
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
+
 use std::io::Write;
 
+use anyhow::Result;
 use clap::Args;
-use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use kafka_protocol::protocol::StrBytes;
+use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, api_versions_request};
+use kafka_protocol::messages::ApiVersionsResponse;
 
-use self::apis::{APIS, CONTROLLER_APIS};
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -23,23 +21,13 @@ pub struct BrokerApiVersionsArguments {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: BrokerApiVersionsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: BrokerApiVersionsArguments, out: &mut dyn Write) -> Result<()> {
     print(&arguments.cluster.cluster()?, out).await
 }
 
-/// The request, with the software's name that nodes insist on.
-pub(crate) fn request() -> ApiVersionsRequest {
-    ApiVersionsRequest::default()
-        .with_client_software_name(StrBytes::from_static_str("highwater"))
-        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
-}
-
 /// Prints the versions of every node.
-pub(crate) async fn print(cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
-    let request = request();
+pub(crate) async fn print(cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    let request = api_versions_request();
     for node in cluster.nodes().await? {
         let answer = cluster.try_node(node.id, &request).await;
         let answer =
@@ -68,16 +56,13 @@ fn versions(answer: &ApiVersionsResponse) -> String {
     let served: BTreeMap<_, _> = served
         .map(|api| (api.api_key, (api.min_version, api.max_version)))
         .collect();
-    let of_controller = CONTROLLER_APIS
-        .iter()
-        .filter(|api| served.contains_key(&api.0));
-    let known = APIS
-        .iter()
-        .chain(of_controller)
-        .map(|&(key, name, min, max)| {
-            (key, line(key, name, served.get(&key).copied(), (min, max)))
-        });
-    let mut lines: BTreeMap<_, _> = known.collect();
+    let mut lines = BTreeMap::new();
+    for (key, (name, known)) in apis::known() {
+        let served = served.get(&key).copied();
+        if served.is_some() || !apis::OF_CONTROLLERS.contains(&key) {
+            lines.insert(key, line(key, &name, served, known));
+        }
+    }
     for (&key, &range) in &served {
         let unknown = || format!("UNKNOWN({key}): {}", range_text(range));
         lines.entry(key).or_insert_with(unknown);
@@ -87,20 +72,15 @@ fn versions(answer: &ApiVersionsResponse) -> String {
 }
 
 fn line(key: i16, name: &str, served: Option<(i16, i16)>, known: (i16, i16)) -> String {
-    let mut text = format!("{name}({key}): ");
     let Some((min, max)) = served else {
-        text.push_str("UNSUPPORTED");
-        return text;
+        return format!("{name}({key}): UNSUPPORTED");
     };
-    text.push_str(&range_text((min, max)));
-    let usable = max.min(known.1);
-    // Writing to a text cannot fail.
-    let _ = match usable >= min && usable >= known.0 {
-        true => write!(text, " [usable: {usable}]"),
-        false if max < known.0 => write!(text, " [unusable: node too old]"),
-        false => write!(text, " [unusable: node too new]"),
+    let verdict = match max.min(known.1) {
+        usable if usable >= min.max(known.0) => format!("usable: {usable}"),
+        _ if max < known.0 => "unusable: node too old".to_owned(),
+        _ => "unusable: node too new".to_owned(),
     };
-    text
+    format!("{name}({key}): {} [{verdict}]", range_text((min, max)))
 }
 
 fn range_text((min, max): (i16, i16)) -> String {
@@ -134,7 +114,6 @@ mod tests {
 
     #[test]
     fn all_apis_are_lines_by_their_key() {
-        assert!(APIS.is_sorted_by_key(|api| api.0));
         let api = |key| ApiVersion::default().with_api_key(key).with_max_version(1);
         let answer = ApiVersionsResponse::default().with_api_keys(vec![api(999), api(3)]);
         let text = versions(&answer);

@@ -5,6 +5,7 @@ mod unregister_controller;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -17,7 +18,6 @@ use kafka_protocol::protocol::Request;
 use self::unregister_controller::UnregisterControllerRequest;
 use crate::broker_api_versions;
 use crate::cluster_options::EitherBootstrap;
-use crate::error::ToolError;
 
 /// Commands of the tool.
 #[derive(Debug, Subcommand)]
@@ -70,7 +70,7 @@ pub struct Unregister {
 }
 
 impl Connection {
-    fn cluster(&self, out: &mut dyn Write) -> Result<Cluster, ToolError> {
+    fn cluster(&self, out: &mut dyn Write) -> Result<Cluster> {
         if self.config.is_some() {
             writeln!(
                 out,
@@ -83,7 +83,7 @@ impl Connection {
 }
 
 /// Runs the tool.
-pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<()> {
     match command {
         ClusterCommand::ClusterId(connection) => {
             let described = describe(&connection.cluster(out)?, false).await?;
@@ -100,8 +100,8 @@ pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<
         } => {
             let are_brokers = connection.bootstrap.bootstrap_controller.is_none();
             if include_fenced_brokers && !are_brokers {
-                return ToolError::refuse(
-                    "The option --include-fenced-brokers is only supported with --bootstrap-server option",
+                bail!(
+                    "The option --include-fenced-brokers is only supported with --bootstrap-server option"
                 );
             }
             let mut described = describe(&connection.cluster(out)?, include_fenced_brokers).await?;
@@ -136,7 +136,7 @@ impl Unregister {
         role: &str,
         request: impl Request<Response = UnregisterBrokerResponse>,
         out: &mut dyn Write,
-    ) -> Result<(), ToolError> {
+    ) -> Result<()> {
         let cluster = self.connection.cluster(out)?;
         let call = format!("unregister{role}");
         let attempt = async || {

@@ -3,13 +3,13 @@
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Error, Result, ensure};
 use highwater_cluster_client::admin::{Cluster, ConfigChanges, read_properties};
 
 use super::arguments::ConfigsArguments;
 use super::clients;
 use super::entity::{Entity, EntityType, Whose, singular};
 use super::parse::{Settings, check_keys, parse_settings};
-use crate::error::{Failure, ToolError};
 
 /// Sets and takes back what the options say.
 pub(super) async fn alter(
@@ -17,7 +17,7 @@ pub(super) async fn alter(
     cluster: &Cluster,
     whose: &Whose,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let added = match (&arguments.add_config, &arguments.add_config_file) {
         (Some(text), _) => parse_settings(text.expose())?,
         (None, Some(file)) => read_settings(file)?,
@@ -54,7 +54,7 @@ async fn alter_resource(
     entity: &Entity,
     added: Settings,
     deleted: &[&str],
-) -> Result<(), Failure> {
+) -> Result<()> {
     let name = entity.name.as_deref().unwrap_or_default();
     if entity.kind == EntityType::BrokerLoggers {
         let loggers = added
@@ -75,7 +75,7 @@ async fn check_loggers(
     cluster: &Cluster,
     broker: &str,
     loggers: impl Iterator<Item = &str>,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let kind = EntityType::BrokerLoggers.resource_type();
     let configs = cluster.describe_configs(kind, &[broker], true).await?;
     let known: Vec<_> = configs
@@ -84,17 +84,16 @@ async fn check_loggers(
         .map(|config| config.name.as_str())
         .collect();
     let unknown: Vec<_> = loggers.filter(|logger| !known.contains(logger)).collect();
-    match unknown.is_empty() {
-        true => Ok(()),
-        false => {
-            let text = format!("Invalid broker logger(s): {}", unknown.join(","));
-            Err(ToolError::failed(text).into())
-        }
-    }
+    ensure!(
+        unknown.is_empty(),
+        "Invalid broker logger(s): {}",
+        unknown.join(",")
+    );
+    Ok(())
 }
 
-fn read_settings(file: &Path) -> Result<Settings, ToolError> {
-    let entries = read_properties(file).map_err(ToolError::failed)?;
+fn read_settings(file: &Path) -> Result<Settings> {
+    let entries = read_properties(file).map_err(Error::msg)?;
     let settings = entries.into_iter().collect();
     check_keys(&settings)?;
     Ok(settings)

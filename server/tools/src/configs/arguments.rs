@@ -7,10 +7,14 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use highwater_config::Secret;
 
 use crate::cluster_options::EitherBootstrap;
+use crate::options::Given;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConfigsArguments {
+    #[command(flatten)]
+    pub(super) given: Given,
+
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::io;
 use std::io::Write;
 
+use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::entity::{Entity, EntityType};
-use crate::error::Failure;
 use crate::java_order::hash_map_order;
 use crate::printable::cell;
 
@@ -19,7 +19,7 @@ pub(super) async fn describe(
     entity: &Entity,
     all: bool,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let kind = entity.kind;
     let names = match entity.name.as_deref() {
         Some("") => vec![String::new()],
@@ -38,13 +38,7 @@ pub(super) async fn describe(
         let configs = cluster
             .describe_configs(kind.resource_type(), &[name], true)
             .await?;
-        print(
-            kind,
-            name,
-            all,
-            configs.into_iter().flatten().collect(),
-            out,
-        )?;
+        print(kind, name, all, configs.concat(), out)?;
     }
     Ok(())
 }

@@ -1,10 +1,12 @@
 //! Whose settings are asked for.
 
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster::quotas::{CLIENT_ID, IP, USER};
 use highwater_cluster_client::admin::ResourceType;
 
 use super::arguments::{Action, EntityOptions};
-use crate::error::ToolError;
 
 /// A kind of resource with settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,28 +121,23 @@ const NAME_OR_DEFAULT: &str = "An entity-name or default entity must be specifie
 ///
 /// # Errors
 /// In Kafka's words where the options do not say it or contradict each other.
-pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Whose, ToolError> {
+pub(super) fn choose(options: &EntityOptions, action: Action) -> Result<Whose> {
     let (types, names) = chosen(options)?;
     let clients: Option<Vec<_>> = types
         .iter()
         .map(|name| ClientType::from_name(name))
         .collect();
     match (&types[..], clients) {
-        ([], _) => ToolError::refuse("At least one entity type must be specified"),
+        ([], _) => bail!("At least one entity type must be specified"),
         ([kind], None) => {
             let is_default = options.names.0.iter().any(String::is_empty);
-            resource(
-                parse_type(kind)?,
-                names.into_iter().next(),
-                is_default,
-                action,
-            )
-            .map(Whose::Resource)
+            let name = names.into_iter().next();
+            resource(parse_type(kind)?, name, is_default, action).map(Whose::Resource)
         }
         (_, Some(kinds)) if kinds.len() == 1 || !kinds.contains(&ClientType::Ips) => {
             named_clients(kinds, names, action).map(Whose::Clients)
         }
-        _ => ToolError::refuse("Only 'users' and 'clients' entity types may be specified together"),
+        _ => bail!("Only 'users' and 'clients' entity types may be specified together"),
     }
 }
 
@@ -148,24 +145,22 @@ fn named_clients(
     kinds: Vec<ClientType>,
     names: Vec<String>,
     action: Action,
-) -> Result<Vec<Client>, ToolError> {
+) -> Result<Vec<Client>> {
     match action {
-        Action::Alter if names.is_empty() => ToolError::refuse(NAME_OR_DEFAULT),
+        Action::Alter if names.is_empty() => bail!(NAME_OR_DEFAULT),
         Action::Alter if names.len() != kinds.len() => {
-            ToolError::refuse("An entity name must be specified for every entity type")
+            bail!("An entity name must be specified for every entity type")
         }
         _ if names.len() > kinds.len() => {
-            ToolError::refuse("More entity names specified than entity types")
+            bail!("More entity names specified than entity types")
         }
         _ => {
             let mut names = names.into_iter();
-            Ok(kinds
-                .into_iter()
-                .map(|kind| Client {
-                    kind,
-                    name: names.next(),
-                })
-                .collect())
+            let named = |kind| Client {
+                kind,
+                name: names.next(),
+            };
+            Ok(kinds.into_iter().map(named).collect())
         }
     }
 }
@@ -175,48 +170,31 @@ fn resource(
     name: Option<String>,
     is_default: bool,
     action: Action,
-) -> Result<Entity, ToolError> {
-    let has_name = name.as_deref().is_some_and(|name| !name.is_empty());
-    let is_broker = matches!(kind, EntityType::Brokers | EntityType::BrokerLoggers);
-    if let Some(name) = name.as_deref().filter(|_| has_name && is_broker)
-        && name.parse::<i32>().is_err()
-    {
-        return Err(ToolError::failed(format!(
-            "The entity name for {} must be a valid integer broker id, but it is: {name}",
-            kind.name()
-        )));
+) -> Result<Entity> {
+    use EntityType::{BrokerLoggers, Brokers};
+    let (of, text) = (kind.name(), name.as_deref().unwrap_or_default());
+    if matches!(kind, Brokers | BrokerLoggers) && !text.is_empty() && text.parse::<i32>().is_err() {
+        bail!("The entity name for {of} must be a valid integer broker id, but it is: {text}");
     }
-    match action {
-        Action::Describe => {
-            if kind != EntityType::Brokers && is_default {
-                return Err(ToolError::failed(format!(
-                    "--entity-default must not be specified with --describe of {}",
-                    kind.name()
-                )));
-            }
-            if kind == EntityType::BrokerLoggers && !has_name {
-                return Err(ToolError::failed(format!(
-                    "An entity name must be specified with --describe of {}",
-                    kind.name()
-                )));
-            }
+    match (action, kind) {
+        (Action::Alter, Brokers) if name.is_none() => bail!(NAME_OR_DEFAULT),
+        (_, Brokers) => {}
+        (Action::Describe, _) if is_default => {
+            bail!("--entity-default must not be specified with --describe of {of}")
         }
-        Action::Alter if kind == EntityType::Brokers && name.is_none() => {
-            return ToolError::refuse(NAME_OR_DEFAULT);
+        (Action::Describe, BrokerLoggers) if text.is_empty() => {
+            bail!("An entity name must be specified with --describe of {of}")
         }
-        Action::Alter if kind != EntityType::Brokers && !has_name => {
-            return Err(ToolError::failed(format!(
-                "An entity name must be specified with --alter of {}",
-                kind.name()
-            )));
+        (Action::Alter, _) if text.is_empty() => {
+            bail!("An entity name must be specified with --alter of {of}")
         }
-        Action::Alter => {}
+        _ => {}
     }
     Ok(Entity { kind, name })
 }
 
 /// Types and names, from the general options or those of one type.
-fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>), ToolError> {
+fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>)> {
     let named = [
         ("topics", &options.topic),
         ("clients", &options.client),
@@ -241,24 +219,18 @@ fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>), ToolErr
         .chain(defaults.map(|(kind, _)| (kind.to_owned(), String::new())))
         .collect();
     let is_general = !options.entity_type.is_empty() || !options.names.0.is_empty();
-    let mut types = options
-        .entity_type
-        .iter()
-        .chain(special.iter().map(|(kind, _)| kind));
-    let mut seen = Vec::new();
-    let repeated = types.find(|kind| {
-        let is_repeated = seen.contains(kind);
-        seen.push(kind);
-        is_repeated
-    });
-    if let Some(repeated) = repeated {
-        let text = format!("Duplicate entity type(s) specified: {repeated}");
-        return Err(ToolError::failed(text));
+    let mut seen = BTreeSet::new();
+    let of_flags = special.iter().map(|(kind, _)| kind);
+    for kind in options.entity_type.iter().chain(of_flags) {
+        ensure!(
+            seen.insert(kind),
+            "Duplicate entity type(s) specified: {kind}"
+        );
     }
     if is_general && !special.is_empty() {
-        return Err(ToolError::failed(
-            "--entity-{type,name,default} should not be used in conjunction with specific entity flags",
-        ));
+        bail!(
+            "--entity-{{type,name,default}} should not be used in conjunction with specific entity flags"
+        );
     }
     Ok(match is_general {
         true => (options.entity_type.clone(), options.names.0.clone()),
@@ -266,32 +238,23 @@ fn chosen(options: &EntityOptions) -> Result<(Vec<String>, Vec<String>), ToolErr
     })
 }
 
-fn parse_type(name: &str) -> Result<EntityType, ToolError> {
+fn parse_type(name: &str) -> Result<EntityType> {
     let mut types = EntityType::ALL.into_iter();
-    types.find(|kind| kind.name() == name).ok_or_else(|| {
-        ToolError::failed(format!(
+    types.find(|kind| kind.name() == name).with_context(|| {
+        format!(
             "Invalid entity type {name}, the entity type must be one of broker-loggers, topics, clients, users, \
              brokers, ips, client-metrics, groups with a --bootstrap-server or --bootstrap-controller argument"
-        ))
+        )
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
-
     use super::*;
-
-    #[derive(Debug, clap::Parser)]
-    struct Line {
-        #[command(flatten)]
-        options: EntityOptions,
-    }
+    use crate::options;
 
     fn whose(line: &str, action: Action) -> Result<Whose, String> {
-        let words = std::iter::once("x").chain(line.split_whitespace());
-        let line = Line::try_parse_from(words).expect("parses");
-        choose(&line.options, action).map_err(|error| error.to_string())
+        choose(&options::parse(line).expect("parses"), action).map_err(|error| error.to_string())
     }
 
     fn chosen(line: &str, action: Action) -> Result<(EntityType, Option<String>), String> {

@@ -13,12 +13,15 @@ use std::io::Write;
 
 pub(crate) use arguments::ConfigsArguments;
 
+use anyhow::{Result, bail};
+use highwater_cluster_client::admin::KafkaError;
+
 use self::arguments::Action;
 use self::entity::Whose;
-use crate::error::{Failure, ToolError};
+use crate::options::only_action;
 
 /// Runs the tool.
-pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<()> {
     let (action, whose) = check(&arguments)?;
     let cluster = arguments
         .bootstrap
@@ -31,64 +34,40 @@ pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Res
         (Action::Alter, _) => alter::alter(&arguments, &cluster, &whose, out).await,
     };
     // What the cluster refuses is reported as Kafka's tool reports it.
-    result.map_err(|error| match error {
-        Failure::Cluster(error) => ToolError::failed(format!(
-            "Error while executing config command: {}",
-            error.in_full()
-        )),
-        Failure::Tool(error) => error,
+    result.or_else(|error| {
+        let error = error.downcast::<KafkaError>()?.in_full();
+        bail!("Error while executing config command: {error}")
     })
 }
 
-fn check(arguments: &ConfigsArguments) -> Result<(Action, Whose), ToolError> {
-    let action = match (arguments.describe, arguments.alter) {
-        (true, false) => Action::Describe,
-        (false, true) => Action::Alter,
-        _ => {
-            return Err(ToolError::failed(
-                "Command must include exactly one action: --describe, --alter",
-            ));
-        }
-    };
-    let has_changes = arguments.add_config.is_some() || !arguments.delete_config.is_empty();
-    let changes = [
-        ("add-config", arguments.add_config.is_some()),
-        ("delete-config", !arguments.delete_config.is_empty()),
+fn check(arguments: &ConfigsArguments) -> Result<(Action, Whose)> {
+    let actions = [
+        (arguments.describe, Action::Describe),
+        (arguments.alter, Action::Alter),
     ];
-    ToolError::exclude(("describe", arguments.describe), &changes)?;
+    let action = only_action(&actions, "--describe, --alter")?;
+    let given = &arguments.given;
+    given.exclude("describe", &["add-config", "delete-config"])?;
     let whose = entity::choose(&arguments.entity, action)?;
-    if action == Action::Alter {
-        if arguments.add_config.is_some() && arguments.add_config_file.is_some() {
-            return Err(ToolError::failed(
-                "Only one of --add-config or --add-config-file must be specified",
-            ));
+    match given.among(&["add-config", "add-config-file", "delete-config"])[..] {
+        ["add-config", "add-config-file", ..] if action == Action::Alter => {
+            bail!("Only one of --add-config or --add-config-file must be specified")
         }
-        if !has_changes && arguments.add_config_file.is_none() {
-            return Err(ToolError::failed(
-                "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter",
-            ));
-        }
+        [] if action == Action::Alter => bail!(
+            "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter"
+        ),
+        _ => Ok((action, whose)),
     }
-    Ok((action, whose))
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
-
     use super::*;
-
-    #[derive(Debug, clap::Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ConfigsArguments,
-    }
+    use crate::options;
 
     fn checked(line: &str) -> Result<(Action, Whose), String> {
-        let words = ["configs", "--bootstrap-server", "h:1"];
-        let words = words.into_iter().chain(line.split_whitespace());
-        let line = Line::try_parse_from(words).expect("parses");
-        check(&line.arguments).map_err(|error| error.to_string())
+        let arguments = options::parse(&format!("--bootstrap-server h:1 {line}"));
+        check(&arguments.expect("parses")).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! `--add-config` as keys and values.
 
+use anyhow::{Result, bail};
 use indexmap::IndexMap;
 
-use crate::error::ToolError;
 use crate::principal::trim;
 
 /// Keys and values; of a key that is there twice the later one counts.
@@ -12,22 +12,20 @@ pub(super) type Settings = IndexMap<String, String>;
 ///
 /// # Errors
 /// In Kafka's words.
-pub(super) fn parse_settings(text: &str) -> Result<Settings, ToolError> {
+pub(super) fn parse_settings(text: &str) -> Result<Settings> {
     let mut settings = Settings::new();
     for pair in split_outside(text, ',') {
         let [key, value] = split_outside(pair, '=')[..] else {
-            return Err(ToolError::failed(
+            bail!(
                 "Invalid entity config: all configs to be added must be in the format \"key=val\" or  \
-                 \"key=[val1,val2]\" to group values which contain commas.",
-            ));
+                 \"key=[val1,val2]\" to group values which contain commas."
+            );
         };
         let inside = value.trim().trim_start_matches('[');
         let inside = inside.strip_suffix(']').unwrap_or(inside);
         // Kafka drops them, and so sets another password than was given.
         if key.trim().starts_with("SCRAM-") && inside.contains(['[', ']']) {
-            return Err(ToolError::failed(
-                "A password that is given here cannot have [ or ].",
-            ));
+            bail!("A password that is given here cannot have [ or ].");
         }
         let value = value.replace(['[', ']'], "");
         settings.insert(key.trim().to_owned(), trim(&value).to_owned());
@@ -40,14 +38,13 @@ pub(super) fn parse_settings(text: &str) -> Result<Settings, ToolError> {
 ///
 /// # Errors
 /// In Kafka's words.
-pub(super) fn check_keys(settings: &Settings) -> Result<(), ToolError> {
+pub(super) fn check_keys(settings: &Settings) -> Result<()> {
     let is_allowed =
         |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
     match settings.keys().find(|key| !key.chars().all(is_allowed)) {
         None => Ok(()),
         Some(key) => {
-            let text = format!("Invalid character found for config key: {key}");
-            Err(ToolError::failed(text))
+            bail!("Invalid character found for config key: {key}")
         }
     }
 }

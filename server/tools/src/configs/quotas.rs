@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use anyhow::{Result, anyhow, ensure};
 use highwater_cluster::quotas::{CLIENT_ID, IP, MATCH_ANY, MATCH_DEFAULT, MATCH_EXACT, USER};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_wire::java::java_hash;
@@ -13,10 +14,16 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::entity::Client;
 use super::parse::Settings;
-use crate::error::{Failure, ToolError};
 use crate::java_order::{hash_map_order, hash_map_order_by};
 use crate::printable::cell;
 use crate::records::java_double;
+
+/// The types of entities, and how each is printed.
+const TITLES: [(&str, &str); 3] = [
+    (USER, "user-principal"),
+    (CLIENT_ID, "client-id"),
+    (IP, "ip"),
+];
 
 /// The name in a request: null for the default.
 fn wire_name(client: &Client) -> Option<StrBytes> {
@@ -52,22 +59,14 @@ pub(super) async fn describe(
     cluster: &Cluster,
     clients: &[Client],
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let mut entries = find(cluster, clients).await?;
     let count = entries.len();
     hash_map_order_by(&mut entries, count, entity_hash);
     for mut entry in entries {
-        let names = [
-            (USER, "user-principal"),
-            (CLIENT_ID, "client-id"),
-            (IP, "ip"),
-        ]
-        .into_iter()
-        .filter_map(|(kind, title)| {
-            let part = entry
-                .entity
-                .iter()
-                .find(|part| &*part.entity_type == kind)?;
+        let names = TITLES.into_iter().filter_map(|(kind, title)| {
+            let mut parts = entry.entity.iter();
+            let part = parts.find(|part| &*part.entity_type == kind)?;
             Some(match part.entity_name.as_deref() {
                 None | Some("") => format!("the default {title}"),
                 Some(name) => format!("{title} '{}'", cell(name)),
@@ -104,7 +103,7 @@ pub(super) async fn alter(
     clients: &[Client],
     added: &Settings,
     deleted: &[&str],
-) -> Result<(), Failure> {
+) -> Result<()> {
     // Only a removal needs the right to describe.
     if !deleted.is_empty() {
         let found = find(cluster, clients).await?;
@@ -115,20 +114,12 @@ pub(super) async fn alter(
                 .any(|value| &*value.key == key)
         };
         let unset: Vec<&str> = deleted.iter().copied().filter(|key| !is_set(key)).collect();
-        if !unset.is_empty() {
-            return Err(
-                ToolError::failed(format!("Invalid config(s): {}", unset.join(","))).into(),
-            );
-        }
+        ensure!(unset.is_empty(), "Invalid config(s): {}", unset.join(","));
     }
     let op = |key: &str| OpData::default().with_key(key.to_owned().into());
     let mut ops = Vec::new();
     for (key, text) in added {
-        let unreadable = |_| {
-            ToolError::failed(format!(
-                "Cannot parse quota configuration value for {key}: {text}"
-            ))
-        };
+        let unreadable = |_| anyhow!("Cannot parse quota configuration value for {key}: {text}");
         ops.push(op(key).with_value(text.trim().parse().map_err(unreadable)?));
     }
     ops.extend(deleted.iter().map(|key| op(key).with_remove(true)));
@@ -141,11 +132,8 @@ pub(super) async fn alter(
         .with_entity(entity.collect())
         .with_ops(ops);
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    for entry in cluster
-        .call_controller("alterClientQuotas", &request)
-        .await?
-        .entries
-    {
+    let response = cluster.call_controller("alterClientQuotas", &request);
+    for entry in response.await?.entries {
         KafkaError::check(entry.error_code, entry.error_message.as_deref())?;
     }
     Ok(())

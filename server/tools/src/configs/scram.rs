@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use anyhow::{Result, anyhow, bail, ensure};
 use highwater_cluster::scram::{ITERATIONS, ScramMechanism};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_sasl::scram::{Algorithm, random_salt, salted_password};
@@ -15,7 +16,6 @@ use kafka_protocol::messages::{
 };
 
 use super::parse::Settings;
-use crate::error::{Failure, ToolError};
 use crate::printable::cell;
 
 /// Prints a line for `user`, or for all users, if they have a credential.
@@ -23,7 +23,7 @@ pub(super) async fn describe(
     cluster: &Cluster,
     user: Option<&str>,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let users = user.map(|user| vec![UserName::default().with_name(user.to_owned().into())]);
     let request = DescribeUserScramCredentialsRequest::default().with_users(users);
     let response = cluster
@@ -57,7 +57,7 @@ pub(super) async fn alter(
     user: &str,
     added: &Settings,
     deleted: &[&str],
-) -> Result<(), Failure> {
+) -> Result<()> {
     let mut requests = Vec::new();
     for mechanism in deleted
         .iter()
@@ -73,11 +73,8 @@ pub(super) async fn alter(
         requests.push(AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]));
     }
     for request in &requests {
-        for result in cluster
-            .call_controller("alterUserScramCredentials", request)
-            .await?
-            .results
-        {
+        let response = cluster.call_controller("alterUserScramCredentials", request);
+        for result in response.await?.results {
             KafkaError::check(result.error_code, result.error_message.as_deref())?;
         }
     }
@@ -85,12 +82,12 @@ pub(super) async fn alter(
 }
 
 /// Reads `password=secret` or `iterations=8192,password=secret`.
-fn upsertion(mechanism: &str, text: &str) -> Result<ScramCredentialUpsertion, ToolError> {
+fn upsertion(mechanism: &str, text: &str) -> Result<ScramCredentialUpsertion> {
     let invalid = || {
-        ToolError::failed(format!(
+        anyhow!(
             "Invalid credential property {}: [password=PASSWORD] or [iterations=COUNT,password=PASSWORD] is expected",
             mechanism.replace('-', "_")
-        ))
+        )
     };
     let algorithm =
         ScramMechanism::from_name(mechanism).and_then(|known| Algorithm::from_code(known.code()));
@@ -101,23 +98,15 @@ fn upsertion(mechanism: &str, text: &str) -> Result<ScramCredentialUpsertion, To
     let (count, rest) = counted.unwrap_or(("-1", text));
     let password = rest.strip_prefix("password=").ok_or_else(invalid)?;
     let (least, most) = ITERATIONS.into_inner();
-    let iterations = match count.parse().map_err(|_| invalid())? {
-        -1 => least,
-        count if count < least => {
-            return ToolError::refuse(format!(
-                "Iterations {count} is less than the minimum {least} required for {mechanism}"
-            ));
-        }
-        count if count > most => {
-            return ToolError::refuse(format!(
-                "Iterations {count} is more than the maximum {most} allowed for {mechanism}"
-            ));
-        }
-        count => count,
-    };
-    if password.is_empty() {
-        return ToolError::refuse("Password must not be empty");
+    let count: i32 = count.parse().map_err(|_| invalid())?;
+    let iterations = if count == -1 { least } else { count };
+    if iterations < least {
+        bail!("Iterations {count} is less than the minimum {least} required for {mechanism}");
     }
+    if iterations > most {
+        bail!("Iterations {count} is more than the maximum {most} allowed for {mechanism}");
+    }
+    ensure!(!password.is_empty(), "Password must not be empty");
     let salt = random_salt();
     Ok(ScramCredentialUpsertion::default()
         .with_mechanism(algorithm.code())

@@ -4,18 +4,22 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Error, Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, TopicPartition};
 use highwater_cluster_client::consumer::{Start, Subscription};
 
 use super::formatter::{DEFAULT, Formatter};
-use crate::error::ToolError;
+use crate::options::Given;
 use crate::patterns::included_topics;
-use crate::properties::{Properties, client_properties, key_value};
+use crate::properties::{Properties, client_properties};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsoleConsumerArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
@@ -138,52 +142,44 @@ impl ConsoleConsumerArguments {
 
     /// What Kafka's tool says about options with old names.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
-        [
-            (!self.consumer_property.is_empty(), "consumer-property", "command-property"),
-            (self.consumer_config.is_some(), "consumer.config", "command-config"),
-            (!self.property.is_empty(), "property", "formatter-property"),
-        ]
-        .into_iter()
-        .filter(|(is_given, ..)| *is_given)
-        .map(|(_, old, new)| {
+        const RENAMED: &[(&str, &str)] = &[
+            ("consumer-property", "command-property"),
+            ("consumer.config", "command-config"),
+            ("property", "formatter-property"),
+        ];
+        self.given.renamed(RENAMED).map(|(old, new)| {
             format!("Option --{old} is deprecated and will be removed in a future version. Use --{new} instead.")
         })
     }
 
     /// Works out what is to be done; refuses options that do not go together.
-    pub(super) fn plan(&self) -> Result<Plan, ToolError> {
+    pub(super) fn plan(&self) -> Result<Plan> {
         if self.enable_systest_events {
-            return ToolError::refuse("--enable-systest-events is not supported.");
+            bail!("--enable-systest-events is not supported.");
         }
         if self.topic.is_some() == self.include.is_some() {
-            return ToolError::refuse(
-                "Exactly one of the following arguments is required: [topic], [include]",
-            );
+            bail!("Exactly one of the following arguments is required: [topic], [include]");
         }
         if self.partition.is_some() {
             if self.topic.is_none() {
-                return ToolError::refuse("The topic is required when partition is specified.");
+                bail!("The topic is required when partition is specified.");
             }
             if self.from_beginning && self.offset.is_some() {
-                return ToolError::refuse(
-                    "Options from-beginning and offset cannot be specified together.",
-                );
+                bail!("Options from-beginning and offset cannot be specified together.");
             }
         } else if self.offset.is_some() {
-            return ToolError::refuse("The partition is required when offset is specified.");
+            bail!("The partition is required when offset is specified.");
         }
+        let timeout = self.timeout_ms.and_then(|ms| u64::try_from(ms).ok());
         Ok(Plan {
             subscription: self.subscription()?,
             properties: self.properties()?,
             formatter: self.formatter()?,
-            timeout: self
-                .timeout_ms
-                .and_then(|timeout| u64::try_from(timeout).ok())
-                .map(Duration::from_millis),
+            timeout: timeout.map(Duration::from_millis),
         })
     }
 
-    fn subscription(&self) -> Result<Subscription, ToolError> {
+    fn subscription(&self) -> Result<Subscription> {
         if let Some(pattern) = &self.include {
             return included_topics(pattern);
         }
@@ -197,45 +193,40 @@ impl ConsoleConsumerArguments {
         }
     }
 
-    fn start(&self) -> Result<Start, ToolError> {
-        let Some(offset) = &self.offset else {
-            return Ok(match self.from_beginning {
-                true => Start::Earliest,
-                false => Start::Latest,
-            });
+    fn start(&self) -> Result<Start> {
+        let default = if self.from_beginning {
+            "earliest"
+        } else {
+            "latest"
         };
-        match offset.to_ascii_lowercase().as_str() {
-            "earliest" => Ok(Start::Earliest),
-            "latest" => Ok(Start::Latest),
-            other => match other.parse() {
-                Ok(number @ 0i64..) => Ok(Start::At(number)),
-                Ok(_) | Err(_) => ToolError::refuse(format!(
-                    "The provided offset value '{offset}' is incorrect. Valid values are 'earliest', 'latest', or a \
-                     non-negative long."
-                )),
-            },
+        let offset = self.offset.as_deref().unwrap_or(default);
+        match (offset.to_ascii_lowercase().as_str(), offset.parse()) {
+            ("earliest", _) => Ok(Start::Earliest),
+            ("latest", _) => Ok(Start::Latest),
+            (_, Ok(number @ 0i64..)) => Ok(Start::At(number)),
+            _ => bail!(
+                "The provided offset value '{offset}' is incorrect. Valid values are 'earliest', 'latest', or a \
+                 non-negative long."
+            ),
         }
     }
 
-    fn properties(&self) -> Result<ClientProperties, ToolError> {
-        let file = self
-            .command_config
-            .as_ref()
-            .or(self.consumer_config.as_ref());
+    fn properties(&self) -> Result<ClientProperties> {
+        let files = [&self.command_config, &self.consumer_config];
         let options = self.command_property.iter().chain(&self.consumer_property);
-        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(files, options)?;
         let mut groups: BTreeSet<String> = self.group.iter().cloned().collect();
         groups.extend(properties.given("group.id").map(str::to_owned));
         if groups.len() > 1 {
             let groups: Vec<_> = groups.iter().map(|group| format!("'{group}'")).collect();
-            return ToolError::refuse(format!(
+            bail!(
                 "The group ids provided in different places (directly using '--group', via '--command-property', or \
                  via '--command-config') do not match. Detected group ids: {}",
                 groups.join(", ")
-            ));
+            );
         }
         if !groups.is_empty() && self.partition.is_some() {
-            return ToolError::refuse("Options group and partition cannot be specified together.");
+            bail!("Options group and partition cannot be specified together.");
         }
         if let Some(group) = &self.group {
             properties.set("group.id", group);
@@ -243,10 +234,10 @@ impl ConsoleConsumerArguments {
         match properties.get("auto.offset.reset") {
             Some(reset) if self.from_beginning && reset != "earliest" => {
                 let reset = properties.shown("auto.offset.reset");
-                return ToolError::refuse(format!(
+                bail!(
                     "Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one \
                      option"
-                ));
+                );
             }
             Some(_) => {}
             None if self.from_beginning => properties.set("auto.offset.reset", "earliest"),
@@ -258,51 +249,40 @@ impl ConsoleConsumerArguments {
         Ok(properties)
     }
 
-    fn formatter(&self) -> Result<Formatter, ToolError> {
-        let file = self.formatter_config.as_deref();
-        let mut properties = Properties::load(file).map_err(ToolError::failed)?;
-        for (key, class) in [
-            ("key.deserializer", &self.key_deserializer),
-            ("value.deserializer", &self.value_deserializer),
-        ] {
-            if let Some(class) = class {
-                properties.set(key, class);
-            }
+    fn formatter(&self) -> Result<Formatter> {
+        let classes = [
+            ("key", &self.key_deserializer),
+            ("value", &self.value_deserializer),
+        ];
+        let mut options = Vec::new();
+        for (part, class) in classes {
+            options.extend(class.iter().map(|it| format!("{part}.deserializer={it}")));
         }
-        for property in self.formatter_property.iter().chain(&self.property) {
-            let (key, value) = key_value(property)?;
-            properties.set(key, value);
-        }
-        Formatter::new(&self.formatter, &properties).map_err(ToolError::failed)
+        let options = options
+            .iter()
+            .chain(&self.formatter_property)
+            .chain(&self.property);
+        let properties = Properties::load(self.formatter_config.as_deref(), options)?;
+        Formatter::new(&self.formatter, &properties).map_err(Error::msg)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
+    use crate::options;
 
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ConsoleConsumerArguments,
+    fn parse(line: &str) -> ConsoleConsumerArguments {
+        options::parse(&format!("--bootstrap-server a:1 {line}")).expect("parses")
     }
 
     fn plan(line: &str) -> Result<Plan, String> {
-        let words = ["tool", "--bootstrap-server", "a:1"];
-        let words = words.into_iter().chain(line.split_whitespace());
-        let arguments = Line::try_parse_from(words).expect("parses").arguments;
-        arguments.plan().map_err(|error| error.to_string())
+        parse(line).plan().map_err(|error| error.to_string())
     }
 
     #[test]
     fn no_count_and_minus_one_are_no_limit() {
-        let wants = |options: &str, count| {
-            let words = format!("tool --bootstrap-server a:1 --topic t {options}");
-            let line = Line::try_parse_from(words.split_whitespace()).expect("parses");
-            line.arguments.wants_more(count)
-        };
+        let wants = |line, count| parse(line).wants_more(count);
         assert!(wants("", u64::MAX) && wants("--max-messages -1", u64::MAX));
         assert!(wants("--max-messages 2", 1) && !wants("--max-messages 2", 2));
         assert!(!wants("--max-messages 0", 0) && !wants("--max-messages -2", 0));

@@ -90,8 +90,7 @@ fn exact<const N: usize>(bytes: &[u8]) -> Option<[u8; N]> {
 
 fn escaped(byte: u8) -> String {
     match byte {
-        b'\\' => format!("\\x{byte:02X}"),
-        b' '..=b'~' => char::from(byte).to_string(),
+        b' '..=b'~' if byte != b'\\' => char::from(byte).to_string(),
         _ => format!("\\x{byte:02X}"),
     }
 }

@@ -2,29 +2,15 @@
 
 use std::io::Write;
 
+use anyhow::{Error, Result, bail};
 use highwater_cluster_client::consumer::Received;
 
 use super::deserializer::Deserializer;
-use crate::error::ToolError;
+use crate::error::warn;
 use crate::properties::Properties;
-use crate::records::{CoordinatorError, CoordinatorKind, Json};
+use crate::records::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
-
-/// Why a record is not printed.
-#[derive(Debug)]
-pub(super) enum FormatError {
-    /// It cannot be read as it should.
-    Record(String),
-    /// The output takes nothing.
-    Output,
-}
-
-impl From<std::io::Error> for FormatError {
-    fn from(_: std::io::Error) -> Self {
-        FormatError::Output
-    }
-}
 
 /// A formatter.
 #[derive(Debug, Clone)]
@@ -83,16 +69,12 @@ impl Formatter {
     }
 
     /// Prints a record.
-    pub(super) fn write(
-        &self,
-        received: &Received,
-        out: &mut dyn Write,
-    ) -> Result<(), FormatError> {
+    pub(super) fn write(&self, received: &Received, out: &mut dyn Write) -> Result<()> {
         match self {
             Formatter::Default(formatter) => formatter.write(received, out),
             Formatter::Logging(formatter) => {
                 formatter.write(received, out)?;
-                ToolError::warn(&log_line(received));
+                warn(&log_line(received));
                 Ok(())
             }
             Formatter::NoOp => Ok(()),
@@ -121,20 +103,19 @@ fn coordinator(
     types: &[i16],
     received: &Received,
     out: &mut dyn Write,
-) -> Result<(), FormatError> {
+) -> Result<()> {
     let record = &received.fetched.record;
     let Some(key) = &record.key else {
         return Ok(());
     };
     let read = match kind.read(key, record.value.as_deref()) {
         Ok(read) if types.contains(&read.api_key) => read,
-        Ok(_) | Err(CoordinatorError::UnknownType(_)) => return Ok(()),
-        Err(error) => {
-            return Err(FormatError::Record(format!(
-                "Could not read record at offset {} due to: {error}",
-                record.offset
-            )));
-        }
+        Ok(_) => return Ok(()),
+        Err(error) if error.is::<UnknownType>() => return Ok(()),
+        Err(error) => bail!(
+            "Could not read record at offset {} due to: {error}",
+            record.offset
+        ),
     };
     let typed = |name, number: i16, data| {
         Json::Object(vec![(name, Json::Number(number.into())), ("data", data)])
@@ -155,7 +136,8 @@ fn coordinator(
 /// Columns and values.
 #[derive(Debug, Clone)]
 pub(super) struct DefaultFormatter {
-    prints: Columns,
+    /// Those of [`COLUMNS`] that are printed.
+    columns: Vec<&'static str>,
     key_separator: String,
     line_separator: String,
     headers_separator: String,
@@ -165,19 +147,8 @@ pub(super) struct DefaultFormatter {
     headers: Option<Deserializer>,
 }
 
-#[derive(Debug, Clone)]
-struct Columns {
-    timestamp: bool,
-    partition: bool,
-    offset: bool,
-    delivery: bool,
-    epoch: bool,
-    headers: bool,
-    key: bool,
-    value: bool,
-}
-
-const KNOWN: &[&str] = &[
+/// The properties that switch the columns on, in the order of the columns.
+const COLUMNS: &[&str] = &[
     "print.timestamp",
     "print.partition",
     "print.offset",
@@ -186,6 +157,9 @@ const KNOWN: &[&str] = &[
     "print.headers",
     "print.key",
     "print.value",
+];
+
+const OTHER_PROPERTIES: &[&str] = &[
     "key.separator",
     "line.separator",
     "headers.separator",
@@ -197,21 +171,12 @@ const KNOWN: &[&str] = &[
 
 impl DefaultFormatter {
     fn new(properties: &Properties) -> Result<Self, String> {
-        properties.check_known("formatter", KNOWN)?;
-        let flag = |key: &str, default: bool| properties.flag(key, default);
+        properties.check_known("formatter", &[COLUMNS, OTHER_PROPERTIES].concat())?;
+        let is_printed = |key: &&str| properties.flag(key, *key == "print.value");
         let text = |key: &str, default: &str| properties.text(key, default);
         let class = |key: &str| properties.get(key).map(Deserializer::named).transpose();
         Ok(DefaultFormatter {
-            prints: Columns {
-                timestamp: flag("print.timestamp", false),
-                partition: flag("print.partition", false),
-                offset: flag("print.offset", false),
-                delivery: flag("print.delivery", false),
-                epoch: flag("print.epoch", false),
-                headers: flag("print.headers", false),
-                key: flag("print.key", false),
-                value: flag("print.value", true),
-            },
+            columns: COLUMNS.iter().copied().filter(is_printed).collect(),
             key_separator: text("key.separator", "\t"),
             line_separator: text("line.separator", "\n"),
             headers_separator: text("headers.separator", ","),
@@ -222,56 +187,30 @@ impl DefaultFormatter {
         })
     }
 
-    fn bytes(
-        &self,
-        deserializer: Option<Deserializer>,
-        bytes: Option<&[u8]>,
-    ) -> Result<Vec<u8>, FormatError> {
+    fn bytes(&self, deserializer: Option<Deserializer>, bytes: Option<&[u8]>) -> Result<Vec<u8>> {
         let bytes = bytes.unwrap_or(self.null_literal.as_bytes());
         match deserializer {
-            Some(deserializer) => deserializer
-                .text(bytes)
-                .map(String::into_bytes)
-                .map_err(FormatError::Record),
+            Some(deserializer) => Ok(deserializer.text(bytes).map_err(Error::msg)?.into_bytes()),
             None => Ok(bytes.to_vec()),
         }
     }
 
-    fn write(&self, received: &Received, out: &mut dyn Write) -> Result<(), FormatError> {
+    fn write(&self, received: &Received, out: &mut dyn Write) -> Result<()> {
         let record = &received.fetched.record;
-        let prints = &self.prints;
+        let timestamp_type = received.fetched.timestamp_type.name();
         let mut columns: Vec<Vec<u8>> = Vec::new();
-        if prints.timestamp {
-            columns.push(
-                format!(
-                    "{}:{}",
-                    received.fetched.timestamp_type.name(),
-                    record.timestamp
-                )
-                .into_bytes(),
-            );
-        }
-        if prints.partition {
-            columns.push(format!("Partition:{}", received.partition.partition).into_bytes());
-        }
-        if prints.offset {
-            columns.push(format!("Offset:{}", record.offset).into_bytes());
-        }
-        if prints.delivery {
-            columns.push(b"Delivery:NOT_PRESENT".to_vec());
-        }
-        if prints.epoch {
-            // Kafka's tool takes the epoch off before it hands a record to its formatter.
-            columns.push(b"Epoch:NOT_PRESENT".to_vec());
-        }
-        if prints.headers {
-            columns.push(self.header_column(received)?);
-        }
-        if prints.key {
-            columns.push(self.bytes(self.key, record.key.as_deref())?);
-        }
-        if prints.value {
-            columns.push(self.bytes(self.value, record.value.as_deref())?);
+        for column in &self.columns {
+            columns.push(match *column {
+                "print.timestamp" => format!("{timestamp_type}:{}", record.timestamp).into(),
+                "print.partition" => format!("Partition:{}", received.partition.partition).into(),
+                "print.offset" => format!("Offset:{}", record.offset).into(),
+                "print.delivery" => "Delivery:NOT_PRESENT".into(),
+                // Kafka's tool takes the epoch off before it hands a record to its formatter.
+                "print.epoch" => "Epoch:NOT_PRESENT".into(),
+                "print.headers" => self.header_column(received)?,
+                "print.key" => self.bytes(self.key, record.key.as_deref())?,
+                _ => self.bytes(self.value, record.value.as_deref())?,
+            });
         }
         if columns.is_empty() {
             return Ok(());
@@ -282,7 +221,7 @@ impl DefaultFormatter {
         Ok(())
     }
 
-    fn header_column(&self, received: &Received) -> Result<Vec<u8>, FormatError> {
+    fn header_column(&self, received: &Received) -> Result<Vec<u8>> {
         let headers = &received.fetched.record.headers;
         if headers.is_empty() {
             return Ok(b"NO_HEADERS".to_vec());

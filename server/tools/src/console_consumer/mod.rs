@@ -6,12 +6,15 @@ mod formatter;
 
 use std::io::Write;
 
+use anyhow::{Error, Result};
 pub(crate) use arguments::ConsoleConsumerArguments;
 use highwater_cluster_client::consumer::{Consumer, ConsumerConfig, Received};
 use tokio::time::Instant;
 
-use crate::error::ToolError;
+use crate::error::{Exit, in_full, warn};
 use crate::signals::Signals;
+
+const CLIENT_ID: &str = "console-consumer";
 
 /// How reading ends.
 enum End {
@@ -19,29 +22,20 @@ enum End {
     Done,
     /// Nobody reads the output.
     OutputGone,
-    Signal(u8),
-    Failed(ToolError),
+    /// A failure, or the exit code after a signal.
+    Failed(Error),
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: ConsoleConsumerArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ConsoleConsumerArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     for text in arguments.deprecations() {
         writeln!(out, "{text}")?;
     }
-    let config = ConsumerConfig::of(&plan.properties)?;
-    let servers = arguments.bootstrap_server.as_str();
+    let (servers, properties) = (&arguments.bootstrap_server, &plan.properties);
+    let config = ConsumerConfig::of(properties)?;
     let subscription = plan.subscription.clone();
-    let mut consumer = Consumer::connect(
-        servers,
-        &plan.properties,
-        "console-consumer",
-        config,
-        subscription,
-    )?;
+    let mut consumer = Consumer::connect(servers, properties, CLIENT_ID, config, subscription)?;
     let mut count = 0;
     let end = consume(&mut consumer, &arguments, &plan, &mut count, out).await;
     out.flush().or_else(|error| match end {
@@ -49,14 +43,14 @@ pub(super) async fn run(
         _ => Err(error),
     })?;
     let closed = consumer.close().await;
-    ToolError::warn(&format!("Processed a total of {count} messages"));
+    warn(&format!("Processed a total of {count} messages"));
     match end {
         End::Done => Ok(closed?),
         End::OutputGone => {
-            ToolError::warn("Unable to write to standard out, closing consumer.");
+            warn("Unable to write to standard out, closing consumer.");
             Ok(closed?)
         }
-        End::Signal(code) => Err(ToolError::Exit(code)),
+
         End::Failed(error) => Err(error),
     }
 }
@@ -76,20 +70,19 @@ async fn consume(
         let deadline = plan.timeout.map(|timeout| Instant::now() + timeout);
         let received = tokio::select! {
             biased;
-            code = signals.next() => return End::Signal(code),
+            code = signals.next() => return End::Failed(Exit(code).into()),
             received = next(consumer, deadline, out) => received,
         };
         let received = match received {
             Ok(Some(received)) => received,
             Ok(None) => {
-                ToolError::warn(
-                    "Error processing message, terminating consumer process: no message in time",
-                );
+                warn("Error processing message, terminating consumer process: no message in time");
                 return End::Done;
             }
             Err(End::Failed(error)) => {
                 // Reported, and no failure, as in Kafka.
-                ToolError::warn(&format!(
+                let error = in_full(&error);
+                warn(&format!(
                     "Error processing message, terminating consumer process: {error}"
                 ));
                 return End::Done;
@@ -99,15 +92,13 @@ async fn consume(
         *count += 1;
         match plan.formatter.write(&received, out) {
             Ok(()) => {}
-            Err(formatter::FormatError::Output) => return End::OutputGone,
-            Err(formatter::FormatError::Record(reason)) if arguments.skip_message_on_error => {
-                ToolError::warn(&format!(
-                    "Error processing message, skipping this message: {reason}"
+            Err(error) if error.is::<std::io::Error>() => return End::OutputGone,
+            Err(error) if arguments.skip_message_on_error => {
+                warn(&format!(
+                    "Error processing message, skipping this message: {error}"
                 ));
             }
-            Err(formatter::FormatError::Record(reason)) => {
-                return End::Failed(ToolError::failed(reason));
-            }
+            Err(error) => return End::Failed(error),
         }
     }
     End::Done

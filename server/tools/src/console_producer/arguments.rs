@@ -2,17 +2,21 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Result, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::ClientProperties;
 
-use crate::error::ToolError;
-use crate::properties::{Properties, client_properties, key_value};
+use crate::options::Given;
+use crate::properties::{Properties, client_properties};
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsoleProducerArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
@@ -115,134 +119,78 @@ pub struct ConsoleProducerArguments {
 impl ConsoleProducerArguments {
     /// What Kafka's tool says about options with old names.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
-        [
-            (
-                !self.producer_property.is_empty(),
-                "producer-property",
-                "--command-property",
-                "a future version",
-            ),
-            (
-                self.producer_config.is_some(),
-                "producer.config",
-                "--command-config",
-                "a future version",
-            ),
-            (
-                !self.property.is_empty(),
-                "property",
-                "--reader-property",
-                "a future version",
-            ),
-            (
-                self.max_partition_memory_bytes.is_some(),
-                "max-partition-memory-bytes",
-                "--batch-size",
-                "Apache Kafka 5.0",
-            ),
-        ]
-        .into_iter()
-        .filter(|(is_given, ..)| *is_given)
-        .map(|(_, old, new, until)| {
-            format!(
-                "Warning: --{old} is deprecated and will be removed in {until}. Use {new} instead."
-            )
+        const RENAMED: &[(&str, &str)] = &[
+            ("producer-property", "command-property"),
+            ("producer.config", "command-config"),
+            ("property", "reader-property"),
+            ("max-partition-memory-bytes", "batch-size"),
+        ];
+        self.given.renamed(RENAMED).map(|(old, new)| {
+            let until = match *new {
+                "batch-size" => "Apache Kafka 5.0",
+                _ => "a future version",
+            };
+            format!("Warning: --{old} is deprecated and will be removed in {until}. Use --{new} instead.")
         })
     }
 
     /// The producer's properties: those of options over the command line's over the file's. Without any of them the
     /// tool's own defaults hold, which are not the producer's.
-    pub(super) fn properties(&self) -> Result<ClientProperties, ToolError> {
-        if self.line_reader != LINE_READER {
-            return ToolError::refuse(format!(
-                "The line reader {} is not known; there is {LINE_READER}.",
-                self.line_reader
-            ));
-        }
-        for (is_given, option) in [
-            (self.metadata_expiry_ms.is_some(), "--metadata-expiry-ms"),
-            (self.socket_buffer_size.is_some(), "--socket-buffer-size"),
-        ] {
-            if is_given {
-                return ToolError::refuse(format!("{option} is not supported."));
-            }
-        }
-        let file = self
-            .command_config
-            .as_ref()
-            .or(self.producer_config.as_ref());
+    pub(super) fn properties(&self) -> Result<ClientProperties> {
+        ensure!(
+            self.line_reader == LINE_READER,
+            "The line reader {} is not known; there is {LINE_READER}.",
+            self.line_reader
+        );
+        ensure!(
+            self.metadata_expiry_ms.is_none(),
+            "--metadata-expiry-ms is not supported."
+        );
+        ensure!(
+            self.socket_buffer_size.is_none(),
+            "--socket-buffer-size is not supported."
+        );
+        let files = [&self.command_config, &self.producer_config];
         let options = self.command_property.iter().chain(&self.producer_property);
-        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(files, options)?;
         let batch_size = self.max_partition_memory_bytes.or(self.batch_size);
-        let options = [
-            ("linger.ms", self.timeout.map(|v| v.to_string()), "1000"),
-            ("acks", self.request_required_acks.clone(), "-1"),
-            (
-                "request.timeout.ms",
-                self.request_timeout_ms.map(|v| v.to_string()),
-                "1500",
-            ),
-            (
-                "retries",
-                self.message_send_max_retries.map(|v| v.to_string()),
-                "3",
-            ),
-            (
-                "retry.backoff.ms",
-                self.retry_backoff_ms.map(|v| v.to_string()),
-                "100",
-            ),
-            (
-                "max.block.ms",
-                self.max_block_ms.map(|v| v.to_string()),
-                "60000",
-            ),
-            (
-                "buffer.memory",
-                self.max_memory_bytes.map(|v| v.to_string()),
-                "33554432",
-            ),
-            ("batch.size", batch_size.map(|v| v.to_string()), "16384"),
-            ("compression.type", self.compression_codec.clone(), "none"),
+        let retries = self.message_send_max_retries.map(i64::from);
+        let numbers = [
+            ("linger.ms", self.timeout, "1000"),
+            ("request.timeout.ms", self.request_timeout_ms, "1500"),
+            ("retries", retries, "3"),
+            ("retry.backoff.ms", self.retry_backoff_ms, "100"),
+            ("max.block.ms", self.max_block_ms, "60000"),
+            ("buffer.memory", self.max_memory_bytes, "33554432"),
+            ("batch.size", batch_size.map(i64::from), "16384"),
         ];
-        for (key, given, default) in options {
-            match given {
-                Some(value) => properties.set(key, &value),
-                None if properties.get(key).is_none() => properties.set(key, default),
-                None => {}
-            }
+        let mut set = |key, given: Option<String>, default| match given {
+            Some(value) => properties.set(key, &value),
+            None => properties.set_default(key, default),
+        };
+        for (key, given, default) in numbers {
+            set(key, given.map(|number| number.to_string()), default);
         }
+        set("acks", self.request_required_acks.clone(), "-1");
+        set("compression.type", self.compression_codec.clone(), "none");
         Ok(properties)
     }
 
     /// The reader's properties.
-    pub(super) fn reader_properties(&self) -> Result<Properties, ToolError> {
-        let file = self.reader_config.as_deref();
-        let mut properties = Properties::load(file).map_err(ToolError::failed)?;
-        for property in self.reader_property.iter().chain(&self.property) {
-            let (key, value) = key_value(property)?;
-            properties.set(key, value);
-        }
-        Ok(properties)
+    pub(super) fn reader_properties(&self) -> Result<Properties> {
+        let options = self.reader_property.iter().chain(&self.property);
+        Properties::load(self.reader_config.as_deref(), options)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
+    use crate::options;
 
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ConsoleProducerArguments,
-    }
-
-    fn parse(options: &[&str]) -> ConsoleProducerArguments {
-        let words = ["tool", "--bootstrap-server", "a:1", "--topic", "t"];
-        let words = words.iter().chain(options);
-        Line::try_parse_from(words).expect("parses").arguments
+    fn parse(words: &[&str]) -> ConsoleProducerArguments {
+        let line = format!("--bootstrap-server a:1 --topic t {}", words.join(" "));
+        options::parse(&line).expect("parses")
     }
 
     #[test]

@@ -47,11 +47,11 @@ impl LineReader {
         let null_marker = properties.get("null.marker");
         check(&separators, null_marker)?;
         let [
-            (_, key_separator),
-            (_, headers_delimiter),
-            (_, headers),
-            (_, headers_key_separator),
-        ] = separators;
+            key_separator,
+            headers_delimiter,
+            headers,
+            headers_key_separator,
+        ] = separators.map(|(_, text)| text);
         Ok(LineReader {
             parses_key: flag("parse.key"),
             key_separator,
@@ -70,20 +70,14 @@ impl LineReader {
     pub(super) fn record(&mut self, line: &[u8]) -> Result<Record, String> {
         self.line_number += 1;
         let line = String::from_utf8_lossy(line);
-        let (headers, rest) = self.part(
-            self.parses_headers,
-            &line,
-            &line,
-            &self.headers_delimiter,
-            "headers delimiter",
-        )?;
-        let (key, value) = self.part(
-            self.parses_key,
-            &line,
-            rest,
-            &self.key_separator,
-            "key separator",
-        )?;
+        let (delimiter, separator) = (&self.headers_delimiter, &self.key_separator);
+        let (mut headers, mut key, mut value) = (None, None, &*line);
+        if self.parses_headers {
+            (headers, value) = self.part(&line, value, delimiter, "headers delimiter")?;
+        }
+        if self.parses_key {
+            (key, value) = self.part(&line, value, separator, "key separator")?;
+        }
         let headers = match headers {
             Some(headers) if self.null_marker.as_deref() != Some(headers) => {
                 self.headers(headers)?
@@ -105,15 +99,12 @@ impl LineReader {
     /// What is in front of the separator, and what is behind it.
     fn part<'a>(
         &self,
-        is_wanted: bool,
+
         line: &str,
         rest: &'a str,
         separator: &str,
         name: &str,
     ) -> Result<(Option<&'a str>, &'a str), String> {
-        if !is_wanted {
-            return Ok((None, rest));
-        }
         match rest.split_once(separator) {
             Some((part, rest)) => Ok((Some(part), rest)),
             None if self.ignores_errors => Ok((None, rest)),

@@ -6,6 +6,7 @@ mod line_reader;
 use std::io::{BufRead as _, IsTerminal as _, Write};
 use std::time::Duration;
 
+use anyhow::{Error, Result, bail};
 pub(crate) use arguments::ConsoleProducerArguments;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
@@ -14,21 +15,16 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use self::line_reader::LineReader;
-use crate::error::ToolError;
+use crate::error::{Exit, in_full, warn};
 use crate::signals::Signals;
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: ConsoleProducerArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
-    let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(ToolError::failed)?;
+pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write) -> Result<()> {
+    let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(Error::msg)?;
     let properties = arguments.properties()?;
     if properties.get("transactional.id").is_some() {
         // Kafka's tool fails at the first record.
-        return ToolError::refuse(
-            "The producer property transactional.id is not supported: this tool never commits.",
-        );
+        bail!("The producer property transactional.id is not supported: this tool never commits.");
     }
     for text in arguments.deprecations() {
         writeln!(out, "{text}")?;
@@ -54,11 +50,11 @@ pub(super) async fn run(
         _ = signals.next() => {}
         done = work.finish() => {
             if let Err(error) = done {
-                ToolError::warn(&error.to_string());
+                warn(&in_full(&error));
             }
         }
     }
-    Err(ToolError::Exit(code))
+    bail!(Exit(code))
 }
 
 /// What lasts from line to line.
@@ -77,11 +73,7 @@ impl Work {
         Cluster::new(servers, &self.properties, "console-producer")
     }
 
-    async fn produce(
-        &mut self,
-        reader: &mut LineReader,
-        out: &mut dyn Write,
-    ) -> Result<(), ToolError> {
+    async fn produce(&mut self, reader: &mut LineReader, out: &mut dyn Write) -> Result<()> {
         let mut lines = read_lines();
         let is_prompting = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
         loop {
@@ -100,7 +92,7 @@ impl Work {
                 Err(error) => {
                     // The lines before it are sent all the same.
                     self.finish().await?;
-                    return Err(ToolError::failed(error));
+                    bail!(error);
                 }
             };
             self.maybe_begin(&record).await?;
@@ -118,7 +110,7 @@ impl Work {
     async fn next_line(
         &mut self,
         lines: &mut mpsc::Receiver<std::io::Result<Vec<u8>>>,
-    ) -> Result<Option<Vec<u8>>, ToolError> {
+    ) -> Result<Option<Vec<u8>>> {
         let rest = self.config.linger.clamp(MIN_POLL_TIME, MAX_POLL_TIME);
         loop {
             let Some(producer) = &mut self.producer else {
@@ -134,7 +126,7 @@ impl Work {
     }
 
     /// Reports which records were given up; with `--sync` the first ends the tool, as in Kafka.
-    fn report(&mut self) -> Result<(), ToolError> {
+    fn report(&mut self) -> Result<()> {
         let completions = self.producer.iter_mut().flat_map(Producer::completions);
         for completion in completions {
             if let Some(error) = completion.error {
@@ -142,14 +134,14 @@ impl Work {
                     return Err(error.into());
                 }
                 let text = given_up(&self.arguments.topic, &completion.record, &error);
-                ToolError::warn(&text);
+                warn(&text);
             }
         }
         Ok(())
     }
 
     /// Looks for the topic with the first record, as Kafka does, and again with the next where that failed.
-    async fn maybe_begin(&mut self, record: &Record) -> Result<(), ToolError> {
+    async fn maybe_begin(&mut self, record: &Record) -> Result<()> {
         if self.producer.is_some() {
             return Ok(());
         }
@@ -163,14 +155,14 @@ impl Work {
             Err(error) if self.arguments.sync => return Err(error.into()),
             Err(error) => {
                 let pending = Pending::of(record, Instant::now());
-                ToolError::warn(&given_up(topic, &pending, &error));
+                warn(&given_up(topic, &pending, &error));
             }
         }
         Ok(())
     }
 
     /// Waits until all that was read is acknowledged or given up.
-    async fn finish(&mut self) -> Result<(), ToolError> {
+    async fn finish(&mut self) -> Result<()> {
         if let Some(producer) = &mut self.producer {
             producer.flush().await?;
         }
@@ -189,17 +181,9 @@ const MAX_POLL_TIME: Duration = Duration::from_millis(500);
 fn read_lines() -> mpsc::Receiver<std::io::Result<Vec<u8>>> {
     let (sender, lines) = mpsc::channel(LINES_AHEAD);
     std::thread::spawn(move || {
-        let mut input = std::io::stdin().lock();
-        loop {
-            let mut line = Vec::new();
-            let read = input.read_until(b'\n', &mut line);
-            let is_end = matches!(read, Ok(0) | Err(_));
-            let is_gone = match read {
-                Ok(0) => true,
-                Ok(_) => sender.blocking_send(Ok(line)).is_err(),
-                Err(error) => sender.blocking_send(Err(error)).is_err(),
-            };
-            if is_end || is_gone {
+        for line in std::io::stdin().lock().split(b'\n') {
+            let is_last = line.is_err();
+            if sender.blocking_send(line).is_err() || is_last {
                 break;
             }
         }

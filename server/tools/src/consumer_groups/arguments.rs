@@ -2,15 +2,20 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster};
 
 use crate::cluster_options::CLIENT_ID;
-use crate::error::ToolError;
+use crate::error::warn;
+use crate::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsumerGroupsArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to; required except with --validate-regex
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: Option<String>,
@@ -151,31 +156,23 @@ const STATES: [&str; 7] = [
 
 impl ConsumerGroupsArguments {
     /// The action; refuses options that do not go together.
-    pub(super) fn checked(&self) -> Result<Action<'_>, ToolError> {
+    pub(super) fn checked(&self) -> Result<Action<'_>> {
+        let regex = self.validate_regex.as_deref();
         let actions = [
             (self.list, Action::List),
             (self.describe, Action::Describe),
             (self.delete, Action::Delete),
             (self.reset_offsets, Action::ResetOffsets),
             (self.delete_offsets, Action::DeleteOffsets),
+            (regex.is_some(), Action::ValidateRegex(regex.unwrap_or(""))),
         ];
-        let mut chosen: Vec<_> = actions
-            .into_iter()
-            .filter_map(|(is_chosen, action)| is_chosen.then_some(action))
-            .collect();
-        chosen.extend(self.validate_regex.as_deref().map(Action::ValidateRegex));
-        let [action] = chosen[..] else {
-            return refuse(
-                "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, \
-                 --delete-offsets, --validate-regex",
-            );
-        };
+        let names =
+            "--list, --describe, --delete, --reset-offsets, --delete-offsets, --validate-regex";
+        let action = only_action(&actions, names)?;
         if matches!(action, Action::ValidateRegex(_)) {
             return Ok(action);
         }
-        if self.bootstrap_server.is_none() {
-            return refuse("Missing required argument \"[bootstrap-server]\"");
-        }
+        self.given.require("bootstrap-server")?;
         self.check_scope(action)?;
         match action {
             Action::Describe => self.check_describe()?,
@@ -185,147 +182,91 @@ impl ConsumerGroupsArguments {
         Ok(action)
     }
 
-    fn check_scope(&self, action: Action<'_>) -> Result<(), ToolError> {
-        let has_groups = !self.group.is_empty() || self.all_groups;
-        if !self.group.is_empty() && self.all_groups {
-            return refuse("Option \"[group]\" can't be used with option \"[all-groups]\"");
+    fn check_scope(&self, action: Action<'_>) -> Result<()> {
+        use Action::{Describe, List};
+        let given = &self.given;
+        given.exclude("group", &["all-groups", "list"])?;
+        if let [name] = given.among(&["describe", "delete", "reset-offsets"])[..] {
+            ensure!(
+                !self.group.is_empty() || self.all_groups,
+                "Option [{name}] takes one of these options: [group], [all-groups]"
+            );
         }
-        match action {
-            Action::Describe | Action::Delete | Action::ResetOffsets if !has_groups => {
-                let name = match action {
-                    Action::Describe => "describe",
-                    Action::Delete => "delete",
-                    _ => "reset-offsets",
-                };
-                refuse(&format!(
-                    "Option [{name}] takes one of these options: [group], [all-groups]"
-                ))
-            }
-            Action::DeleteOffsets if self.group.len() != 1 || self.topic.is_empty() => {
-                refuse("Option [delete-offsets] takes the following options: [group], [topic]")
-            }
-            Action::List if !self.group.is_empty() => {
-                refuse("Option \"[group]\" can't be used with option \"[list]\"")
-            }
-            Action::Delete if !self.topic.is_empty() => refuse(
-                "The consumer does not support topic-specific offset deletion from a consumer group.",
-            ),
-            Action::List | Action::Describe if !self.topic.is_empty() => refuse(&format!(
-                "Option \"[topic]\" can't be used with option \"[{}]\"",
-                if action == Action::List {
-                    "list"
-                } else {
-                    "describe"
-                }
-            )),
-            _ => self.check_availability(action),
+        if self.delete_offsets && (self.group.len() != 1 || self.topic.is_empty()) {
+            bail!("Option [delete-offsets] takes the following options: [group], [topic]");
         }
-    }
-
-    /// Options that only one action has.
-    fn check_availability(&self, action: Action<'_>) -> Result<(), ToolError> {
-        let of_describe = [
-            (self.members, "members"),
-            (self.offsets, "offsets"),
-            (self.verbose, "verbose"),
+        ensure!(
+            !self.delete || self.topic.is_empty(),
+            "The consumer does not support topic-specific offset deletion from a consumer group."
+        );
+        given.exclude("topic", &["list", "describe"])?;
+        let goes_with: &[(&str, &[Action<'_>])] = &[
+            ("members", &[Describe]),
+            ("offsets", &[Describe]),
+            ("verbose", &[Describe]),
+            ("type", &[List]),
+            ("state", &[Describe, List]),
         ];
-        let of_list = [(self.type_.is_some(), "type")];
-        let of_both = [(self.state.is_some(), "state")];
-        let first = |options: &[(bool, &str)]| {
-            let mut options = options.iter();
-            options.find_map(|(is_given, name)| is_given.then(|| (*name).to_owned()))
-        };
-        let unavailable = match action {
-            Action::Describe => first(&of_list),
-            Action::List => first(&of_describe),
-            _ => first(&of_describe)
-                .or_else(|| first(&of_list))
-                .or_else(|| first(&of_both)),
-        };
-        match unavailable {
-            Some(name) => refuse(&format!(
-                "Option(s) [{name}] are unavailable given other options on the command line"
-            )),
-            None => Ok(()),
+        if let Some(name) = given.misplaced(action, goes_with).first() {
+            bail!("Option(s) [{name}] are unavailable given other options on the command line");
         }
+        Ok(())
     }
 
-    fn check_describe(&self) -> Result<(), ToolError> {
+    fn check_describe(&self) -> Result<()> {
         let forms = [self.members, self.offsets, self.state.is_some()];
         if forms.into_iter().filter(|is_given| *is_given).count() > 1 {
-            return refuse(
-                "Option [describe] takes at most one of these options: [members], [offsets], [state]",
+            bail!(
+                "Option [describe] takes at most one of these options: [members], [offsets], [state]"
             );
         }
         match self.state.as_deref() {
             None | Some("") => Ok(()),
-            Some(_) => refuse("Option [describe] does not take a value for [state]"),
+            Some(_) => bail!("Option [describe] does not take a value for [state]"),
         }
     }
 
-    fn check_reset(&self) -> Result<(), ToolError> {
+    fn check_reset(&self) -> Result<()> {
         if self.dry_run && self.execute {
-            return refuse("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
+            bail!("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
         }
         if !self.dry_run && !self.execute {
-            ToolError::warn(
+            warn(
                 "WARN: No action will be performed as the --execute option is missing. In version 5.0, this command will \
                  require either --dry-run or --execute to be specified. You should add the --dry-run option explicitly \
                  if you are scripting this command and want to keep the current default behavior without prompting.",
             );
         }
-        let given = self.specifications();
-        if let [first, second, ..] = given[..] {
-            return refuse(&format!(
-                "Option \"[{first}]\" can't be used with option \"[{second}]\""
-            ));
-        }
-        Ok(())
-    }
-
-    /// The names of the specifications that are given.
-    pub(super) fn specifications(&self) -> Vec<&'static str> {
-        [
-            (self.to_offset.is_some(), "to-offset"),
-            (self.to_datetime.is_some(), "to-datetime"),
-            (self.by_duration.is_some(), "by-duration"),
-            (self.to_earliest, "to-earliest"),
-            (self.to_latest, "to-latest"),
-            (self.to_current, "to-current"),
-            (self.shift_by.is_some(), "shift-by"),
-            (self.from_file.is_some(), "from-file"),
-        ]
-        .into_iter()
-        .filter_map(|(is_given, name)| is_given.then_some(name))
-        .collect()
+        self.given.at_most_one(&[
+            "to-offset",
+            "to-datetime",
+            "by-duration",
+            "to-earliest",
+            "to-latest",
+            "to-current",
+            "shift-by",
+            "from-file",
+        ])
     }
 
     /// The states to list, in Kafka's spelling.
-    pub(super) fn states(&self) -> Result<Vec<String>, ToolError> {
+    pub(super) fn states(&self) -> Result<Vec<String>> {
         let input = self.state.as_deref().unwrap_or_default();
-        let states = STATES.map(str::to_owned);
-        choose(input, &states).map_err(|()| {
-            ToolError::failed(format!(
-                "Invalid state list '{input}'. Valid states are: {}",
-                states.join(", ")
-            ))
-        })
+        let valid = STATES.join(", ");
+        choose(input, &STATES)
+            .with_context(|| format!("Invalid state list '{input}'. Valid states are: {valid}"))
     }
 
     /// The types to list, in Kafka's spelling.
-    pub(super) fn types(&self) -> Result<Vec<String>, ToolError> {
+    pub(super) fn types(&self) -> Result<Vec<String>> {
         let input = self.type_.as_deref().unwrap_or_default();
-        let types = ["Classic", "Consumer"].map(str::to_owned);
-        choose(input, &types).map_err(|()| {
-            ToolError::failed(format!(
-                "Invalid types list '{input}'. Valid types are: {}",
-                types.join(", ")
-            ))
+        choose(input, &["Classic", "Consumer"]).with_context(|| {
+            format!("Invalid types list '{input}'. Valid types are: Classic, Consumer")
         })
     }
 
     /// The client.
-    pub(super) fn cluster(&self) -> Result<Cluster, ToolError> {
+    pub(super) fn cluster(&self) -> Result<Cluster> {
         let mut properties = ClientProperties::load(self.command_config.as_deref())?;
         properties.set("default.api.timeout.ms", &self.timeout.to_string());
         let servers = self.bootstrap_server.as_deref().unwrap_or_default();
@@ -333,45 +274,24 @@ impl ConsumerGroupsArguments {
     }
 }
 
-fn refuse<T>(text: &str) -> Result<T, ToolError> {
-    Err(ToolError::failed(text))
-}
-
-/// The entries of a list, in the spelling of `known`; an error if one is not known.
-fn choose(input: &str, known: &[String]) -> Result<Vec<String>, ()> {
-    if input.is_empty() {
-        return Ok(Vec::new());
-    }
-    let bare = |text: &str| text.replace(['-', '_'], "").to_ascii_lowercase();
-    input
-        .split(',')
-        .map(|entry| {
-            let entry = bare(entry.trim());
-            known
-                .iter()
-                .find(|known| bare(known) == entry)
-                .cloned()
-                .ok_or(())
-        })
+/// The entries of a list, in the spelling of `known`; `None` if one is not known.
+fn choose(input: &str, known: &[&str]) -> Option<Vec<String>> {
+    let bare = |text: &str| text.trim().replace(['-', '_'], "").to_ascii_lowercase();
+    let find = |entry| known.iter().find(|known| bare(known) == bare(entry));
+    let entries = input.split(',').filter(|_| !input.is_empty());
+    entries
+        .map(|entry| Some(find(entry)?.to_string()))
         .collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
-
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ConsumerGroupsArguments,
-    }
+    use crate::options;
 
     fn check(line: &str) -> Result<String, String> {
-        let words = ["consumer-groups", "--bootstrap-server", "a:1"];
-        let words = words.into_iter().chain(line.split_whitespace());
-        let arguments = Line::try_parse_from(words).expect("parses").arguments;
+        let arguments: ConsumerGroupsArguments =
+            options::parse(&format!("--bootstrap-server a:1 {line}")).expect("parses");
         let action = arguments.checked().map_err(|error| error.to_string())?;
         Ok(format!("{action:?}"))
     }
@@ -425,12 +345,11 @@ mod tests {
 
     #[test]
     fn states_and_types_are_found_in_any_case() {
-        let known = STATES.map(str::to_owned);
         assert_eq!(
-            choose("stable, preparing_rebalance", &known),
-            Ok(vec!["Stable".to_owned(), "PreparingRebalance".to_owned()])
+            choose("stable, preparing_rebalance", &STATES),
+            Some(vec!["Stable".to_owned(), "PreparingRebalance".to_owned()])
         );
-        assert_eq!(choose("bogus", &known), Err(()));
-        assert_eq!(choose("", &known), Ok(Vec::new()));
+        assert_eq!(choose("bogus", &STATES), None);
+        assert_eq!(choose("", &STATES), Some(Vec::new()));
     }
 }

@@ -4,14 +4,15 @@ use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartit
 use highwater_cluster_client::consumer::decode_assignment;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
+    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
+    GroupId,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::arguments::ConsumerGroupsArguments;
 
 /// GROUP_ID_NOT_FOUND
-const NOT_FOUND: i16 = 69;
+pub(super) const NOT_FOUND: i16 = 69;
 
 /// A group in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +42,7 @@ pub(super) struct Member {
     pub(super) client_id: String,
     pub(super) host: String,
     pub(super) assignment: Vec<TopicPartition>,
-    pub(super) target_assignment: Option<Vec<TopicPartition>>,
+    pub(super) target_assignment: Vec<TopicPartition>,
     pub(super) epoch: Option<i32>,
     /// Whether it uses the new protocol, where that is known (KIP-848).
     pub(super) is_upgraded: Option<bool>,
@@ -111,7 +112,7 @@ async fn describe_new(cluster: &Cluster, id: &str) -> Result<Description, KafkaE
                 client_id: member.client_id.to_string(),
                 host: member.client_host.to_string(),
                 assignment: partitions(&member.assignment),
-                target_assignment: Some(partitions(&member.target_assignment)),
+                target_assignment: partitions(&member.target_assignment),
                 epoch: Some(member.member_epoch),
                 is_upgraded: match member.member_type {
                     0 => Some(false),
@@ -162,7 +163,7 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
                 host: member.client_host.to_string(),
                 // What cannot be read is another assignor's own.
                 assignment: decode_assignment(member.member_assignment).unwrap_or_default(),
-                target_assignment: None,
+                target_assignment: Vec::new(),
                 epoch: None,
                 is_upgraded: None,
             });
@@ -185,12 +186,8 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
 /// When it is not there or has members, for example.
 pub(super) async fn delete(cluster: &Cluster, id: &str) -> Result<(), KafkaError> {
     let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(id)]);
-    let code = |response: &kafka_protocol::messages::DeleteGroupsResponse| {
-        response
-            .results
-            .first()
-            .map_or(-1, |group| group.error_code)
-    };
+    let code =
+        |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
     let response = cluster
         .call_coordinator("deleteConsumerGroups", id, &request, code)
         .await?;

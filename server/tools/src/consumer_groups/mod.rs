@@ -2,35 +2,44 @@
 
 mod arguments;
 mod csv;
-mod failure;
 mod groups;
 mod offsets;
 mod plan_file;
-mod regex;
 mod reset;
 mod tables;
 mod time;
 
 use std::io::Write;
 
+use anyhow::Result;
 pub(crate) use arguments::ConsumerGroupsArguments;
-use highwater_cluster_client::admin::Cluster;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_wire::re2;
 
 use self::arguments::Action;
-use self::failure::{Failure, print_error};
+use crate::error::{in_full, warn};
+
 use self::groups::wanted;
-use crate::error::ToolError;
 use crate::printable::cell;
 
+/// A failure that Kafka's tool reports like an error of the cluster, but without a class.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Failure(String);
+
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: ConsumerGroupsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.checked()?;
-    if let Action::ValidateRegex(text) = action {
-        writeln!(out, "{}", regex::verdict(text))?;
-        return Ok(());
+    if let Action::ValidateRegex(regex) = action {
+        // Whether a broker takes it as a subscription (KIP-848).
+        let verdict = re2::check(regex).map_or_else(
+            |reason| format!("invalid: {reason}"),
+            |()| "valid".to_owned(),
+        );
+        return Ok(writeln!(
+            out,
+            "The regular expression `{regex}` is {verdict}."
+        )?);
     }
     let cluster = arguments.cluster()?;
     let result = match action {
@@ -42,21 +51,27 @@ pub(super) async fn run(
         Action::ValidateRegex(_) => Ok(()),
     };
     match result {
-        Ok(()) => Ok(()),
-        Err(Failure::Tool(error)) => Err(error),
         // Kafka's tool reports it on stdout and ends as if nothing was.
-        Err(Failure::Kafka(error)) => print_error(
-            out,
-            &format!("Executing consumer group command failed due to {error}"),
-        ),
+        Err(error) if error.is::<KafkaError>() || error.is::<Failure>() => {
+            let error = in_full(&error);
+            print_error(
+                out,
+                &format!("Executing consumer group command failed due to {error}"),
+            )
+        }
+        result => result,
     }
+}
+
+fn print_error(out: &mut dyn Write, text: &str) -> Result<()> {
+    Ok(writeln!(out, "\nError: {text}")?)
 }
 
 async fn list(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let (states, types) = (arguments.states()?, arguments.types()?);
     let listed = groups::list(cluster, &states, &types).await?;
     let (with_type, with_state) = (arguments.type_.is_some(), arguments.state.is_some());
@@ -74,26 +89,22 @@ async fn describe(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let mut described = Vec::new();
     for id in wanted(arguments, cluster).await? {
         described.push(groups::describe(cluster, &id).await?);
     }
     for group in &described {
         if arguments.members {
-            let is_printed = announce(group, group.members.len(), out)?;
-            write!(
-                out,
-                "{}",
-                tables::members(group, is_printed, arguments.verbose)
-            )?;
+            announce(group, out)?;
+            write!(out, "{}", tables::members(group, arguments.verbose))?;
         } else if arguments.state.is_some() {
-            if announce(group, 1, out)? {
+            if announce(group, out)? {
                 write!(out, "{}", tables::state(group, arguments.verbose))?;
             }
         } else {
             let rows = offsets::rows(cluster, group).await?;
-            if announce(group, rows.len(), out)? {
+            if announce(group, out)? && !rows.is_empty() {
                 write!(out, "{}", tables::offsets(&rows, arguments.verbose))?;
             }
         }
@@ -101,12 +112,8 @@ async fn describe(
     Ok(())
 }
 
-/// Says what is special about a group's state; whether there is something to print.
-fn announce(
-    group: &groups::Description,
-    rows: usize,
-    out: &mut dyn Write,
-) -> Result<bool, Failure> {
+/// Says what is special about a group's state; whether the group exists.
+fn announce(group: &groups::Description, out: &mut dyn Write) -> Result<bool> {
     let id = cell(&group.id);
     match group.state.as_str() {
         "Dead" => {
@@ -115,22 +122,22 @@ fn announce(
         }
         "Empty" => {
             out.flush()?;
-            ToolError::warn(&format!("\nConsumer group '{id}' has no active members."));
+            warn(&format!("\nConsumer group '{id}' has no active members."));
         }
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
             out.flush()?;
-            ToolError::warn(&format!("\nWarning: Consumer group '{id}' is rebalancing."));
+            warn(&format!("\nWarning: Consumer group '{id}' is rebalancing."));
         }
         _ => {}
     }
-    Ok(rows > 0)
+    Ok(true)
 }
 
 async fn delete(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let mut deleted = Vec::new();
     let mut failed = Vec::new();
     for id in wanted(arguments, cluster).await? {

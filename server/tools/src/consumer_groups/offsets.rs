@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
+use anyhow::{Result, bail};
 use highwater_cluster_client::admin::{
     Cluster, Committed, KafkaError, LATEST, TopicPartition, by_topic, topic_name,
 };
-use kafka_protocol::messages::OffsetDeleteRequest;
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
+use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::arguments::ConsumerGroupsArguments;
-use super::failure::{Failure, print_error};
 use super::groups::{Description, group_id};
-use super::tables::{MISSING, Row};
-use crate::error::ToolError;
+use super::print_error;
+use super::tables::{MISSING, Row, or_missing};
+use crate::table::Table;
 
 /// The partitions of a group: those of its members, then those that nobody reads.
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
@@ -72,7 +73,7 @@ pub(super) async fn delete(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let group = arguments.group.first().map_or("", String::as_str);
     let mut results: BTreeMap<(String, i32), Option<KafkaError>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
@@ -126,87 +127,53 @@ async fn request(
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<(Option<KafkaError>, Refusals), KafkaError> {
     let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
-        let indexes = indexes.into_iter();
+        let partition = |index| OffsetDeleteRequestPartition::default().with_partition_index(index);
         OffsetDeleteRequestTopic::default()
             .with_name(topic_name(topic))
-            .with_partitions(
-                indexes
-                    .map(|index| {
-                        OffsetDeleteRequestPartition::default().with_partition_index(index)
-                    })
-                    .collect(),
-            )
+            .with_partitions(indexes.into_iter().map(partition).collect())
     });
     let request = OffsetDeleteRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics.collect());
+    let code = |response: &OffsetDeleteResponse| response.error_code;
     let response = cluster
-        .call_coordinator(
-            "deleteConsumerGroupOffsets",
-            group,
-            &request,
-            |response: &kafka_protocol::messages::OffsetDeleteResponse| response.error_code,
-        )
+        .call_coordinator("deleteConsumerGroupOffsets", group, &request, code)
         .await?;
-    let top = KafkaError::check(response.error_code, None).err();
-    let topics = response.topics.into_iter();
-    let refusals = topics.flat_map(|topic| {
-        let name = topic.name.0.to_string();
-        topic.partitions.into_iter().filter_map(move |partition| {
-            let error = KafkaError::check(partition.error_code, None).err()?;
-            Some((
-                TopicPartition::new(name.as_str(), partition.partition_index),
-                error,
-            ))
-        })
-    });
-    Ok((top, refusals.collect()))
+    let mut refusals = Refusals::new();
+    for topic in &response.topics {
+        for refused in topic.partitions.iter().filter(|it| it.error_code != 0) {
+            let partition = TopicPartition::new(topic.name.as_str(), refused.partition_index);
+            refusals.insert(partition, KafkaError::new(refused.error_code, None));
+        }
+    }
+    Ok((KafkaError::check(response.error_code, None).err(), refusals))
 }
 
 fn deletions(results: &BTreeMap<(String, i32), Option<KafkaError>>) -> String {
-    let topics = results.keys().map(|(topic, _)| topic.chars().count());
-    let width = topics.fold(15, usize::max);
-    let mut text = format!("\n{:<width$} {:<10} {:<15}", "TOPIC", "PARTITION", "STATUS");
-    for ((topic, partition), error) in results {
-        let partition = match partition {
-            0.. => partition.to_string(),
-            _ => MISSING.to_owned(),
-        };
-        let status = match error {
-            Some(error) => format!("Error: {}", error.in_full()),
-            None => "Successful".to_owned(),
-        };
-        text.push_str(&format!("\n{topic:<width$} {partition:<10} {status:<15}"));
-    }
-    text.push('\n');
-    text
+    let rows = Vec::from_iter(results);
+    let mut table = Table::new(&rows);
+    table.fitted("TOPIC", 15, |((topic, _), _)| topic);
+    table.fixed("PARTITION", 10, |((_, index), _)| {
+        or_missing((*index >= 0).then_some(index))
+    });
+    table.fixed("STATUS", 15, |(_, error)| match error {
+        Some(error) => format!("Error: {}", error.in_full()),
+        None => "Successful".to_owned(),
+    });
+    table.text("\n", "") + "\n"
 }
 
 /// `topic:0,1,2`.
-pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>, ToolError> {
-    let wrong = || {
-        ToolError::failed(format!(
-            "Invalid topic arg '{argument}', expected topic name and partitions"
-        ))
-    };
-    let mut parts = argument.split(':');
-    let (Some(topic), Some(partitions), None) = (parts.next(), parts.next(), parts.next()) else {
-        return Err(wrong());
-    };
-    if partitions.is_empty() {
-        return Err(wrong());
+pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
+    let (topic, indexes) = argument.split_once(':').unwrap_or_default();
+    if indexes.is_empty() || indexes.contains(':') {
+        bail!("Invalid topic arg '{argument}', expected topic name and partitions");
     }
-    partitions
-        .split(',')
-        .map(|partition| {
-            let index = partition.parse().map_err(|_| {
-                ToolError::failed(format!(
-                    "Invalid partition '{partition}' specified in topic arg '{argument}''"
-                ))
-            })?;
-            Ok(TopicPartition::new(topic, index))
-        })
-        .collect()
+    let partition = |index: &str| match index.parse() {
+        Ok(index) => Ok(TopicPartition::new(topic, index)),
+        Err(_) => bail!("Invalid partition '{index}' specified in topic arg '{argument}''"),
+    };
+    indexes.split(',').map(partition).collect()
 }
 
 #[cfg(test)]
@@ -227,7 +194,7 @@ mod tests {
                 .iter()
                 .map(|(topic, index)| TopicPartition::new(*topic, *index))
                 .collect(),
-            target_assignment: None,
+            target_assignment: Vec::new(),
             epoch: None,
             is_upgraded: None,
         };

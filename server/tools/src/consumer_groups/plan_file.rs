@@ -8,7 +8,7 @@ use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{TextError, is_invisible, read_text};
 
 use super::csv::{Offsets, fields, rows, unguarded};
-use crate::error::ToolError;
+use crate::error::warn;
 
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 const COLUMNS: [&str; 4] = ["group", "topic", "partition", "offset"];
@@ -60,7 +60,7 @@ pub(super) fn read(file: &Path, named: &[String]) -> Result<Plan, TextError> {
     };
     let plan = parse(&read_text(file)?, single).map_err(|error| TextError::at(file, error))?;
     for warning in &plan.warnings {
-        ToolError::warn(&TextError::at(file, warning.clone()).to_string());
+        warn(&TextError::at(file, warning.clone()).to_string());
     }
     Ok(plan)
 }

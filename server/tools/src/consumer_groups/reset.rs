@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Result, bail, ensure};
 use highwater_cluster_client::admin::{
     Cluster, Committed, Committer, EARLIEST, KafkaError, LATEST, TopicPartition, by_topic,
 };
@@ -13,27 +14,24 @@ use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::csv::Offsets;
-use super::failure::{Failure, print_error};
-use super::groups::wanted;
-use super::offsets::parse_partitions;
-use super::{csv, groups, plan_file, tables, time};
-use crate::error::ToolError;
-use crate::lists::joined;
+use crate::error::warn;
 
-/// GROUP_ID_NOT_FOUND
-const NOT_FOUND: i16 = 69;
+use super::groups::{NOT_FOUND, wanted};
+use super::offsets::parse_partitions;
+use super::{Failure, csv, groups, plan_file, print_error, tables, time};
+use crate::lists::joined;
 
 /// Works out the new offsets of each group, sets them with `--execute`, and prints them.
 pub(super) async fn run(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let file = arguments.from_file.as_ref();
     let from_file = file
         .map(|file| plan_file::read(file, &arguments.group))
         .transpose();
-    let mut from_file = from_file.map_err(|error| Failure::Kafka(error.to_string()))?;
+    let mut from_file = from_file.map_err(|error| Failure(error.to_string()))?;
     let mut plans = BTreeMap::new();
     let wanted = wanted(arguments, cluster).await?;
     if let Some(plan) = &mut from_file {
@@ -79,17 +77,15 @@ async fn scope(
     arguments: &ConsumerGroupsArguments,
     cluster: &Cluster,
     group: &str,
-) -> Result<BTreeSet<TopicPartition>, Failure> {
+) -> Result<BTreeSet<TopicPartition>> {
     if arguments.all_topics {
         return Ok(cluster.committed(group).await?.into_keys().collect());
     }
     if arguments.topic.is_empty() {
-        return match arguments.from_file {
-            Some(_) => Ok(BTreeSet::new()),
-            None => Err(Failure::Tool(ToolError::failed(
-                "One of the reset scopes should be defined: --all-topics, --topic.",
-            ))),
-        };
+        ensure!(
+            arguments.from_file.is_some(),
+            "One of the reset scopes should be defined: --all-topics, --topic."
+        );
     }
     let mut partitions = BTreeSet::new();
     for topic in &arguments.topic {
@@ -104,14 +100,11 @@ async fn scope(
 
 /// Only the text, where Kafka's tool prints no class.
 fn bare(error: KafkaError) -> Failure {
-    Failure::Kafka(error.message)
+    Failure(error.message)
 }
 
 /// Each partition must be there and have a leader.
-async fn check_leaders(
-    cluster: &Cluster,
-    partitions: &BTreeSet<TopicPartition>,
-) -> Result<(), Failure> {
+async fn check_leaders(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>) -> Result<()> {
     if partitions.is_empty() {
         return Ok(());
     }
@@ -120,16 +113,16 @@ async fn check_leaders(
     let missing: Vec<_> = partitions.difference(&existing).collect();
     if !missing.is_empty() {
         let text = format!("The partitions \"{}\" do not exist", joined(missing));
-        return Err(Failure::Kafka(text));
+        bail!(Failure(text));
     }
     let without_leader = cluster.without_leader(partitions).await?;
-    match without_leader.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::Kafka(format!(
-            "The partitions \"{}\" have no leader",
-            joined(&without_leader)
-        ))),
+    if !without_leader.is_empty() {
+        let names = joined(&without_leader);
+        bail!(Failure(format!(
+            "The partitions \"{names}\" have no leader"
+        )));
     }
+    Ok(())
 }
 
 async fn plan(
@@ -138,7 +131,7 @@ async fn plan(
     group: &str,
     from_file: Option<&plan_file::Plan>,
     out: &mut dyn Write,
-) -> Result<Offsets, Failure> {
+) -> Result<Offsets> {
     let partitions = scope(arguments, cluster, group).await?;
     check_leaders(cluster, &partitions).await?;
     if let Some(offset) = arguments.to_offset {
@@ -156,11 +149,11 @@ async fn plan(
         return within_range(cluster, shift(&partitions, &committed, by)?).await;
     }
     if let Some(text) = &arguments.to_datetime {
-        let timestamp = time::parse_datetime(text).map_err(Failure::Kafka)?;
+        let timestamp = time::parse_datetime(text).map_err(Failure)?;
         return at_time(cluster, partitions, timestamp, out).await;
     }
     if let Some(text) = &arguments.by_duration {
-        let duration = time::parse_duration(text).map_err(Failure::Kafka)?;
+        let duration = time::parse_duration(text).map_err(Failure)?;
         return at_time(cluster, partitions, now_ms().saturating_sub(duration), out).await;
     }
     if let Some((file, plan)) = arguments.from_file.as_ref().zip(from_file) {
@@ -177,20 +170,19 @@ async fn plan(
     }
     if arguments.to_current {
         let committed = cluster.committed(group).await?;
-        let (with, without): (Vec<_>, Vec<_>) = partitions
-            .into_iter()
-            .partition(|partition| committed.contains_key(partition));
-        let mut offsets = cluster.all_offsets(without, LATEST).await?;
-        for partition in with {
-            let offset = committed.get(&partition).map_or(0, |found| found.offset);
-            offsets.insert(partition, offset);
+        let without = partitions.iter().filter(|it| !committed.contains_key(it));
+        let mut offsets = cluster.all_offsets(without.cloned(), LATEST).await?;
+        for (partition, found) in committed {
+            if partitions.contains(&partition) {
+                offsets.insert(partition, found.offset);
+            }
         }
         return Ok(offsets);
     }
-    Err(Failure::Tool(ToolError::failed(
+    bail!(
         "Option '[reset-offsets]' requires one of the following scenarios: [[shift-by], [to-offset], [to-earliest], \
-         [to-current], [to-latest], [by-duration], [to-datetime], [from-file]]",
-    )))
+         [to-current], [to-latest], [by-duration], [to-datetime], [from-file]]"
+    )
 }
 
 /// Names the line of a topic that is not there: a misspelt one, or a row of totals.
@@ -206,7 +198,7 @@ async fn check_topics(
             && error.code == ResponseError::UnknownTopicOrPartition.code()
         {
             let reason = format!("there is no topic {topic}");
-            ToolError::warn(&TextError::at(file, (*line, reason)).to_string());
+            warn(&TextError::at(file, (*line, reason)).to_string());
         }
         found?;
     }
@@ -217,20 +209,20 @@ fn shift(
     partitions: &BTreeSet<TopicPartition>,
     committed: &BTreeMap<TopicPartition, Committed>,
     by: i64,
-) -> Result<Offsets, ToolError> {
+) -> Result<Offsets> {
     partitions
         .iter()
         .map(|partition| match committed.get(partition) {
             Some(found) => Ok((partition.clone(), found.offset.saturating_add(by))),
-            None => Err(ToolError::failed(format!(
+            None => bail!(
                 "Cannot shift offset for partition {partition} since there is no current committed offset"
-            ))),
+),
         })
         .collect()
 }
 
 /// The nearest offsets that the logs have.
-async fn within_range(cluster: &Cluster, wanted: Offsets) -> Result<Offsets, Failure> {
+async fn within_range(cluster: &Cluster, wanted: Offsets) -> Result<Offsets> {
     let starts = cluster
         .all_offsets(wanted.keys().cloned(), EARLIEST)
         .await?;
@@ -243,7 +235,7 @@ async fn within_range(cluster: &Cluster, wanted: Offsets) -> Result<Offsets, Fai
             offset if offset < start => (start, "lower than earliest"),
             offset => return (partition, offset),
         };
-        ToolError::warn(&format!(
+        warn(&format!(
             "WARN New offset ({offset}) is {which} offset for topic partition {partition}. Value will be set to {bound}."
         ));
         (partition, bound)
@@ -256,7 +248,7 @@ async fn at_time(
     partitions: BTreeSet<TopicPartition>,
     timestamp: i64,
     out: &mut dyn Write,
-) -> Result<Offsets, Failure> {
+) -> Result<Offsets> {
     let mut offsets = cluster.all_offsets(partitions, timestamp).await?;
     let mut behind = Vec::new();
     for (partition, offset) in &offsets {

@@ -2,19 +2,23 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Error, Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::ClientProperties;
 use highwater_cluster_client::consumer::Subscription;
 use highwater_host::random;
 
 use crate::date::DateFormat;
-use crate::error::ToolError;
+use crate::options::Given;
 use crate::patterns::included_topics;
 use crate::properties::client_properties;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsumerPerfTestArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to
     #[arg(long, value_name = "HOST:PORT,...")]
     pub(super) bootstrap_server: String,
@@ -105,61 +109,48 @@ pub(super) struct Plan {
 impl ConsumerPerfTestArguments {
     /// What Kafka's tool says about options with old names.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
-        [
-            (self.messages.is_some(), "messages", "num-records"),
-            (
-                self.consumer_config.is_some(),
-                "consumer.config",
-                "command-config",
-            ),
-        ]
-        .into_iter()
-        .filter(|(is_given, ..)| *is_given)
-        .map(|(_, old, new)| format!("Warning: --{old} is deprecated. Use --{new} instead."))
+        const RENAMED: &[(&str, &str)] = &[
+            ("messages", "num-records"),
+            ("consumer.config", "command-config"),
+        ];
+        let renamed = self.given.renamed(RENAMED);
+        renamed.map(|(old, new)| format!("Warning: --{old} is deprecated. Use --{new} instead."))
     }
 
     /// Works out what is to be done; refuses what cannot be.
-    pub(super) fn plan(&self) -> Result<Plan, ToolError> {
-        if self.print_metrics {
-            return ToolError::refuse(
-                "--print-metrics is not supported: the metrics are those of Kafka's Java client.",
-            );
-        }
+    pub(super) fn plan(&self) -> Result<Plan> {
+        ensure!(
+            !self.print_metrics,
+            "--print-metrics is not supported: the metrics are those of Kafka's Java client."
+        );
         if self.socket_buffer_size.is_some() {
-            return ToolError::refuse("--socket-buffer-size is not supported.");
+            bail!("--socket-buffer-size is not supported.");
         }
         if self.reporting_interval == 0 {
-            return ToolError::refuse("Reporting interval must be greater than 0.");
+            bail!("Reporting interval must be greater than 0.");
         }
         let Some(records) = self.num_records.or(self.messages) else {
-            return ToolError::refuse(
-                "Exactly one of the following arguments is required: [num-records], [messages]",
-            );
+            bail!("Exactly one of the following arguments is required: [num-records], [messages]");
         };
         let subscription = match (&self.topic, &self.include) {
             (Some(topic), None) => Subscription::Topics(vec![topic.clone()]),
             (None, Some(pattern)) => included_topics(pattern)?,
             _ => {
-                return ToolError::refuse(
-                    "Exactly one of the following arguments is required: [topic], [include]",
-                );
+                bail!("Exactly one of the following arguments is required: [topic], [include]");
             }
         };
         Ok(Plan {
             subscription,
             properties: self.properties()?,
             records,
-            date_format: DateFormat::parse(&self.date_format).map_err(ToolError::failed)?,
+            date_format: DateFormat::parse(&self.date_format).map_err(Error::msg)?,
         })
     }
 
-    fn properties(&self) -> Result<ClientProperties, ToolError> {
-        let file = self
-            .command_config
-            .as_ref()
-            .or(self.consumer_config.as_ref());
+    fn properties(&self) -> Result<ClientProperties> {
+        let files = [&self.command_config, &self.consumer_config];
         let options = &self.command_property;
-        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(files, options)?;
         let group = self.group.clone();
         let group = group.unwrap_or_else(|| format!("perf-consumer-{}", random::u32() % 100_000));
         properties.set("group.id", &group);
@@ -176,24 +167,12 @@ impl ConsumerPerfTestArguments {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
+    use crate::options;
 
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ConsumerPerfTestArguments,
-    }
-
-    fn plan(line: &str) -> Result<Plan, String> {
-        let words = "tool --bootstrap-server a:1".split_whitespace();
-        let words = words.chain(line.split_whitespace());
-        let arguments = Line::try_parse_from(words).map_err(|error| error.to_string())?;
-        arguments
-            .arguments
+    fn plan(line: &str) -> Result<Plan> {
+        options::parse::<ConsumerPerfTestArguments>(&format!("--bootstrap-server a:1 {line}"))?
             .plan()
-            .map_err(|error| error.to_string())
     }
 
     #[test]
@@ -218,7 +197,7 @@ mod tests {
             ),
             ("--topic t --num-records 5 --date-format z", "not supported"),
         ] {
-            let error = plan(line).expect_err(line);
+            let error = plan(line).expect_err(line).to_string();
             assert!(error.contains(text), "{line}: {error}");
         }
     }

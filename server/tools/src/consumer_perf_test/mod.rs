@@ -6,19 +6,18 @@ mod report;
 use std::io::Write;
 use std::time::Duration;
 
+use anyhow::Result;
 pub(crate) use arguments::ConsumerPerfTestArguments;
 use highwater_cluster_client::consumer::{Consumer, ConsumerConfig};
 use highwater_host::clock::now_ms;
 use tokio::time::Instant;
 
 use self::report::{Progress, Totals};
-use crate::error::ToolError;
+
+const CLIENT_ID: &str = "perf-consumer-client";
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: ConsumerPerfTestArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ConsumerPerfTestArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     for text in arguments.deprecations() {
         writeln!(out, "{text}")?;
@@ -28,14 +27,9 @@ pub(super) async fn run(
         writeln!(out, "{}", report::header(arguments.show_detailed_stats))?;
         out.flush()?;
     }
-    let servers = arguments.bootstrap_server.as_str();
-    let mut consumer = Consumer::connect(
-        servers,
-        &plan.properties,
-        "perf-consumer-client",
-        config,
-        plan.subscription,
-    )?;
+    let (servers, properties) = (&arguments.bootstrap_server, &plan.properties);
+    let mut consumer =
+        Consumer::connect(servers, properties, CLIENT_ID, config, plan.subscription)?;
     let timeout = Duration::from_millis(arguments.timeout);
     let interval = Duration::from_millis(arguments.reporting_interval);
     let (start_ms, began) = (now_ms(), Instant::now());
@@ -78,15 +72,9 @@ pub(super) async fn run(
     let rebalance = consumer.rebalance_time();
     consumer.close().await?;
     if !arguments.show_detailed_stats {
-        let (start, end) = (
-            plan.date_format.format(start_ms),
-            plan.date_format.format(end_ms),
-        );
-        writeln!(
-            out,
-            "{start}, {end}, {}",
-            report::total(totals, elapsed, rebalance)
-        )?;
+        let [start, end] = [start_ms, end_ms].map(|time| plan.date_format.format(time));
+        let total = report::total(totals, elapsed, rebalance);
+        writeln!(out, "{start}, {end}, {total}")?;
     }
     Ok(())
 }

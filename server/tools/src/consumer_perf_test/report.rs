@@ -7,17 +7,16 @@ use crate::fixed::Fixed;
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-pub(super) fn header(is_detailed: bool) -> &'static str {
-    match is_detailed {
-        true => {
-            "time, threadId, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, \
-             fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
-        }
-        false => {
-            "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, \
-             fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
-        }
-    }
+pub(super) fn header(is_detailed: bool) -> String {
+    let times = if is_detailed {
+        "time, threadId"
+    } else {
+        "start.time, end.time"
+    };
+    format!(
+        "{times}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, \
+         fetch.MB.sec, fetch.nMsg.sec"
+    )
 }
 
 /// What was consumed so far.

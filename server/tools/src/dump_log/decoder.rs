@@ -1,10 +1,10 @@
 //! How the keys and values of records are printed.
 
+use anyhow::{Result, anyhow, bail};
 use highwater_storage::record_batch::Record;
 
-use crate::error::ToolError;
 use crate::records::{
-    CoordinatorError, CoordinatorKind, CoordinatorRecord, Json, read_metadata_record,
+    CoordinatorKind, CoordinatorRecord, Json, UnknownType, read_metadata_record,
     secret_metadata_record,
 };
 
@@ -68,7 +68,7 @@ pub(super) enum Decoder {
 type Decoded = (Option<String>, Option<String>);
 
 impl Decoder {
-    pub(super) fn decode(&self, record: &Record) -> Result<Decoded, ToolError> {
+    pub(super) fn decode(&self, record: &Record) -> Result<Decoded> {
         match self {
             Decoder::Offsets => coordinator(CoordinatorKind::Group, record),
             Decoder::TransactionLog => coordinator(CoordinatorKind::Transaction, record),
@@ -89,10 +89,10 @@ impl Decoder {
                 let decode = |class: &Class, bytes: &Option<bytes::Bytes>| {
                     let text = bytes.as_deref().map(|bytes| class.decode(bytes));
                     text.transpose().map_err(|reason| {
-                        ToolError::failed(format!(
+                        anyhow!(
                             "Cannot decode the record at offset {}: {reason}.",
                             record.offset
-                        ))
+                        )
                     })
                 };
                 Ok((decode(key, &record.key)?, decode(value, &record.value)?))
@@ -101,12 +101,12 @@ impl Decoder {
     }
 }
 
-fn coordinator(kind: CoordinatorKind, record: &Record) -> Result<Decoded, ToolError> {
+fn coordinator(kind: CoordinatorKind, record: &Record) -> Result<Decoded> {
     let Some(key) = &record.key else {
-        return Err(ToolError::failed(format!(
+        bail!(
             "Failed to decode message at offset {} using the specified decoder (message had a missing key)",
             record.offset
-        )));
+        );
     };
     let read = kind
         .read(key, record.value.as_deref())
@@ -120,13 +120,14 @@ fn coordinator(kind: CoordinatorKind, record: &Record) -> Result<Decoded, ToolEr
             };
             (Some(key), Some(value))
         }
-        Err(CoordinatorError::UnknownType(api_key)) => {
-            let offset = record.offset;
-            let text = format!("Unknown record type {api_key} at offset {offset}, skipping.");
-            (Some(text), None)
-        }
         Err(error) => {
-            let text = format!("Error at offset {}, skipping. {error}", record.offset);
+            let offset = record.offset;
+            let text = match error.downcast() {
+                Ok(UnknownType(api_key)) => {
+                    format!("Unknown record type {api_key} at offset {offset}, skipping.")
+                }
+                Err(error) => format!("Error at offset {offset}, skipping. {error}"),
+            };
             (Some(text), None)
         }
     })

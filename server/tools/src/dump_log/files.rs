@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use crate::error::ToolError;
+use anyhow::{Error, Result, anyhow};
 
 /// The offset in front of the first dot of a segment's file name.
-pub(super) fn base_offset(name: &str) -> Result<i64, ToolError> {
+pub(super) fn base_offset(name: &str) -> Result<i64> {
     let digits = name.split('.').next().unwrap_or_default();
     digits
         .parse()
-        .map_err(|_| ToolError::failed(format!("The name {name} does not begin with an offset.")))
+        .map_err(|_| anyhow!("The name {name} does not begin with an offset."))
 }
 
 /// The path as Java's `getAbsolutePath` returns it.
@@ -20,10 +20,10 @@ pub(super) fn absolute(file: &Path) -> String {
         .to_string()
 }
 
-pub(super) fn read(file: &Path) -> Result<Vec<u8>, ToolError> {
+pub(super) fn read(file: &Path) -> Result<Vec<u8>> {
     std::fs::read(file).map_err(|error| cannot_read(file, &error))
 }
 
-pub(super) fn cannot_read(file: &Path, error: &std::io::Error) -> ToolError {
-    ToolError::failed(format!("Cannot read {}: {error}.", file.display()))
+pub(super) fn cannot_read(file: &Path, error: &std::io::Error) -> Error {
+    anyhow!("Cannot read {}: {error}.", file.display())
 }

@@ -1,6 +1,6 @@
 //! The problems found in the dumped files.
 
-use crate::error::ToolError;
+use crate::error::warn;
 
 /// What is found wrong on the way, reported on stderr when all files are dumped: a heading and its lines.
 #[derive(Debug, Default)]
@@ -16,8 +16,8 @@ impl Findings {
 
     pub(super) fn report(&self) {
         for (heading, lines) in &self.0 {
-            ToolError::warn(heading);
-            lines.iter().for_each(|line| ToolError::warn(line));
+            warn(heading);
+            lines.iter().for_each(|line| warn(line));
         }
     }
 }

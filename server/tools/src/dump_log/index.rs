@@ -3,13 +3,13 @@
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Result, bail, ensure};
 use highwater_storage::index::{OffsetEntry, TimeEntry, offset_entries, time_entries};
 use highwater_storage::record_batch::NO_TIMESTAMP;
 
 use super::batches::{Batch, LogFile};
 use super::files::{absolute, base_offset, read};
 use super::findings::Findings;
-use crate::error::ToolError;
 
 /// How much of an index is looked at and printed.
 #[derive(Debug, Clone, Copy)]
@@ -31,7 +31,7 @@ pub(super) fn dump_offset_index(
     max_message_bytes: u32,
     findings: &mut Findings,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let base_offset = base_offset(name)?;
     let log = LogFile::open(&sibling(file, name, "log"), None)?;
     let bytes = read(file)?;
@@ -42,13 +42,12 @@ pub(super) fn dump_offset_index(
     };
     if checks.is_sanity_only {
         let path = absolute(file);
-        if last.offset < base_offset {
-            return Err(ToolError::failed(format!(
-                "Corrupt index found, index file {path} has non-zero size but the last offset is {} which is less \
+        ensure!(
+            last.offset >= base_offset,
+            "Corrupt index found, index file {path} has non-zero size but the last offset is {} which is less \
                  than the base offset {base_offset}",
-                last.offset
-            )));
-        }
+            last.offset
+        );
         whole("Index", &path, bytes.len(), OffsetEntry::BYTES)?;
         writeln!(out, "{} passed sanity check.", file.display())?;
         return Ok(());
@@ -58,10 +57,10 @@ pub(super) fn dump_offset_index(
     for entry in used(&entries, |entry| entry.offset == base_offset) {
         let batch = log.batch_at(entry.position.into(), max_message_bytes.into())?;
         let Some(batch) = batch else {
-            return Err(ToolError::failed(format!(
+            bail!(
                 "There is no whole batch of at most {max_message_bytes} bytes at position {} of the log.",
                 entry.position
-            )));
+            );
         };
         let found = batch.header.last_offset();
         if found != entry.offset {
@@ -85,7 +84,7 @@ pub(super) fn dump_time_index(
     checks: Checks,
     findings: &mut Findings,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let base_offset = base_offset(name)?;
     let log = LogFile::open(&sibling(file, name, "log"), None)?;
     let index = read(&sibling(file, name, "index"))?;
@@ -101,18 +100,17 @@ pub(super) fn dump_time_index(
             let corrupt = format!(
                 "Corrupt time index found, time index file ({path}) has non-zero size but the last"
             );
-            if last.timestamp < first.timestamp {
-                return Err(ToolError::failed(format!(
-                    "{corrupt} timestamp is {} which is less than the first timestamp {}",
-                    last.timestamp, first.timestamp
-                )));
-            }
-            if last.offset < base_offset {
-                return Err(ToolError::failed(format!(
-                    "{corrupt} offset is {} which is less than the first offset {base_offset}",
-                    last.offset
-                )));
-            }
+            ensure!(
+                last.timestamp >= first.timestamp,
+                "{corrupt} timestamp is {} which is less than the first timestamp {}",
+                last.timestamp,
+                first.timestamp
+            );
+            ensure!(
+                last.offset >= base_offset,
+                "{corrupt} offset is {} which is less than the first offset {base_offset}",
+                last.offset
+            );
         }
         whole("Time index", &path, bytes.len(), TimeEntry::BYTES)?;
         writeln!(out, "{} passed sanity check.", file.display())?;
@@ -189,13 +187,13 @@ fn used<E>(entries: &[E], is_base: impl Fn(&E) -> bool) -> impl Iterator<Item = 
         .map(|(_, entry)| entry)
 }
 
-fn whole(what: &str, path: &str, bytes: usize, entry_bytes: usize) -> Result<(), ToolError> {
+fn whole(what: &str, path: &str, bytes: usize, entry_bytes: usize) -> Result<()> {
     if bytes.is_multiple_of(entry_bytes) {
         return Ok(());
     }
-    Err(ToolError::failed(format!(
+    bail!(
         "{what} file {path} is corrupt, found {bytes} bytes which is neither positive nor a multiple of {entry_bytes}"
-    )))
+    )
 }
 
 /// Where to look for an offset, by the entries of an offset index that are used.
@@ -205,7 +203,7 @@ fn lookup(index: &[OffsetEntry], offset: i64) -> u64 {
     found.map_or(0, |entry| entry.position.into())
 }
 
-fn first_reaching(log: &LogFile, from: u64, offset: i64) -> Result<Option<Batch>, ToolError> {
+fn first_reaching(log: &LogFile, from: u64, offset: i64) -> Result<Option<Batch>> {
     for batch in log.batches_from(from) {
         let batch = batch?;
         if batch.header.last_offset() >= offset {
@@ -215,7 +213,7 @@ fn first_reaching(log: &LogFile, from: u64, offset: i64) -> Result<Option<Batch>
     Ok(None)
 }
 
-fn max_timestamp(batch: &Batch) -> Result<i64, ToolError> {
+fn max_timestamp(batch: &Batch) -> Result<i64> {
     let mut found = NO_TIMESTAMP;
     for record in batch.records()? {
         found = found.max(record?.timestamp);

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Result, anyhow, bail};
 use highwater_metadata::SnapshotId;
 use highwater_storage::record_batch::{
     BatchHeader, ControlRecord, NO_SEQUENCE, Record, increment_sequence, verify_crc,
@@ -13,7 +14,6 @@ use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
 use super::files::{absolute, base_offset};
 use super::findings::Findings;
-use crate::error::ToolError;
 use crate::records::{Message, ReadError, schemas};
 
 /// How much is printed.
@@ -32,7 +32,7 @@ pub(super) fn dump(
     decoder: &Decoder,
     findings: &mut Findings,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     writeln!(out, "{}", title(name)?)?;
     let log = LogFile::open(file, verbosity.max_bytes)?;
     let heading = format!("Non-consecutive offsets in {}", absolute(file));
@@ -72,7 +72,7 @@ pub(super) fn dump(
 }
 
 /// What the file's name says.
-fn title(name: &str) -> Result<String, ToolError> {
+fn title(name: &str) -> Result<String> {
     if name.ends_with(".log") || name.ends_with(".truncated") {
         return Ok(format!("Log starting offset: {}", base_offset(name)?));
     }
@@ -83,9 +83,9 @@ fn title(name: &str) -> Result<String, ToolError> {
         Some(SnapshotId { end_offset, epoch }) => {
             Ok(format!("Snapshot end offset: {end_offset}, epoch: {epoch}"))
         }
-        None => ToolError::refuse(format!(
-            "{name} is not the name of a snapshot, which is its end offset and its epoch."
-        )),
+        None => {
+            bail!("{name} is not the name of a snapshot, which is its end offset and its epoch.")
+        }
     }
 }
 
@@ -132,7 +132,7 @@ fn record_line(
     record: &Record,
     verbosity: Verbosity,
     decoder: &Decoder,
-) -> Result<String, ToolError> {
+) -> Result<String> {
     let mut line = String::new();
     if !verbosity.skips_record_metadata {
         line.push_str(&metadata(header, record)?);
@@ -155,7 +155,7 @@ fn record_line(
     Ok(line)
 }
 
-fn metadata(header: &BatchHeader, record: &Record) -> Result<String, ToolError> {
+fn metadata(header: &BatchHeader, record: &Record) -> Result<String> {
     let size = |bytes: &Option<bytes::Bytes>| match bytes {
         Some(bytes) => bytes.len().to_string(),
         None => "-1".to_owned(),
@@ -188,12 +188,12 @@ fn metadata(header: &BatchHeader, record: &Record) -> Result<String, ToolError> 
 }
 
 /// What a control record says.
-fn control(record: &Record) -> Result<String, ToolError> {
+fn control(record: &Record) -> Result<String> {
     let failed = |reason: &dyn std::fmt::Display| {
-        ToolError::failed(format!(
+        anyhow!(
             "Cannot read the control record at offset {}: {reason}.",
             record.offset
-        ))
+        )
     };
     let (key, value) = (record.key.as_deref(), record.value.as_deref());
     let control_type = match ControlRecord::parse(key, value).map_err(|error| failed(&error))? {

@@ -11,11 +11,12 @@ mod snapshot;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Error, Result, ensure};
 use clap::Args;
 
 use self::decoder::Decoder;
 use self::findings::Findings;
-use crate::error::ToolError;
+use crate::error::warn;
 
 /// The decoder of keys and values unless another is named.
 const STRING_DECODER: &str = "org.apache.kafka.tools.api.StringDecoder";
@@ -85,7 +86,7 @@ pub struct DumpLogArguments {
 }
 
 /// Dumps the files.
-pub(crate) fn run(arguments: &DumpLogArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(crate) fn run(arguments: &DumpLogArguments, out: &mut dyn Write) -> Result<()> {
     let decoder = arguments.decoder()?;
     let mut findings = Findings::default();
     for file in &arguments.files {
@@ -103,7 +104,7 @@ fn dump(
     file: &Path,
     findings: &mut Findings,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let checks = index::Checks {
         is_sanity_only: arguments.index_sanity_check,
@@ -128,7 +129,7 @@ fn dump(
         Some("snapshot") => snapshot::dump_producer_snapshot(file, out),
         _ => {
             out.flush()?;
-            ToolError::warn(&format!("Ignoring unknown file {}", file.display()));
+            warn(&format!("Ignoring unknown file {}", file.display()));
             Ok(())
         }
     }
@@ -146,15 +147,13 @@ impl DumpLogArguments {
     }
 
     /// The decoder that was asked for; of several, the one that Kafka takes.
-    fn decoder(&self) -> Result<Decoder, ToolError> {
-        if self.remote_log_metadata_decoder {
-            return Err(ToolError::failed(
-                "--remote-log-metadata-decoder is not supported: Highwater has no remote storage.",
-            ));
-        }
+    fn decoder(&self) -> Result<Decoder> {
+        ensure!(
+            !self.remote_log_metadata_decoder,
+            "--remote-log-metadata-decoder is not supported: Highwater has no remote storage."
+        );
         let class = |class: &Option<String>| {
-            decoder::Class::named(class.as_deref().unwrap_or(STRING_DECODER))
-                .map_err(ToolError::failed)
+            decoder::Class::named(class.as_deref().unwrap_or(STRING_DECODER)).map_err(Error::msg)
         };
         Ok(if self.offsets_decoder {
             Decoder::Offsets
@@ -175,22 +174,12 @@ impl DumpLogArguments {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
     use crate::dump_log::files::base_offset;
+    use crate::options;
 
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: DumpLogArguments,
-    }
-
-    fn parse(options: &[&str]) -> DumpLogArguments {
-        let line = ["dump-log"].iter().chain(options);
-        Line::try_parse_from(line)
-            .expect("sound arguments")
-            .arguments
+    fn parse(words: &[&str]) -> DumpLogArguments {
+        options::parse(&words.join(" ")).expect("sound arguments")
     }
 
     #[test]

@@ -3,17 +3,17 @@
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Result, anyhow};
 use highwater_storage::index::read_transaction_index;
 use highwater_storage::producer_state::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 
 use super::files::read;
 use super::log::optional_long;
-use crate::error::ToolError;
+use crate::error::warn;
 
-pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result<()> {
     let entries = read_transaction_index(&read(file)?);
-    let entries = entries
-        .map_err(|error| ToolError::failed(format!("{} is corrupt: {error}.", file.display())))?;
+    let entries = entries.map_err(|error| anyhow!("{} is corrupt: {error}.", file.display()))?;
     for entry in entries {
         writeln!(
             out,
@@ -24,7 +24,7 @@ pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result
     Ok(())
 }
 
-pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result<()> {
     match ProducerSnapshot::decode(&read(file)?) {
         Ok(snapshot) => {
             for entry in &snapshot.entries {
@@ -34,7 +34,7 @@ pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result
         // Reported, and no failure, as in Kafka.
         Err(error) => {
             out.flush()?;
-            ToolError::warn(&corrupt(&error));
+            warn(&corrupt(&error));
         }
     }
     Ok(())

@@ -5,14 +5,14 @@ mod update;
 use std::io::Write;
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
-use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_cluster_client::admin::{Cluster, KafkaError, api_versions_request};
 
 use self::update::{Levels, Operation, update};
 use crate::cluster_options::EitherBootstrap;
-use crate::error::ToolError;
-use crate::{broker_api_versions, releases};
+use crate::releases;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -77,15 +77,10 @@ enum FeaturesCommand {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: FeaturesArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: FeaturesArguments, out: &mut dyn Write) -> Result<()> {
     let cluster = || match &arguments.bootstrap {
         Some(bootstrap) => Ok(bootstrap.cluster(arguments.command_config.as_deref())?),
-        None => ToolError::refuse(
-            "You must specify either --bootstrap-controller or --bootstrap-server.",
-        ),
+        None => bail!("You must specify either --bootstrap-controller or --bootstrap-server."),
     };
     match arguments.command {
         FeaturesCommand::Describe { node_id } => describe(&cluster()?, node_id, out).await,
@@ -105,28 +100,24 @@ pub(super) async fn run(
             update(&cluster()?, Operation::Disable { is_unsafe }, &levels, out).await
         }
         FeaturesCommand::VersionMapping { release_version } => {
-            let text = releases::version_mapping(&release_version).map_err(ToolError::Failed)?;
+            let text = releases::version_mapping(&release_version)?;
             Ok(writeln!(out, "{text}")?)
         }
         FeaturesCommand::FeatureDependencies { feature } => {
             feature.iter().try_for_each(|feature| {
-                let text = releases::dependencies(feature).map_err(ToolError::Failed)?;
+                let text = releases::dependencies(feature)?;
                 Ok(writeln!(out, "{text}")?)
             })
         }
     }
 }
 
-async fn describe(
-    cluster: &Cluster,
-    node_id: Option<i32>,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+async fn describe(cluster: &Cluster, node_id: Option<i32>, out: &mut dyn Write) -> Result<()> {
     const CALL: &str = "describeFeatures";
-    let request = broker_api_versions::request();
+    let request = api_versions_request();
     let mut response = match node_id {
         Some(id @ ..0) => {
-            return ToolError::refuse(format!("Invalid node id {id}: must be non-negative."));
+            bail!("Invalid node id {id}: must be non-negative.");
         }
         Some(id) => cluster.call_node(CALL, id, &request).await?,
         None => cluster.call_controller(CALL, &request).await?,

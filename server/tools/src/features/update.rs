@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
@@ -11,7 +12,6 @@ use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::error::ToolError;
 use crate::releases;
 
 // The protocol's upgrade types.
@@ -76,12 +76,12 @@ impl Levels {
         }
     }
 
-    fn by_feature(&self, operation: Operation) -> Result<BTreeMap<&str, i16>, String> {
+    fn by_feature(&self, operation: Operation) -> Result<BTreeMap<&str, i16>> {
         let is_possible = |level: i16| level > 0 || operation != Operation::Upgrade;
         let mut levels = BTreeMap::new();
         if let Some(release) = &self.release_version {
             if self.metadata.is_some() || !self.feature.is_empty() {
-                return Err("Can not specify `release-version` with other feature flags.".into());
+                bail!("Can not specify `release-version` with other feature flags.");
             }
             let version = releases::metadata_version(release)?;
             levels.insert(METADATA_VERSION_FEATURE, version);
@@ -92,29 +92,27 @@ impl Levels {
             }
         }
         if let Some(release) = &self.metadata {
-            levels.insert(
-                METADATA_VERSION_FEATURE,
-                releases::metadata_version(release)?,
-            );
+            let version = releases::metadata_version(release)?;
+            levels.insert(METADATA_VERSION_FEATURE, version);
         }
         for text in &self.feature {
             let (name, level) = releases::parse_level(text)?;
             if level < 0 {
-                return Err("Cannot specify a negative version level.".into());
+                bail!("Cannot specify a negative version level.");
             }
             if !is_possible(level) {
-                return Err(format!(
+                bail!(
                     "The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided \
                      maxVersionLevel:{level} is < 1."
-                ));
+                );
             }
             if levels.insert(name, level).is_some() {
-                return Err(format!("Feature {name} was specified more than once."));
+                bail!("Feature {name} was specified more than once.");
             }
         }
         if levels.is_empty() {
             let verb = operation.verb();
-            return Err(format!("You must specify at least one feature to {verb}"));
+            bail!("You must specify at least one feature to {verb}");
         }
         Ok(levels)
     }
@@ -126,14 +124,14 @@ pub(super) async fn update(
     operation: Operation,
     options: &Levels,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     if options.metadata.is_some() && options.release_version.is_none() {
         writeln!(
             out,
             " `metadata` flag is deprecated and may be removed in a future release."
         )?;
     }
-    let levels = options.by_feature(operation).map_err(ToolError::Failed)?;
+    let levels = options.by_feature(operation)?;
     let updates = levels.iter().map(|(name, level)| {
         FeatureUpdateKey::default()
             .with_feature(StrBytes::from_string((*name).to_owned()))
@@ -174,10 +172,7 @@ pub(super) async fn update(
     }
     match failures {
         0 => Ok(()),
-        _ => ToolError::refuse(format!(
-            "{failures} out of {} operation(s) failed.",
-            levels.len()
-        )),
+        _ => bail!("{failures} out of {} operation(s) failed.", levels.len()),
     }
 }
 
@@ -203,7 +198,10 @@ mod tests {
             ..Levels::default()
         };
         let expected = [("kraft.version", 1), ("metadata.version", 21)];
-        assert_eq!(levels.by_feature(Operation::Upgrade), Ok(expected.into()));
+        assert_eq!(
+            levels.by_feature(Operation::Upgrade).unwrap(),
+            expected.into()
+        );
         let down = levels.by_feature(Operation::Downgrade { is_unsafe: false });
         assert_eq!(down.unwrap()["group.version"], 0);
     }
@@ -221,7 +219,7 @@ mod tests {
                 ..Levels::default()
             };
             let error = levels.by_feature(Operation::Upgrade).unwrap_err();
-            assert!(error.contains(reason), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
     }
 }

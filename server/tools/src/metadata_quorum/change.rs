@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
+use anyhow::{Context as _, Error, Result, anyhow, ensure};
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_storage::types::TopicId;
 use kafka_protocol::messages::add_raft_voter_request::Listener;
@@ -11,7 +12,6 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::print::bracketed;
-use crate::error::ToolError;
 
 /// How long the quorum may take.
 const TIMEOUT_MS: i32 = 60_000;
@@ -24,12 +24,11 @@ pub(super) async fn add(
     properties: Option<&Path>,
     dry_run: bool,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
-    if properties.is_none() {
-        return Err(ToolError::failed(
-            "You must supply the configuration file of the controller you are adding when using add-controller.",
-        ));
-    }
+) -> Result<()> {
+    ensure!(
+        properties.is_some(),
+        "You must supply the configuration file of the controller you are adding when using add-controller."
+    );
     let properties = ClientProperties::load(properties)?;
     let id = controller_id(&properties)?;
     let directory_id = directory_id(metadata_directory(&properties)?)?;
@@ -75,15 +74,12 @@ pub(super) async fn remove(
     directory_id: &str,
     dry_run: bool,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
-    if id < 0 {
-        let text = format!("Invalid negative --controller-id: {id}");
-        return Err(ToolError::failed(text));
-    }
+) -> Result<()> {
+    ensure!(id >= 0, "Invalid negative --controller-id: {id}");
     let directory: TopicId = directory_id.trim().parse().map_err(|_| {
-        ToolError::failed(format!(
+        anyhow!(
             "Failed to parse --controller-directory-id: {directory_id} is not 16 bytes in URL-safe base64"
-        ))
+)
     })?;
     if !dry_run {
         let request = RemoveRaftVoterRequest::default()
@@ -105,13 +101,11 @@ pub(super) async fn remove(
     Ok(())
 }
 
-fn invalid(what: &str) -> ToolError {
-    ToolError::failed(format!(
-        "{what}. Is this a valid controller configuration file?"
-    ))
+fn invalid(what: &str) -> Error {
+    anyhow!("{what}. Is this a valid controller configuration file?")
 }
 
-fn controller_id(properties: &ClientProperties) -> Result<i32, ToolError> {
+fn controller_id(properties: &ClientProperties) -> Result<i32> {
     let id = properties
         .get("node.id")
         .ok_or_else(|| invalid("node.id not found in configuration file"))?;
@@ -130,7 +124,7 @@ fn controller_id(properties: &ClientProperties) -> Result<i32, ToolError> {
     }
 }
 
-fn metadata_directory(properties: &ClientProperties) -> Result<&Path, ToolError> {
+fn metadata_directory(properties: &ClientProperties) -> Result<&Path> {
     let dir = properties.get("metadata.log.dir").or_else(|| {
         let dirs = properties.get("log.dirs")?;
         dirs.split(',').next().map(str::trim)
@@ -140,27 +134,23 @@ fn metadata_directory(properties: &ClientProperties) -> Result<&Path, ToolError>
         .ok_or_else(|| invalid("Neither metadata.log.dir nor log.dirs were found"))
 }
 
-fn directory_id(directory: &Path) -> Result<Uuid, ToolError> {
+fn directory_id(directory: &Path) -> Result<Uuid> {
     let file = directory.join(META_PROPERTIES);
     let display = directory.display();
-    let text = std::fs::read(&file).map_err(|error| {
-        ToolError::failed(format!(
-            "Unable to read meta.properties from {display}: {error}"
-        ))
-    })?;
-    let entries = highwater_config::parse_properties(&text).map_err(|(line, reason)| {
-        ToolError::failed(format!("{}: line {line}: {reason}", file.display()))
-    })?;
+    let text = std::fs::read(&file)
+        .map_err(|error| anyhow!("Unable to read meta.properties from {display}: {error}"))?;
+    let entries = highwater_config::parse_properties(&text)
+        .map_err(|(line, reason)| anyhow!("{}: line {line}: {reason}", file.display()))?;
     let mut entries = entries.into_iter();
     let TopicId(id) = entries
         .find(|(key, _)| key == "directory.id")
         .and_then(|(_, id)| id.trim().parse().ok())
-        .ok_or_else(|| ToolError::failed(format!("No directory id found in {display}")))?;
+        .with_context(|| format!("No directory id found in {display}"))?;
     Ok(id)
 }
 
 /// The listeners for controllers: name, host and port, as advertised.
-fn endpoints(properties: &ClientProperties) -> Result<Vec<(String, String, u16)>, ToolError> {
+fn endpoints(properties: &ClientProperties) -> Result<Vec<(String, String, u16)>> {
     let names = properties
         .get("controller.listener.names")
         .ok_or_else(|| invalid("controller.listener.names was not found"))?;
@@ -182,9 +172,8 @@ fn endpoints(properties: &ClientProperties) -> Result<Vec<(String, String, u16)>
                 port.parse().ok()?,
             ))
         });
-        endpoint.ok_or_else(|| {
-            let text = format!("Cannot find information about controller listener name: {name}");
-            ToolError::failed(text)
+        endpoint.with_context(|| {
+            format!("Cannot find information about controller listener name: {name}")
         })
     });
     endpoints.collect()

@@ -6,6 +6,7 @@ mod print;
 use std::io::Write;
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError, topic_name};
@@ -16,7 +17,6 @@ use kafka_protocol::messages::{
 };
 
 use crate::cluster_options::EitherBootstrap;
-use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -71,15 +71,11 @@ enum QuorumCommand {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: MetadataQuorumArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write) -> Result<()> {
     let command_config = arguments.command_config.as_deref();
     if let Some(file) = command_config.filter(|file| !file.exists()) {
         let file = file.display();
-        let text = format!("Properties file {file} does not exists!");
-        return Err(ToolError::failed(text));
+        bail!("Properties file {file} does not exists!");
     }
     let cluster = arguments.bootstrap.cluster(command_config)?;
     match arguments.command {
@@ -88,15 +84,15 @@ pub(super) async fn run(
             replication,
             human_readable,
         } => match (status, replication) {
-            (true, true) => Err(ToolError::failed(
-                "Only one of --status or --replication should be specified with describe sub-command",
-            )),
-            (false, false) => Err(ToolError::failed(
-                "One of --status or --replication must be specified with describe sub-command",
-            )),
-            (true, false) if human_readable => Err(ToolError::failed(
-                "The option --human-readable is only supported along with --replication",
-            )),
+            (true, true) => bail!(
+                "Only one of --status or --replication should be specified with describe sub-command"
+            ),
+            (false, false) => bail!(
+                "One of --status or --replication must be specified with describe sub-command"
+            ),
+            (true, false) if human_readable => {
+                bail!("The option --human-readable is only supported along with --replication")
+            }
             (true, false) => {
                 let quorum = quorum(&cluster).await?;
                 let cluster_id = cluster_id(&cluster).await?;

@@ -8,7 +8,7 @@ use highwater_storage::types::TopicId;
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
-use crate::table;
+use crate::table::Table;
 
 /// What a controller answers about the quorum.
 #[derive(Debug)]
@@ -142,40 +142,24 @@ pub(super) fn replication(
         Some(now_ms) if timestamp >= 0 => format!("{} ms ago", (now_ms - timestamp).max(0)),
         _ => timestamp.to_string(),
     };
-    let row = |replica: &ReplicaState, status: &str| {
-        vec![
-            replica.replica_id.0.to_string(),
-            TopicId(replica.replica_directory_id).to_string(),
-            replica.log_end_offset.to_string(),
-            (end - replica.log_end_offset).to_string(),
-            time(replica.last_fetch_timestamp),
-            time(replica.last_caught_up_timestamp),
-            status.to_owned(),
-        ]
-    };
     let voters = quorum.state.current_voters.iter();
     let followers = voters.filter(|voter| voter.replica_id != quorum.state.leader_id);
-    let mut rows: Vec<_> = quorum
-        .leader()
-        .map(|leader| row(leader, "Leader"))
-        .into_iter()
-        .collect();
-    rows.extend(followers.map(|voter| row(voter, "Follower")));
-    let observers = quorum.state.observers.iter();
-    rows.extend(observers.map(|observer| row(observer, "Observer")));
-    table::print(
-        &[
-            "NodeId",
-            "DirectoryId",
-            "LogEndOffset",
-            "Lag",
-            "LastFetchTimestamp",
-            "LastCaughtUpTimestamp",
-            "Status",
-        ],
-        &rows,
-        out,
-    )
+    let mut rows = Vec::from_iter(quorum.leader().map(|leader| (leader, "Leader")));
+    rows.extend(followers.map(|voter| (voter, "Follower")));
+    rows.extend(quorum.state.observers.iter().map(|it| (it, "Observer")));
+    let mut table = Table::new(&rows);
+    table.column("NodeId", |(replica, _)| replica.replica_id.0);
+    table.column("DirectoryId", |(it, _)| TopicId(it.replica_directory_id));
+    table.column("LogEndOffset", |(replica, _)| replica.log_end_offset);
+    table.column("Lag", |(replica, _)| end - replica.log_end_offset);
+    table.column("LastFetchTimestamp", |(replica, _)| {
+        time(replica.last_fetch_timestamp)
+    });
+    table.column("LastCaughtUpTimestamp", |(replica, _)| {
+        time(replica.last_caught_up_timestamp)
+    });
+    table.column("Status", |(_, status)| status);
+    table.print_with_tabs(out)
 }
 
 #[cfg(test)]

@@ -3,16 +3,20 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::ClientProperties;
 use highwater_storage::TopicId;
 
-use crate::error::ToolError;
+use crate::options::Given;
 use crate::properties::client_properties;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ProducerPerfTestArguments {
+    #[command(flatten)]
+    given: Given,
+
     /// Brokers to connect to; overrides the property bootstrap.servers
     #[arg(long, value_name = "HOST:PORT,...")]
     bootstrap_server: Option<String>,
@@ -120,56 +124,46 @@ pub(super) struct Plan {
 impl ProducerPerfTestArguments {
     /// What Kafka's tool says about options with old names.
     pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
-        [
-            (!self.producer_props.is_empty(), "producer-props", "command-property"),
-            (self.producer_config.is_some(), "producer.config", "command-config"),
-        ]
-        .into_iter()
-        .filter(|(is_given, ..)| *is_given)
-        .map(|(_, old, new)| {
+        const RENAMED: &[(&str, &str)] = &[
+            ("producer-props", "command-property"),
+            ("producer.config", "command-config"),
+        ];
+        self.given.renamed(RENAMED).map(|(old, new)| {
             format!("Option --{old} has been deprecated and will be removed in a future version. Use --{new} instead.")
         })
     }
 
     /// Works out what is to be done; refuses what cannot be.
-    pub(super) fn plan(&self) -> Result<Plan, ToolError> {
-        if self.print_metrics {
-            return ToolError::refuse(
-                "--print-metrics is not supported: the metrics are those of Kafka's Java client.",
-            );
-        }
-        if self.transaction_duration_ms == Some(0) {
-            return ToolError::refuse("--transaction-duration-ms should be greater than zero.");
-        }
-        if self.num_records == 0 {
-            return ToolError::refuse("--num-records should be greater than zero.");
-        }
-        if self.warmup_records >= self.num_records {
-            return ToolError::refuse(
-                "The value for --warmup-records must be strictly fewer than the number of records in the test, \
-                 --num-records.",
-            );
-        }
-        if self.record_size == Some(0) {
-            return ToolError::refuse("--record-size should be greater than zero.");
-        }
-        if self.reporting_interval == 0 {
-            return ToolError::refuse("--reporting-interval should be greater than zero.");
-        }
-        let file = self
-            .command_config
-            .as_ref()
-            .or(self.producer_config.as_ref());
+    pub(super) fn plan(&self) -> Result<Plan> {
+        ensure!(
+            !self.print_metrics,
+            "--print-metrics is not supported: the metrics are those of Kafka's Java client."
+        );
+        let positive = |option: &str, value: Option<u64>| {
+            ensure!(value != Some(0), "--{option} should be greater than zero.");
+            Ok(())
+        };
+        positive("transaction-duration-ms", self.transaction_duration_ms)?;
+        positive("num-records", Some(self.num_records))?;
+        ensure!(
+            self.warmup_records < self.num_records,
+            "The value for --warmup-records must be strictly fewer than the number of records in the test, \
+                 --num-records."
+        );
+        positive("record-size", self.record_size.map(u64::from))?;
+        positive("reporting-interval", Some(self.reporting_interval))?;
+        let files = [&self.command_config, &self.producer_config];
         let options = self.command_property.iter().chain(&self.producer_props);
-        let mut properties = client_properties(file.map(PathBuf::as_path), options)?;
+        let mut properties = client_properties(files, options)?;
         let servers = self.bootstrap_server.clone();
         let servers = servers.or_else(|| properties.get("bootstrap.servers").map(str::to_owned));
         let Some(servers) = servers else {
-            return ToolError::refuse(
+            bail!(
                 "At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or \
-                 --command-config must be specified.",
+                 --command-config must be specified."
             );
         };
+        positive("record-key-range", self.record_key_range)?;
         Ok(Plan {
             transaction_duration: self.set_up_transactions(&mut properties),
             properties,
@@ -181,65 +175,41 @@ impl ProducerPerfTestArguments {
     /// An id or a duration turns transactions on; the other has a default. Returns the duration.
     fn set_up_transactions(&self, properties: &mut ClientProperties) -> Option<Duration> {
         const ID: &str = "transactional.id";
-        match (
-            &self.transactional_id,
-            properties.get(ID),
-            self.transaction_duration_ms,
-        ) {
-            (Some(id), ..) => properties.set(ID, id),
-            (None, Some(_), _) => {}
-            (None, None, Some(_)) => {
-                properties.set(ID, &format!("performance-producer-{}", TopicId::random()))
-            }
-            (None, None, None) => return None,
+        if let Some(id) = &self.transactional_id {
+            properties.set(ID, id);
+        } else if self.transaction_duration_ms.is_some() {
+            properties.set_default(ID, &format!("performance-producer-{}", TopicId::random()));
         }
-        Some(Duration::from_millis(
-            self.transaction_duration_ms.unwrap_or(3000),
-        ))
+        let duration = Duration::from_millis(self.transaction_duration_ms.unwrap_or(3000));
+        properties.get(ID).map(|_| duration)
     }
 
-    fn keys(&self) -> Result<KeyDistribution, ToolError> {
-        let range = match self.record_key_range {
-            Some(0) => return ToolError::refuse("--record-key-range should be greater than zero."),
-            range => range,
-        };
-        match (self.key_distribution.as_str(), range) {
+    fn keys(&self) -> Result<KeyDistribution> {
+        match (self.key_distribution.as_str(), self.record_key_range) {
             ("none", None) => Ok(KeyDistribution::None),
             ("none", Some(_)) => {
-                ToolError::refuse("--record-key-range needs --key-distribution range or random.")
+                bail!("--record-key-range needs --key-distribution range or random.")
             }
             ("range", Some(range)) => Ok(KeyDistribution::Range(range)),
             ("random", Some(range)) => Ok(KeyDistribution::Random(range)),
-            (distribution @ ("range" | "random"), None) => ToolError::refuse(format!(
-                "--record-key-range is required when --key-distribution is '{distribution}'."
-            )),
-            (other, _) => ToolError::refuse(format!(
-                "--key-distribution {other} is not known; there are none, range and random."
-            )),
+            (distribution @ ("range" | "random"), None) => {
+                bail!("--record-key-range is required when --key-distribution is '{distribution}'.")
+            }
+            (other, _) => {
+                bail!("--key-distribution {other} is not known; there are none, range and random.")
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
+    use crate::options;
 
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ProducerPerfTestArguments,
-    }
-
-    fn plan(line: &str) -> Result<Plan, String> {
-        let words = "tool --topic t --num-records 10 --throughput=-1".split_whitespace();
-        let words = words.chain(line.split_whitespace());
-        let arguments = Line::try_parse_from(words).map_err(|error| error.to_string())?;
-        arguments
-            .arguments
-            .plan()
-            .map_err(|error| error.to_string())
+    fn plan(line: &str) -> Result<Plan> {
+        let line = format!("--topic t --num-records 10 --throughput=-1 {line}");
+        options::parse::<ProducerPerfTestArguments>(&line)?.plan()
     }
 
     #[test]
@@ -256,36 +226,19 @@ mod tests {
 
     #[test]
     fn what_cannot_be_is_refused() {
+        let error = |line: &str| plan(line).expect_err(line).to_string();
+        assert!(error("--bootstrap-server a:1").contains("record-size"));
+        assert!(error("--record-size 5").contains("must be specified"));
+        assert!(error("--record-size 0 --bootstrap-server a:1").contains("record-size"));
         for (line, text) in [
-            ("--bootstrap-server a:1", "record-size"),
-            (
-                "--record-size 5 --payload-monotonic --bootstrap-server a:1",
-                "cannot be used",
-            ),
-            ("--record-size 5", "must be specified"),
-            ("--record-size 0 --bootstrap-server a:1", "record-size"),
-            (
-                "--record-size 5 --bootstrap-server a:1 --print-metrics",
-                "print-metrics",
-            ),
-            (
-                "--record-size 5 --bootstrap-server a:1 --transaction-duration-ms 0",
-                "transaction-duration-ms",
-            ),
-            (
-                "--record-size 5 --bootstrap-server a:1 --warmup-records 10",
-                "warmup",
-            ),
-            (
-                "--record-size 5 --bootstrap-server a:1 --key-distribution range",
-                "required",
-            ),
-            (
-                "--record-size 5 --bootstrap-server a:1 --record-key-range 4",
-                "key-distribution",
-            ),
+            ("--payload-monotonic", "cannot be used"),
+            ("--print-metrics", "print-metrics"),
+            ("--transaction-duration-ms 0", "transaction-duration-ms"),
+            ("--warmup-records 10", "warmup"),
+            ("--key-distribution range", "required"),
+            ("--record-key-range 4", "key-distribution"),
         ] {
-            let error = plan(line).expect_err(line);
+            let error = error(&format!("--record-size 5 --bootstrap-server a:1 {line}"));
             assert!(error.contains(text), "{line}: {error}");
         }
     }

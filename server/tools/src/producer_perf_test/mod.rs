@@ -7,6 +7,7 @@ mod stats;
 use std::io::Write;
 use std::time::Duration;
 
+use anyhow::Result;
 pub(crate) use arguments::ProducerPerfTestArguments;
 use highwater_cluster_client::admin::Cluster;
 use highwater_cluster_client::producer::{Producer, ProducerConfig, Record};
@@ -15,13 +16,10 @@ use tokio::time::Instant;
 
 use self::payload::{Keys, Payloads};
 use self::stats::Stats;
-use crate::error::ToolError;
+use crate::error::warn;
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: ProducerPerfTestArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ProducerPerfTestArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
     for text in arguments.deprecations() {
         writeln!(out, "{text}")?;
@@ -98,10 +96,10 @@ fn note(
     stats: &mut Stats,
     steady: &mut Option<(Instant, Stats)>,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     for completion in producer.completions() {
         if let Some(error) = completion.error {
-            ToolError::warn(&error.in_full());
+            warn(&error.in_full());
             continue;
         }
         let record = completion.record;

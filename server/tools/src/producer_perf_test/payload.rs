@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
+use anyhow::{Result, anyhow, bail, ensure};
 use bytes::Bytes;
 use fastrand::Rng;
 use highwater_config::text::{TextError, decode_text};
 
 use super::arguments::{KeyDistribution, ProducerPerfTestArguments};
-use crate::error::ToolError;
 
 /// The values of records, one after the other.
 #[derive(Debug)]
@@ -28,10 +28,7 @@ enum Source {
 
 impl Payloads {
     /// Reads the payload file if there is one, and says so.
-    pub(super) fn new(
-        arguments: &ProducerPerfTestArguments,
-        out: &mut dyn Write,
-    ) -> Result<Self, ToolError> {
+    pub(super) fn new(arguments: &ProducerPerfTestArguments, out: &mut dyn Write) -> Result<Self> {
         let source = if let Some(file) = &arguments.payload_file {
             let path = std::path::absolute(file).unwrap_or_else(|_| file.clone());
             writeln!(out, "Reading payloads from: {}", path.display())?;
@@ -40,9 +37,7 @@ impl Payloads {
                 .or_else(|other| decode_text(other.as_bytes()))
                 .map_err(|error| TextError::at(file, error))?;
             if text.is_empty() {
-                return Err(ToolError::failed(
-                    "File does not exist or empty file provided.",
-                ));
+                bail!("File does not exist or empty file provided.");
             }
             let delimiter = match arguments.payload_delimiter.as_str() {
                 "\\n" => "\n",
@@ -50,9 +45,7 @@ impl Payloads {
             };
             let lines = split(&text, delimiter)?;
             writeln!(out, "Number of records read: {}", lines.len())?;
-            if lines.is_empty() {
-                return Err(ToolError::failed("The payload file has no payloads."));
-            }
+            ensure!(!lines.is_empty(), "The payload file has no payloads.");
             Source::Lines(lines)
         } else {
             match arguments.record_size {
@@ -82,12 +75,9 @@ impl Payloads {
 }
 
 /// The delimiter is a regular expression, as in Kafka.
-fn split(text: &str, delimiter: &str) -> Result<Vec<Bytes>, ToolError> {
-    let delimiter = highwater_pattern::anywhere(delimiter).map_err(|error| {
-        ToolError::failed(format!(
-            "--payload-delimiter is no regular expression: {error}"
-        ))
-    })?;
+fn split(text: &str, delimiter: &str) -> Result<Vec<Bytes>> {
+    let delimiter = highwater_pattern::anywhere(delimiter)
+        .map_err(|error| anyhow!("--payload-delimiter is no regular expression: {error}"))?;
     let mut parts: Vec<_> = delimiter
         .split(text)
         .map(|part| Bytes::from(part.to_owned()))

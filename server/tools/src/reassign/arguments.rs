@@ -2,14 +2,20 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Result, ensure};
 use clap::Args;
 
 use crate::cluster_options::EitherBootstrap;
-use crate::error::ToolError;
+use crate::options::{Given, only_action};
+
+const DIRECTORY_THROTTLE: &str = "replica-alter-log-dirs-throttle";
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ReassignPartitionsArguments {
+    #[command(flatten)]
+    given: Given,
+
     #[command(flatten)]
     pub(super) bootstrap: EitherBootstrap,
 
@@ -90,7 +96,7 @@ pub(super) enum Action {
 }
 
 /// Finds the action, and refuses options that do not go with it.
-pub(super) fn check(arguments: &ReassignPartitionsArguments) -> Result<Action, ToolError> {
+pub(super) fn check(arguments: &ReassignPartitionsArguments) -> Result<Action> {
     use Action::{Cancel, Execute, Generate, List, Verify};
     let actions = [
         (arguments.generate, Generate),
@@ -99,67 +105,37 @@ pub(super) fn check(arguments: &ReassignPartitionsArguments) -> Result<Action, T
         (arguments.cancel, Cancel),
         (arguments.list, List),
     ];
-    let mut asked = actions.into_iter().filter(|(is_asked, _)| *is_asked);
-    let (Some((_, action)), None) = (asked.next(), asked.next()) else {
-        return Err(ToolError::failed(
-            "Command must include exactly one action: --generate, --execute, --verify, --cancel, --list",
-        ));
-    };
-    let of_file = arguments.reassignment_json_file.is_some();
-    let options: [(&str, bool, &[Action]); 11] = [
-        (
-            "reassignment-json-file",
-            of_file,
-            &[Execute, Verify, Cancel],
-        ),
-        (
-            "topics-to-move-json-file",
-            arguments.topics_to_move_json_file.is_some(),
-            &[Generate],
-        ),
-        ("broker-list", arguments.broker_list.is_some(), &[Generate]),
-        (
-            "disable-rack-aware",
-            arguments.disable_rack_aware,
-            &[Generate],
-        ),
-        ("throttle", arguments.throttle != -1, &[Execute]),
-        (
-            "replica-alter-log-dirs-throttle",
-            arguments.replica_alter_log_dirs_throttle != -1,
-            &[Execute],
-        ),
-        ("additional", arguments.additional, &[Execute]),
-        (
-            "disallow-replication-factor-change",
-            arguments.disallow_replication_factor_change,
-            &[Execute],
-        ),
-        (
-            "preserve-throttles",
-            arguments.preserve_throttles,
-            &[Verify, Cancel],
-        ),
-        ("timeout", arguments.timeout != 10_000, &[Execute, Cancel]),
-        (
-            "bootstrap-controller",
-            arguments.bootstrap.bootstrap_controller.is_some(),
-            &[Cancel, List],
-        ),
+    let names = "--generate, --execute, --verify, --cancel, --list";
+    let action = only_action(&actions, names)?;
+    let goes_with: &[(&str, &[Action])] = &[
+        ("reassignment-json-file", &[Execute, Verify, Cancel]),
+        ("topics-to-move-json-file", &[Generate]),
+        ("broker-list", &[Generate]),
+        ("disable-rack-aware", &[Generate]),
+        ("throttle", &[Execute]),
+        (DIRECTORY_THROTTLE, &[Execute]),
+        ("additional", &[Execute]),
+        ("disallow-replication-factor-change", &[Execute]),
+        ("preserve-throttles", &[Verify, Cancel]),
+        ("timeout", &[Execute, Cancel]),
+        ("bootstrap-controller", &[Cancel, List]),
     ];
     // The first three are needed wherever they are taken.
-    for (option, is_set, actions) in &options[..3] {
-        if actions.contains(&action) && !is_set {
-            let text = format!("Missing required argument \"[{option}]\"");
-            return Err(ToolError::failed(text));
-        }
+    for (option, _) in goes_with[..3].iter().filter(|it| it.1.contains(&action)) {
+        arguments.given.require(option)?;
     }
-    let mut wrong = options.iter();
-    match wrong.find(|(_, is_set, actions)| *is_set && !actions.contains(&action)) {
-        None => Ok(action),
-        Some((option, ..)) => Err(ToolError::failed(format!(
-            "Option \"[{option}]\" can't be used with action \"[{}]\"",
-            format!("{action:?}").to_ascii_lowercase()
-        ))),
+    for option in arguments.given.misplaced(action, goes_with) {
+        let is_default = match option {
+            "throttle" => arguments.throttle == -1,
+            DIRECTORY_THROTTLE => arguments.replica_alter_log_dirs_throttle == -1,
+            "timeout" => arguments.timeout == 10_000,
+            _ => false,
+        };
+        let action = format!("{action:?}").to_ascii_lowercase();
+        ensure!(
+            is_default,
+            "Option \"[{option}]\" can't be used with action \"[{action}]\""
+        );
     }
+    Ok(action)
 }

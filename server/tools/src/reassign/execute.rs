@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::time::Duration;
 
+use anyhow::{Result, bail};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -13,10 +14,9 @@ use kafka_protocol::messages::{
 };
 
 use super::arguments::ReassignPartitionsArguments;
-use super::failure::Failure;
+
 use super::plan::{Assignment, Directories, Plan, format};
-use super::{generate, log_dirs, throttle};
-use crate::error::ToolError;
+use super::{Terse, generate, log_dirs, throttle};
 use crate::lists::joined;
 use crate::topics::list_reassignments;
 
@@ -29,11 +29,11 @@ pub(super) async fn execute(
     plan: &Plan,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let proposed = plan.assignment()?;
     let under_way = list_reassignments(cluster, None).await?;
     if !arguments.additional && !under_way.is_empty() {
-        return Err(Failure::Terse(
+        bail!(Terse(
             "Cannot execute because there is an existing partition assignment.  Use --additional to override this \
              and create a new partition assignment in addition to the existing one. The --additional flag can also \
              be used to change the throttle by resubmitting the current reassignment."
@@ -43,7 +43,7 @@ pub(super) async fn execute(
     let nodes = cluster.nodes().await?;
     let mut brokers = proposed.values().flatten();
     if let Some(unknown) = brokers.find(|id| nodes.iter().all(|node| node.id != **id)) {
-        return Err(ToolError::failed(format!("Unknown broker id {unknown}")).into());
+        bail!("Unknown broker id {unknown}");
     }
     let current = current(cluster, &proposed).await?;
     let directories = log_dirs::current(cluster, &current).await?;
@@ -53,10 +53,8 @@ pub(super) async fn execute(
          rollback",
         format(&current, &directories)?
     )?;
-    let (rate, directory_rate) = (
-        arguments.throttle,
-        arguments.replica_alter_log_dirs_throttle,
-    );
+    let rate = arguments.throttle;
+    let directory_rate = arguments.replica_alter_log_dirs_throttle;
     if rate >= 0 || directory_rate >= 0 {
         writeln!(
             out,
@@ -79,7 +77,7 @@ pub(super) async fn execute(
     let errors = alter(cluster, &wanted.collect(), may_change_factor).await?;
     if !errors.is_empty() {
         let text = format!("Error reassigning partition(s):\n{}", lines(&errors));
-        return Err(Failure::Terse(text));
+        bail!(Terse(text));
     }
     writeln!(
         out,
@@ -96,24 +94,16 @@ pub(super) async fn execute(
 
 /// The replicas that the partitions have now.
 async fn current(cluster: &Cluster, proposed: &Assignment) -> Result<Assignment, KafkaError> {
-    let topics: BTreeSet<_> = proposed
-        .keys()
-        .map(|partition| partition.topic.clone())
-        .collect();
-    let topics = generate::describe(cluster, &Vec::from_iter(topics)).await?;
-    let mut current = generate::assignment(&topics);
+    let topics = Vec::from_iter(by_topic(proposed.keys()).into_keys());
+    let mut current = generate::assignment(&generate::describe(cluster, &topics).await?);
     current.retain(|partition, _| proposed.contains_key(partition));
-    let missing = proposed
-        .keys()
-        .filter(|partition| !current.contains_key(*partition));
-    let missing: Vec<_> = missing.map(ToString::to_string).collect();
-    match missing.is_empty() {
-        true => Ok(current),
-        false => {
-            let text = format!("Unable to find partition: {}", missing.join(", "));
-            Err(KafkaError::new(3, Some(&text)))
-        }
+    let missing = proposed.keys().filter(|it| !current.contains_key(it));
+    let missing = Vec::from_iter(missing.map(ToString::to_string)).join(", ");
+    if !missing.is_empty() {
+        let text = format!("Unable to find partition: {missing}");
+        return Err(KafkaError::new(3, Some(&text)));
     }
+    Ok(current)
 }
 
 /// Stops what is under way of the plan.
@@ -122,12 +112,8 @@ pub(super) async fn cancel(
     plan: &Plan,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
-    let partitions: BTreeSet<_> = plan
-        .entries
-        .iter()
-        .map(|(partition, _)| partition.clone())
-        .collect();
+) -> Result<()> {
+    let partitions = BTreeSet::from_iter(plan.entries.iter().map(|entry| entry.0.clone()));
     let partitions = Vec::from_iter(partitions);
     let under_way = list_reassignments(cluster, Some(&partitions)).await?;
     if under_way.is_empty() {
@@ -139,7 +125,7 @@ pub(super) async fn cancel(
         let wanted = under_way.keys().map(|partition| (partition.clone(), None));
         let errors = alter(cluster, &wanted.collect(), true).await?;
         if !errors.is_empty() {
-            return Err(Failure::Terse(format!(
+            bail!(Terse(format!(
                 "Error cancelling partition reassignment{} for:\n{}",
                 if errors.len() == 1 { "" } else { "s" },
                 lines(&errors)
@@ -155,11 +141,10 @@ pub(super) async fn cancel(
     let replica_dirs = log_dirs::replica_dirs(cluster, plan.directories.keys().cloned()).await?;
     let moving = replica_dirs
         .into_iter()
-        .filter_map(|(replica, place)| match place.future {
-            Some(_) => Some((replica, place.current?)),
-            None => None,
-        });
-    let moving: Directories = moving.collect();
+        .filter(|(_, place)| place.future.is_some());
+    let moving: Directories = moving
+        .filter_map(|(replica, place)| Some((replica, place.current?)))
+        .collect();
     if moving.is_empty() {
         // Kafka's tool does not end this line either.
         write!(out, "None of the specified partition moves are active.")?;
@@ -200,10 +185,7 @@ async fn alter(
 fn request(wanted: &Wanted, may_change_factor: bool) -> AlterPartitionReassignmentsRequest {
     let topics = by_topic(wanted.keys()).into_iter().map(|(topic, indexes)| {
         let partitions = indexes.into_iter().map(|index| {
-            let replicas = wanted
-                .get(&TopicPartition::new(topic, index))
-                .cloned()
-                .flatten();
+            let replicas = wanted[&TopicPartition::new(topic, index)].clone();
             let replicas = replicas.map(|ids| ids.into_iter().map(BrokerId).collect());
             ReassignablePartition::default()
                 .with_partition_index(index)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use anyhow::{Result, bail, ensure};
 use highwater_cluster::spread_replicas;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, NodeInfo, TopicDescription, TopicPartition,
@@ -10,12 +11,11 @@ use highwater_cluster_client::admin::{
 use highwater_storage::types::BrokerId;
 
 use super::arguments::ReassignPartitionsArguments;
-use super::failure::{Failure, not_found};
+
 use super::log_dirs;
-use super::plan::{Assignment, duplicates, format};
-use crate::error::ToolError;
+use super::plan::{Assignment, format};
 use crate::json;
-use crate::lists::java_int;
+use crate::lists::{duplicates, java_int};
 
 /// Partitions of one response.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
@@ -25,7 +25,7 @@ pub(super) async fn generate(
     arguments: &ReassignPartitionsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let brokers = parse_brokers(arguments.broker_list.as_deref().unwrap_or_default())?;
     let topics = match &arguments.topics_to_move_json_file {
         Some(file) => parse_topics(&json::read_file(file)?)?,
@@ -58,14 +58,19 @@ pub(super) async fn generate(
 /// When one does not exist or nobody answers.
 pub(super) async fn describe(
     cluster: &Cluster,
-    topics: &[String],
+    topics: &[impl AsRef<str>],
 ) -> Result<Vec<TopicDescription>, KafkaError> {
     let mut described = Vec::new();
-    for topic in topics {
-        let found = cluster
+    for topic in topics.iter().map(AsRef::as_ref) {
+        let mut found = cluster
             .describe_topics(&[topic], PARTITIONS_PER_RESPONSE)
             .await;
-        described.extend(found.map_err(|error| not_found(error, topic))?);
+        if let Err(error) = &mut found
+            && error.class == "UnknownTopicOrPartitionException"
+        {
+            error.message = format!("Topic {topic} not found.");
+        }
+        described.extend(found?);
     }
     Ok(described)
 }
@@ -81,19 +86,17 @@ pub(super) fn assignment(topics: &[TopicDescription]) -> Assignment {
     partitions.collect()
 }
 
-fn parse_brokers(list: &str) -> Result<Vec<i32>, ToolError> {
+fn parse_brokers(list: &str) -> Result<Vec<i32>> {
     let ids: Vec<_> = list.split(',').map(java_int).collect::<Result<_, _>>()?;
-    let repeated = duplicates(ids.iter().copied());
-    match repeated.is_empty() {
-        true => Ok(ids),
-        false => Err(ToolError::failed(format!(
-            "Broker list contains duplicate entries: {:?}",
-            Vec::from_iter(repeated)
-        ))),
-    }
+    let repeated = Vec::from_iter(duplicates(&ids));
+    ensure!(
+        repeated.is_empty(),
+        "Broker list contains duplicate entries: {repeated:?}"
+    );
+    Ok(ids)
 }
 
-fn parse_topics(text: &str) -> Result<Vec<String>, ToolError> {
+fn parse_topics(text: &str) -> Result<Vec<String>> {
     let document = json::parse(text)?;
     if document.get("topics").is_none() {
         return Ok(Vec::new());
@@ -102,13 +105,12 @@ fn parse_topics(text: &str) -> Result<Vec<String>, ToolError> {
     let topics = topics.map(|entry| json::text(entry, "topic").map(str::to_owned));
     let topics: Vec<_> = topics.collect::<Result<_, _>>()?;
     let repeated = Vec::from_iter(duplicates(topics.iter().cloned()));
-    match repeated.is_empty() {
-        true => Ok(topics),
-        false => Err(ToolError::failed(format!(
-            "List of topics to reassign contains duplicate entries: [{}]",
-            repeated.join(", ")
-        ))),
-    }
+    ensure!(
+        repeated.is_empty(),
+        "List of topics to reassign contains duplicate entries: [{}]",
+        repeated.join(", ")
+    );
+    Ok(topics)
 }
 
 fn propose(
@@ -116,13 +118,13 @@ fn propose(
     nodes: &[NodeInfo],
     is_rack_aware: bool,
     seed: u64,
-) -> Result<Assignment, ToolError> {
+) -> Result<Assignment> {
     let without_rack = nodes.iter().filter(|node| node.rack.is_none()).count();
     if is_rack_aware && without_rack != 0 && without_rack != nodes.len() {
-        return Err(ToolError::failed(
+        bail!(
             "Not all brokers have rack information. Add --disable-rack-aware in command line to make replica \
-             assignment without rack information.",
-        ));
+             assignment without rack information."
+        );
     }
     let brokers: Vec<_> = nodes
         .iter()
@@ -134,13 +136,12 @@ fn propose(
     let mut proposal = Assignment::new();
     for topic in topics {
         let replicas = topic.partitions.first().map_or(0, |p| p.replicas.len());
-        if replicas > brokers.len() {
-            return Err(ToolError::failed(format!(
-                "The target replication factor of {replicas} cannot be reached because only {} broker(s) are \
+        ensure!(
+            replicas <= brokers.len(),
+            "The target replication factor of {replicas} cannot be reached because only {} broker(s) are \
                  registered or some brokers have all their log directories cordoned.",
-                brokers.len()
-            )));
-        }
+            brokers.len()
+        );
         let placed = spread_replicas(&brokers, topic.partitions.len(), replicas, seed);
         for (partition, replicas) in topic.partitions.iter().zip(placed) {
             let ids = replicas.into_iter().map(|id| id.0);

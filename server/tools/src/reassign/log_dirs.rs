@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, TopicPartition, by_topic, replicas_in, topic_name,
 };
@@ -14,9 +15,8 @@ use kafka_protocol::messages::alter_replica_log_dirs_request::{
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::{Instant, sleep};
 
-use super::failure::Failure;
+use super::Terse;
 use super::plan::{Assignment, Directories, Replica};
-use crate::error::ToolError;
 use crate::lists::joined;
 
 /// REPLICA_NOT_AVAILABLE: the replica is not on its new broker yet.
@@ -79,10 +79,9 @@ pub(super) async fn current(
     assignment: &Assignment,
 ) -> Result<Directories, KafkaError> {
     let replicas = assignment.iter().flat_map(|(partition, brokers)| {
-        brokers.iter().map(|&broker| Replica {
-            broker,
-            partition: partition.clone(),
-        })
+        brokers
+            .iter()
+            .map(|&id| Replica::new(partition.clone(), id))
     });
     let replica_dirs = replica_dirs(cluster, replicas).await?.into_iter();
     let current = replica_dirs.filter_map(|(replica, place)| Some((replica, place.current?)));
@@ -95,7 +94,7 @@ pub(super) async fn execute(
     moves: &Directories,
     timeout: Duration,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let deadline = Instant::now() + timeout;
     let mut pending = moves.clone();
     loop {
@@ -112,7 +111,7 @@ pub(super) async fn execute(
             return Ok(());
         }
         if Instant::now() >= deadline {
-            return Err(Failure::Terse(format!(
+            bail!(Terse(format!(
                 "Timed out before log directory move{} could be started for: {}",
                 if pending.len() == 1 { "" } else { "s" },
                 joined(pending.keys())
@@ -124,12 +123,9 @@ pub(super) async fn execute(
 }
 
 /// Asks for the moves; returns those that have begun.
-async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replica>, ToolError> {
+async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replica>> {
     let failed = |replica: &Replica, error: &KafkaError| {
-        ToolError::failed(format!(
-            "Failed to alter dir for {replica}: {}",
-            error.in_full()
-        ))
+        anyhow!("Failed to alter dir for {replica}: {}", error.in_full())
     };
     let mut begun = BTreeSet::new();
     let brokers: BTreeSet<_> = moves.keys().map(|replica| replica.broker).collect();
@@ -145,13 +141,9 @@ async fn start(cluster: &Cluster, moves: &Directories) -> Result<BTreeSet<Replic
         })?;
         for topic in &response.results {
             for result in &topic.partitions {
-                let replica = Replica {
-                    broker,
-                    partition: TopicPartition::new(
-                        topic.topic_name.0.as_str(),
-                        result.partition_index,
-                    ),
-                };
+                let name = topic.topic_name.as_str();
+                let replica =
+                    Replica::new(TopicPartition::new(name, result.partition_index), broker);
                 match KafkaError::check(result.error_code, None) {
                     Ok(()) => {
                         begun.insert(replica);
@@ -192,10 +184,7 @@ mod tests {
 
     #[test]
     fn moves_are_asked_for_by_directory() {
-        let replica = |partition| Replica {
-            broker: 1,
-            partition: TopicPartition::new("t", partition),
-        };
+        let replica = |partition| Replica::new(TopicPartition::new("t", partition), 1);
         let moves = Directories::from([
             (replica(0), "/a".to_owned()),
             (replica(1), "/b".to_owned()),

@@ -2,7 +2,6 @@
 
 mod arguments;
 mod execute;
-mod failure;
 mod generate;
 mod log_dirs;
 mod plan;
@@ -11,37 +10,37 @@ mod verify;
 
 use std::io::Write;
 
+use anyhow::Result;
 pub(crate) use arguments::ReassignPartitionsArguments;
 use highwater_cluster_client::admin::Cluster;
 
 use self::arguments::{Action, check};
-use self::failure::Failure;
-use crate::error::ToolError;
+use crate::error::{fail_on, reason};
+
 use crate::json;
 use crate::lists::joined;
 use crate::topics::{Reassignment, list_reassignments};
 
+/// A failure that is printed as it is; others get "Error: " before them.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Terse(String);
+
 /// Runs the tool. Kafka's reports what went wrong on stdout.
-pub(super) async fn run(
-    arguments: ReassignPartitionsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: ReassignPartitionsArguments, out: &mut dyn Write) -> Result<()> {
     let action = check(&arguments)?;
-    let text = match act(action, &arguments, out).await {
-        Ok(()) => return Ok(()),
-        Err(Failure::Terse(text)) => text,
-        Err(Failure::Other(ToolError::Failed(text))) => format!("Error: {text}"),
-        Err(Failure::Other(error)) => return Err(error),
-    };
-    writeln!(out, "{text}")?;
-    Err(ToolError::Exit(1))
+    match act(action, &arguments, out).await {
+        Ok(()) => Ok(()),
+        Err(error) if error.is::<Terse>() => fail_on(out, &error.to_string()),
+        Err(error) => fail_on(out, &format!("Error: {}", reason(error)?)),
+    }
 }
 
 async fn act(
     action: Action,
     arguments: &ReassignPartitionsArguments,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let cluster = arguments
         .bootstrap
         .cluster(arguments.command_config.as_deref())?;
@@ -58,7 +57,7 @@ async fn act(
     }
 }
 
-async fn list(cluster: &Cluster, out: &mut dyn Write) -> Result<(), Failure> {
+async fn list(cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let reassignments = list_reassignments(cluster, None).await?;
     if reassignments.is_empty() {
         writeln!(out, "No partition reassignments found.")?;
@@ -86,21 +85,12 @@ fn describe(reassignment: &Reassignment) -> String {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
-
     use super::*;
-
-    #[derive(Debug, clap::Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: ReassignPartitionsArguments,
-    }
+    use crate::options;
 
     fn checked(line: &str) -> Result<Action, String> {
-        let words = ["reassign", "--bootstrap-server", "h:1"];
-        let words = words.into_iter().chain(line.split_whitespace());
-        let line = Line::try_parse_from(words).expect("parses");
-        check(&line.arguments).map_err(|error| error.to_string())
+        let arguments = options::parse(&format!("--bootstrap-server h:1 {line}"));
+        check(&arguments.expect("parses")).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,14 +1,14 @@
 //! The file with the new replicas.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::TopicPartition;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::error::ToolError;
 use crate::json;
-use crate::lists::joined;
+use crate::lists::{duplicates, joined};
 
 /// What leaves the directory to the broker.
 const ANY: &str = "any";
@@ -18,6 +18,12 @@ const ANY: &str = "any";
 pub(super) struct Replica {
     pub(super) broker: i32,
     pub(super) partition: TopicPartition,
+}
+
+impl Replica {
+    pub(super) fn new(partition: TopicPartition, broker: i32) -> Self {
+        Replica { broker, partition }
+    }
 }
 
 impl std::fmt::Display for Replica {
@@ -43,31 +49,26 @@ pub(super) struct Plan {
 ///
 /// # Errors
 /// In Kafka's words.
-pub(super) fn parse(text: &str) -> Result<Plan, ToolError> {
+pub(super) fn parse(text: &str) -> Result<Plan> {
     let document = json::parse(text)?;
     let mut plan = Plan::default();
     if document.get("partitions").is_none() {
         return Ok(plan);
     }
     for entry in json::array(&document, "partitions")? {
-        let topic = json::text(entry, "topic")?;
-        let partition = TopicPartition::new(topic, json::integer(entry, "partition")?);
+        let partition = json::partition(entry)?;
         let replicas = ids(entry)?;
         if entry.get("log_dirs").is_some() {
             let directories = texts(entry, "log_dirs")?;
-            if directories.len() != replicas.len() {
-                return Err(ToolError::failed(format!(
-                    "Size of replicas list {replicas:?} is different from size of log dirs list [{}] for partition \
+            ensure!(
+                directories.len() == replicas.len(),
+                "Size of replicas list {replicas:?} is different from size of log dirs list [{}] for partition \
                      {partition}",
-                    directories.join(", ")
-                )));
-            }
+                directories.join(", ")
+            );
             for (&broker, directory) in replicas.iter().zip(directories) {
                 if directory != ANY {
-                    let replica = Replica {
-                        broker,
-                        partition: partition.clone(),
-                    };
+                    let replica = Replica::new(partition.clone(), broker);
                     plan.directories.insert(replica, directory.to_owned());
                 }
             }
@@ -77,18 +78,18 @@ pub(super) fn parse(text: &str) -> Result<Plan, ToolError> {
     Ok(plan)
 }
 
-fn ids(entry: &Value) -> Result<Vec<i32>, ToolError> {
+fn ids(entry: &Value) -> Result<Vec<i32>> {
     let ids = json::array(entry, "replicas")?.iter().map(|id| {
         let number = id.as_i64().and_then(|id| i32::try_from(id).ok());
-        number.ok_or_else(|| ToolError::failed(format!("replicas must be integers in {entry}")))
+        number.with_context(|| format!("replicas must be integers in {entry}"))
     });
     ids.collect()
 }
 
-fn texts<'a>(entry: &'a Value, key: &str) -> Result<Vec<&'a str>, ToolError> {
+fn texts<'a>(entry: &'a Value, key: &str) -> Result<Vec<&'a str>> {
     let texts = json::array(entry, key)?.iter().map(|text| {
         let text = text.as_str();
-        text.ok_or_else(|| ToolError::failed(format!("{key} must be texts in {entry}")))
+        text.with_context(|| format!("{key} must be texts in {entry}"))
     });
     texts.collect()
 }
@@ -98,51 +99,33 @@ impl Plan {
     ///
     /// # Errors
     /// In Kafka's words where it is empty or something is there twice.
-    pub(super) fn assignment(&self) -> Result<Assignment, ToolError> {
+    pub(super) fn assignment(&self) -> Result<Assignment> {
         if self.entries.is_empty() {
-            return Err(ToolError::failed(
-                "Partition reassignment list cannot be empty",
-            ));
+            bail!("Partition reassignment list cannot be empty");
         }
         if self.entries.iter().any(|(_, replicas)| replicas.is_empty()) {
-            return Err(ToolError::failed("Partition replica list cannot be empty"));
+            bail!("Partition replica list cannot be empty");
         }
         let repeated = duplicates(self.entries.iter().map(|(partition, _)| partition));
-        if !repeated.is_empty() {
-            return Err(ToolError::failed(format!(
-                "Partition reassignment contains duplicate topic partitions: {}",
-                joined(&repeated)
-            )));
+        ensure!(
+            repeated.is_empty(),
+            "Partition reassignment contains duplicate topic partitions: {}",
+            joined(&repeated)
+        );
+        let mut repeated = Vec::new();
+        for (partition, replicas) in &self.entries {
+            let ids = joined(&duplicates(replicas));
+            if !ids.is_empty() {
+                repeated.push(format!("{partition} contains multiple entries for {ids}"));
+            }
         }
-        let repeated = self.entries.iter().filter_map(|(partition, replicas)| {
-            let repeated = duplicates(replicas);
-            let text = || {
-                let ids = joined(&repeated);
-                format!("{partition} contains multiple entries for {ids}")
-            };
-            (!repeated.is_empty()).then(text)
-        });
-        let repeated: Vec<_> = repeated.collect();
-        if !repeated.is_empty() {
-            return Err(ToolError::failed(format!(
-                "Partition replica lists may not contain duplicate entries: {}",
-                repeated.join(". ")
-            )));
-        }
+        ensure!(
+            repeated.is_empty(),
+            "Partition replica lists may not contain duplicate entries: {}",
+            repeated.join(". ")
+        );
         Ok(self.entries.iter().cloned().collect())
     }
-}
-
-/// What is there more than once.
-pub(super) fn duplicates<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> BTreeSet<T> {
-    let mut seen = BTreeSet::new();
-    let mut repeated = BTreeSet::new();
-    for item in items {
-        if !seen.insert(item.clone()) {
-            repeated.insert(item);
-        }
-    }
-    repeated
 }
 
 #[derive(Debug, Serialize)]
@@ -163,16 +146,10 @@ struct FileEntry<'a> {
 ///
 /// # Errors
 /// When it does not serialize.
-pub(super) fn format(
-    assignment: &Assignment,
-    directories: &Directories,
-) -> Result<String, ToolError> {
+pub(super) fn format(assignment: &Assignment, directories: &Directories) -> Result<String> {
     let partitions = assignment.iter().map(|(partition, replicas)| {
         let directory = |&broker: &i32| {
-            let replica = Replica {
-                broker,
-                partition: partition.clone(),
-            };
+            let replica = Replica::new(partition.clone(), broker);
             directories.get(&replica).map_or(ANY, String::as_str)
         };
         FileEntry {
@@ -186,7 +163,7 @@ pub(super) fn format(
         version: 1,
         partitions: partitions.collect(),
     };
-    serde_json::to_string(&file).map_err(|error| ToolError::failed(error.to_string()))
+    Ok(serde_json::to_string(&file)?)
 }
 
 #[cfg(test)]
@@ -198,10 +175,7 @@ mod tests {
     #[test]
     fn the_file_is_read_and_written() {
         let plan = parse(TWO).expect("parses");
-        let replica = Replica {
-            broker: 2,
-            partition: TopicPartition::new("b", 1),
-        };
+        let replica = Replica::new(TopicPartition::new("b", 1), 2);
         assert_eq!(replica.to_string(), "b-1-2");
         assert_eq!(
             plan.directories,

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
+use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, ConfigChanges, ResourceType, TopicPartition};
 
-use super::failure::Failure;
 use super::plan::Assignment;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::lists::joined;
@@ -30,35 +30,19 @@ fn moves(
     proposed: &Assignment,
     current: &Assignment,
 ) -> BTreeMap<TopicPartition, Move> {
-    let under_way = under_way.iter().map(|(partition, reassignment)| {
-        let adding = BTreeSet::from_iter(reassignment.adding.iter().copied());
-        let replicas = reassignment.replicas.iter().copied();
-        let sources = replicas.filter(|id| !adding.contains(id)).collect();
-        let destinations = adding;
-        (
-            partition.clone(),
-            Move {
-                sources,
-                destinations,
-            },
-        )
-    });
-    let mut moves: BTreeMap<_, _> = under_way.collect();
+    let set = |ids: &[i32]| BTreeSet::from_iter(ids.iter().copied());
+    let mut moves: BTreeMap<TopicPartition, Move> = BTreeMap::new();
+    for (partition, reassignment) in under_way {
+        let begun = moves.entry(partition.clone()).or_default();
+        begun.destinations.extend(&reassignment.adding);
+        begun.sources = &set(&reassignment.replicas) - &begun.destinations;
+    }
     for (partition, replicas) in proposed {
-        let sources = match moves.get(partition) {
-            Some(begun) => begun.sources.clone(),
-            None => {
-                let replicas = current.get(partition).map_or(&[][..], Vec::as_slice);
-                replicas.iter().copied().collect()
-            }
-        };
-        let destinations = replicas.iter().copied();
-        let destinations = destinations.filter(|id| !sources.contains(id)).collect();
-        let begun = Move {
-            sources,
-            destinations,
-        };
-        moves.insert(partition.clone(), begun);
+        let begun = moves.entry(partition.clone()).or_insert_with(|| Move {
+            sources: set(current.get(partition).map_or(&[], Vec::as_slice)),
+            ..Move::default()
+        });
+        begun.destinations = &set(replicas) - &begun.sources;
     }
     moves
 }
@@ -85,16 +69,16 @@ pub(super) async fn between_brokers(
     current: &Assignment,
     rate: i64,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let moves = moves(under_way, proposed, current);
     let followers = throttled(&moves, |begun| &begun.destinations);
     let leaders = throttled(&moves, |begun| &begun.sources);
     let resources = leaders.into_iter().map(|(topic, leaders)| {
         let followers = followers.get(topic).map(joined).unwrap_or_default();
-        let configs = changes([
-            (LEADER_REPLICAS, Some(joined(&leaders))),
-            (FOLLOWER_REPLICAS, Some(followers)),
-        ]);
+        let configs = vec![
+            (LEADER_REPLICAS.to_owned(), Some(joined(&leaders))),
+            (FOLLOWER_REPLICAS.to_owned(), Some(followers)),
+        ];
         (topic.to_owned(), configs)
     });
     let resources: Vec<_> = resources.collect();
@@ -105,20 +89,12 @@ pub(super) async fn between_brokers(
         .values()
         .flat_map(|begun| begun.sources.iter().chain(&begun.destinations))
         .collect();
-    let rate_text = Some(rate.to_string());
-    let resources = brokers.into_iter().map(|id| {
-        let configs = changes([
-            (LEADER_RATE, rate_text.clone()),
-            (FOLLOWER_RATE, rate_text.clone()),
-        ]);
-        (id.to_string(), configs)
-    });
-    let resources: Vec<_> = resources.collect();
-    cluster
-        .alter_configs(ResourceType::Broker, &resources)
-        .await?;
-    writeln!(out, "The inter-broker throttle limit was set to {rate} B/s")?;
-    Ok(())
+    let keys = [LEADER_RATE, FOLLOWER_RATE];
+    set_all(cluster, ResourceType::Broker, brokers, &keys, Some(rate)).await?;
+    Ok(writeln!(
+        out,
+        "The inter-broker throttle limit was set to {rate} B/s"
+    )?)
 }
 
 /// Throttles moves between the directories of these brokers.
@@ -127,15 +103,9 @@ pub(super) async fn between_directories(
     brokers: &BTreeSet<i32>,
     rate: i64,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
-    let resources = brokers.iter().map(|id| {
-        let configs = changes([(DIRECTORY_RATE, Some(rate.to_string()))]);
-        (id.to_string(), configs)
-    });
-    let resources: Vec<_> = resources.collect();
-    cluster
-        .alter_configs(ResourceType::Broker, &resources)
-        .await?;
+) -> Result<()> {
+    let keys = [DIRECTORY_RATE];
+    set_all(cluster, ResourceType::Broker, brokers, &keys, Some(rate)).await?;
     writeln!(
         out,
         "The replica-alter-dir throttle limit was set to {rate} B/s"
@@ -148,7 +118,7 @@ pub(super) async fn clear(
     cluster: &Cluster,
     entries: &[(TopicPartition, Vec<i32>)],
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let nodes = cluster.nodes().await?;
     let mut brokers: BTreeSet<_> = nodes.iter().map(|node| node.id).collect();
     brokers.extend(entries.iter().flat_map(|(_, replicas)| replicas));
@@ -159,13 +129,7 @@ pub(super) async fn clear(
         joined(&brokers)
     )?;
     let keys = [LEADER_RATE, FOLLOWER_RATE, DIRECTORY_RATE];
-    let resources = brokers
-        .iter()
-        .map(|id| (id.to_string(), changes(keys.map(|key| (key, None)))));
-    let resources: Vec<_> = resources.collect();
-    cluster
-        .alter_configs(ResourceType::Broker, &resources)
-        .await?;
+    set_all(cluster, ResourceType::Broker, brokers, &keys, None).await?;
     let topics = topics_of(entries);
     writeln!(
         out,
@@ -174,14 +138,7 @@ pub(super) async fn clear(
         joined(&topics)
     )?;
     let keys = [LEADER_REPLICAS, FOLLOWER_REPLICAS];
-    let resources = topics
-        .iter()
-        .map(|topic| (topic.to_string(), changes(keys.map(|key| (key, None)))));
-    let resources: Vec<_> = resources.collect();
-    cluster
-        .alter_configs(ResourceType::Topic, &resources)
-        .await?;
-    Ok(())
+    set_all(cluster, ResourceType::Topic, topics, &keys, None).await
 }
 
 /// The topics of the partitions, in the order in which Kafka's tool prints them.
@@ -196,9 +153,19 @@ fn topics_of(entries: &[(TopicPartition, Vec<i32>)]) -> Vec<&str> {
     topics
 }
 
-/// These settings with these values; without one a setting is taken back.
-fn changes<const N: usize>(changes: [(&str, Option<String>); N]) -> ConfigChanges {
-    changes.map(|(key, value)| (key.to_owned(), value)).into()
+/// Gives `keys` of all these resources one value; without one they are taken back.
+async fn set_all(
+    cluster: &Cluster,
+    kind: ResourceType,
+    names: impl IntoIterator<Item: ToString>,
+    keys: &[&str],
+    value: Option<i64>,
+) -> Result<()> {
+    let change = |key: &&str| (key.to_string(), value.map(|value| value.to_string()));
+    let changes: ConfigChanges = keys.iter().map(change).collect();
+    let names = names.into_iter().map(|name| name.to_string());
+    let resources = Vec::from_iter(names.map(|name| (name, changes.clone())));
+    Ok(cluster.alter_configs(kind, &resources).await?)
 }
 
 #[cfg(test)]

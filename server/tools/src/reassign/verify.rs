@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::io::Write;
 
+use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
 
-use super::failure::Failure;
 use super::log_dirs::{ReplicaDirs, replica_dirs};
 use super::plan::{Assignment, Plan, Replica};
 use super::{generate, throttle};
@@ -27,7 +27,7 @@ pub(super) async fn verify(
     preserve_throttles: bool,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let under_way = list_reassignments(cluster, None).await?;
     let partitions = plan.entries.iter().map(|(partition, _)| partition);
     let at_rest = partitions.filter(|partition| !under_way.contains_key(partition));
@@ -66,7 +66,7 @@ pub(super) async fn verify(
 async fn replicas_of(cluster: &Cluster, topics: BTreeSet<&str>) -> Result<Assignment, KafkaError> {
     let mut replicas = Assignment::new();
     for topic in topics {
-        match generate::describe(cluster, &[topic.to_owned()]).await {
+        match generate::describe(cluster, &[topic]).await {
             Ok(topics) => replicas.extend(generate::assignment(&topics)),
             Err(error) if error.class == "UnknownTopicOrPartitionException" => {}
             Err(error) => return Err(error),
@@ -101,53 +101,29 @@ fn print_states(states: &BTreeMap<TopicPartition, State>, out: &mut dyn Write) -
 /// stay.
 fn move_state(replica: &Replica, target: &str, place: Option<&ReplicaDirs>) -> (String, bool) {
     let (partition, broker) = (&replica.partition, replica.broker);
-    match place {
-        None => {
-            let text = format!(
-                "Partition {partition} cannot be found in any live log directory on broker {broker}."
-            );
-            (text, false)
+    let dirs = place.map(|place| (place.current.as_deref(), place.future.as_deref()));
+    let text = match dirs {
+        None => format!(
+            "Partition {partition} cannot be found in any live log directory on broker {broker}."
+        ),
+        Some((None, _)) => format!(
+            "Partition {partition} is not found in any live log dir on broker {broker}. There is likely an offline \
+             log directory on the broker."
+        ),
+        Some((_, Some(future))) if future == target => {
+            format!("Reassignment of replica {replica} is still in progress.")
         }
-        Some(ReplicaDirs { current: None, .. }) => {
-            let text = format!(
-                "Partition {partition} is not found in any live log dir on broker {broker}. There is likely an \
-                 offline log directory on the broker."
-            );
-            (text, false)
+        Some((_, Some(future))) => format!(
+            "Partition {partition} on broker {broker} is being moved to log dir {future} instead of {target}."
+        ),
+        Some((Some(current), None)) if current == target => {
+            format!("Reassignment of replica {replica} completed successfully.")
         }
-        Some(ReplicaDirs {
-            future: Some(future),
-            ..
-        }) if future == target => {
-            let text = format!("Reassignment of replica {replica} is still in progress.");
-            (text, false)
-        }
-        Some(ReplicaDirs {
-            future: Some(future),
-            ..
-        }) => {
-            let text = format!(
-                "Partition {partition} on broker {broker} is being moved to log dir {future} instead of {target}."
-            );
-            (text, false)
-        }
-        Some(ReplicaDirs {
-            current: Some(current),
-            future: None,
-        }) if current == target => {
-            let text = format!("Reassignment of replica {replica} completed successfully.");
-            (text, true)
-        }
-        Some(ReplicaDirs {
-            current: Some(current),
-            future: None,
-        }) => {
-            let text = format!(
-                "Partition {partition} on broker {broker} is not being moved from log dir {current} to {target}."
-            );
-            (text, true)
-        }
-    }
+        Some((Some(current), None)) => format!(
+            "Partition {partition} on broker {broker} is not being moved from log dir {current} to {target}."
+        ),
+    };
+    (text, matches!(dirs, Some((Some(_), None))))
 }
 
 #[cfg(test)]
@@ -179,10 +155,7 @@ mod tests {
 
     #[test]
     fn the_state_of_a_move_is_a_line() {
-        let replica = Replica {
-            broker: 1,
-            partition: TopicPartition::new("t", 0),
-        };
+        let replica = Replica::new(TopicPartition::new("t", 0), 1);
         let state = |current: Option<&str>, future: Option<&str>| {
             let place = ReplicaDirs {
                 current: current.map(str::to_owned),

@@ -1,9 +1,10 @@
 //! Records of `__consumer_offsets`, `__transaction_state` and `__share_group_state`.
 
+use anyhow::{Result, bail};
 use highwater_wire::primitives::Reader;
 
 use super::json::Json;
-use super::reader::ReadError;
+
 use super::schema::Message;
 use super::schemas;
 
@@ -29,26 +30,10 @@ pub(crate) struct CoordinatorRecord {
     pub(crate) value: Option<(i16, Json)>,
 }
 
-/// Why a record cannot be printed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum CoordinatorError {
-    /// This release of Kafka has no such record.
-    #[error("Found an unknown record type {0}")]
-    UnknownType(i16),
-    /// Key or value are shorter than their version.
-    #[error("Could not read version from {0}'s buffer.")]
-    NoVersion(&'static str),
-    /// Key or value do not follow their schema.
-    #[error("Could not read record with version {version} from {part}'s buffer due to: {reason}.")]
-    Unreadable {
-        /// The version of the key or value.
-        version: i16,
-        /// `key` or `value`.
-        part: &'static str,
-        /// What is wrong.
-        reason: ReadError,
-    },
-}
+/// This release of Kafka has no such record.
+#[derive(Debug, thiserror::Error)]
+#[error("Found an unknown record type {0}")]
+pub(crate) struct UnknownType(pub(crate) i16);
 
 impl CoordinatorKind {
     fn tables(self) -> (&'static [Message], &'static [Message]) {
@@ -64,57 +49,40 @@ impl CoordinatorKind {
     /// Reads a record.
     ///
     /// # Errors
-    /// When the key's type is unknown, or key or value do not follow their schemas.
-    pub(crate) fn read(
-        self,
-        key: &[u8],
-        value: Option<&[u8]>,
-    ) -> Result<CoordinatorRecord, CoordinatorError> {
+    /// [`UnknownType`], or when key or value do not follow their schemas.
+    pub(crate) fn read(self, key: &[u8], value: Option<&[u8]>) -> Result<CoordinatorRecord> {
         let (keys, values) = self.tables();
-        let mut reader = Reader::strict(key);
-        let api_key = reader
-            .int16()
-            .map_err(|_| CoordinatorError::NoVersion("key"))?;
-        let unknown = CoordinatorError::UnknownType(api_key);
-        let schema = Message::find(keys, api_key).ok_or_else(|| unknown.clone())?;
-        // The number in front is the record's type; all keys have one version.
-        let key = read(schema, &mut reader, 0, api_key, "key")?;
-        let value = match value {
-            None => None,
-            Some(value) => {
-                let schema = Message::find(values, api_key).ok_or(unknown)?;
-                let mut reader = Reader::strict(value);
-                let version = reader
-                    .int16()
-                    .map_err(|_| CoordinatorError::NoVersion("value"))?;
-                Some((
-                    version,
-                    read(schema, &mut reader, version, version, "value")?,
-                ))
-            }
-        };
+        let (api_key, key) = read("key", key, |api_key| {
+            // The number in front is the record's type; all keys have one version.
+            Ok((Message::find(keys, api_key).ok_or(UnknownType(api_key))?, 0))
+        })?;
+        let schema = Message::find(values, api_key).ok_or(UnknownType(api_key));
+        let value = value.map(|bytes| read("value", bytes, |version| Ok((schema?, version))));
         Ok(CoordinatorRecord {
             api_key,
             key,
-            value,
+            value: value.transpose()?,
         })
     }
 }
 
+/// Reads the number in front of a key or a value, and the rest by the schema and the version that the number selects.
 fn read(
-    schema: &Message,
-    reader: &mut Reader<'_>,
-    version: i16,
-    reported: i16,
-    part: &'static str,
-) -> Result<Json, CoordinatorError> {
-    schema
-        .read(reader, version)
-        .map_err(|reason| CoordinatorError::Unreadable {
-            version: reported,
-            part,
-            reason,
-        })
+    part: &str,
+    bytes: &[u8],
+    select: impl FnOnce(i16) -> Result<(&'static Message, i16)>,
+) -> Result<(i16, Json)> {
+    let mut reader = Reader::strict(bytes);
+    let Ok(number) = reader.int16() else {
+        bail!("Could not read version from {part}'s buffer.");
+    };
+    let (schema, version) = select(number)?;
+    match schema.read(&mut reader, version) {
+        Ok(data) => Ok((number, data)),
+        Err(reason) => bail!(
+            "Could not read record with version {number} from {part}'s buffer due to: {reason}."
+        ),
+    }
 }
 
 impl CoordinatorRecord {
@@ -136,17 +104,12 @@ impl CoordinatorRecord {
 }
 
 /// Replaces bytes by the message they are; leaves bytes that are none.
-fn replace(member: &mut Json, name: &str, schema: &Message) {
+fn replace(member: &mut Json, name: &str, schema: &'static Message) {
     let Some(field) = member.get_mut(name) else {
         return;
     };
     let Json::Binary(bytes) = &*field else { return };
-    let mut reader = Reader::strict(bytes);
-    let read = reader
-        .int16()
-        .map_err(ReadError::from)
-        .and_then(|version| schema.read(&mut reader, version));
-    if let Ok(message) = read {
+    if let Ok((_, message)) = read(name, bytes, |version| Ok((schema, version))) {
         *field = message;
     }
 }
@@ -189,26 +152,26 @@ mod tests {
     }
 
     #[test]
+    fn tagged_fields_of_later_versions_are_not_in_version_0() {
+        let key = [&[0, 0][..], &text("id")].concat();
+        // Version, producer id and epoch, time-out, state, no partitions, and two times.
+        let value = [&[0; 17][..], &[0xff; 4], &[0; 16]].concat();
+        let record = CoordinatorKind::Transaction.read(&key, Some(&value));
+        let (_, value) = record.expect("a record").value.expect("a value");
+        assert_eq!(value.get("transactionPartitions"), Some(&Json::Null));
+    }
+
+    #[test]
     fn what_is_no_record_says_why() {
         let error = |key: &[u8], value| {
-            CoordinatorKind::Group
-                .read(key, value)
-                .expect_err("no record")
+            let read = CoordinatorKind::Group.read(key, value);
+            read.expect_err("no record").to_string()
         };
-        assert_eq!(error(&[0], None), CoordinatorError::NoVersion("key"));
-        assert_eq!(
-            error(&[0x7f, 0], None),
-            CoordinatorError::UnknownType(0x7f00)
-        );
+        assert!(error(&[0], None).contains("version from key's buffer"));
+        assert!(error(&[0x7f, 0], None).contains("unknown record type 32512"));
         let key = [&[0, 2][..], &text("g")].concat();
-        assert!(
-            error(&key, Some(&[0, 99]))
-                .to_string()
-                .starts_with("Could not read record with version 99 from value's buffer due to: Can't read version 99")
-        );
-        assert!(matches!(
-            error(&key, Some(&[0, 3, 0])),
-            CoordinatorError::Unreadable { version: 3, .. }
-        ));
+        let start = "Could not read record with version 99 from value's buffer due to: Can't read version 99";
+        assert!(error(&key, Some(&[0, 99])).starts_with(start));
+        assert!(error(&key, Some(&[0, 3, 0])).contains("with version 3"));
     }
 }

@@ -31,6 +31,8 @@ SINGLE = [
     ("KRAFT_VOTERS", "VotersRecord"), ("SUBSCRIPTION", "ConsumerProtocolSubscription"),
     ("ASSIGNMENT", "ConsumerProtocolAssignment"),
 ]
+# The fields of the common structs that were met, by the names of their constants.
+COMMON = {}
 
 
 def versions(text):
@@ -43,41 +45,63 @@ def versions(text):
     return int(first), int(last or first)
 
 
-def kind(type_name, field, structs):
+def kind(type_name):
     if type_name.startswith("[]"):
-        return f"Array(&{kind(type_name[2:], field, structs)})"
-    if type_name in SCALARS:
-        return SCALARS[type_name]
-    fields = field.get("fields") or structs[type_name]
-    return f"Struct(&[{''.join(line(f, structs) for f in fields)}])"
+        return f"Array(&{kind(type_name[2:])})"
+    return SCALARS.get(type_name, "Struct")
 
 
 def default(field):
     value = field.get("default")
-    if value is None or value == "":
-        return "Zero"
-    if value in ("null", "false"):
-        return {"null": "Null", "false": "Zero"}[value]
-    return f"Number({int(str(value), 0)})"
+    if value == "null":
+        return ".default(Null)"
+    number = 0 if value in (None, "", "false") else int(str(value), 0)
+    return f".default(Number({number}))" if number else ""
 
 
-def line(field, structs):
+def line(field, schema):
     assert "flexibleVersions" not in field, field
+    newest = versions(schema["validVersions"])[1]
     name = field["name"][0].lower() + field["name"][1:]
-    text = f'field("{name}", {versions(field.get("versions", "0+"))}, {kind(field["type"], field, structs)})'
+    text = f'field("{name}", {kind(field["type"])})'
+    first, last = versions(field.get("versions") or field["taggedVersions"])
+    text += f".since({first})" if first > 0 else ""
+    text += f".until({last})" if last < newest else ""
     if "nullableVersions" in field:
-        text += f'.nullable({versions(field["nullableVersions"])})'
+        since, until = versions(field["nullableVersions"])
+        assert since <= first and until >= last, field
+        text += ".nullable()"
     if "taggedVersions" in field:
-        text += f'.tagged({field["tag"]}, {versions(field["taggedVersions"])}, {default(field)})'
-    return text + ","
+        assert versions(field["taggedVersions"]) == (first, last), field
+        text += f'.tagged({field["tag"]}){default(field)}'
+    type_name = field["type"].removeprefix("[]")
+    if "fields" in field:
+        text += f'.of({lines(field["fields"], schema)})'
+    elif type_name not in SCALARS:
+        text += f".of({common(type_name, schema)})"
+    return text
+
+
+def lines(fields, schema):
+    return f'&[{", ".join(line(field, schema) for field in fields)}]'
+
+
+def common(type_name, schema):
+    """The name of the constant for a struct that the schema defines once for several fields."""
+    struct = next(struct for struct in schema["commonStructs"] if struct["name"] == type_name)
+    fields = lines(struct["fields"], schema)
+    name = re.sub(r"(?<!^)(?=[A-Z])", "_", type_name).upper()
+    while COMMON.setdefault(name, fields) != fields:
+        name = f"OTHER_{name}"
+    return name
 
 
 def message(m):
-    structs = {s["name"]: s["fields"] for s in m.get("commonStructs", [])}
-    fields = "".join(line(f, structs) for f in m["fields"])
-    first = versions(m["flexibleVersions"])
-    flexible = first[0] if first[0] <= first[1] else MAX
-    return f'Message {{ name: "{m["name"]}", api_key: {m.get("apiKey", -1)}, versions: {versions(m["validVersions"])}, flexible_from: {flexible}, fields: &[{fields}] }}'
+    text = f'message({m.get("apiKey", -1)}, "{m["name"]}", {versions(m["validVersions"])})'
+    first, last = versions(m["flexibleVersions"])
+    if first != 0:
+        text += f".flexible_since({first})" if first <= last else ".never_flexible()"
+    return f'{text}.of({lines(m["fields"], m)})'
 
 
 def schemas(folder, jar):
@@ -92,7 +116,7 @@ def main():
     print("// Written by generate.py from Kafka's message schemas; not edited by hand.")
     print("use super::schema::Default::*;")
     print("use super::schema::Kind::*;")
-    print("use super::schema::{Message, field};\n")
+    print("use super::schema::{Field, Message, field, message};\n")
     for table, about, jar, chosen in TABLES:
         found = [m for m in schemas(folder, jar) if chosen(m) and m["validVersions"] != "none"]
         print(f"/// {about}\npub(crate) static {table}: &[Message] = &[")
@@ -102,6 +126,8 @@ def main():
     singles = {m["name"]: m for m in schemas(folder, "kafka-clients")}
     for constant, name in SINGLE:
         print(f"/// `{name}`.\npub(crate) static {constant}: Message = {message(singles[name])};\n")
+    for constant, fields in COMMON.items():
+        print(f"const {constant}: &[Field] = {fields};\n")
 
 
 main()

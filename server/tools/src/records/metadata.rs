@@ -1,60 +1,24 @@
 //! Records of the metadata log.
 
+use anyhow::{Result, anyhow, bail, ensure};
 use highwater_cluster::ResourceType;
 use highwater_config::keys;
 use highwater_wire::kafka_names::constant_name;
 use highwater_wire::primitives::Reader;
 
 use super::json::Json;
-use super::reader::ReadError;
+
 use super::schema::Message;
 use super::schemas;
 
 /// The frame's only version.
 const FRAME_VERSION: i16 = 1;
 
-/// Why a record of the metadata log cannot be printed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum MetadataError {
-    /// One of the numbers in front of the record is truncated.
-    #[error("Error while reading {0}")]
-    Truncated(&'static str),
-    /// One of the numbers in front of the record is above 32767.
-    #[error("Value for {0} was too large.")]
-    TooLarge(&'static str),
-    /// The frame of Kafka 2.8's preview.
-    #[error(
-        "Could not deserialize metadata record with frame version 0. Note that upgrades from the preview release of \
-         KRaft in 2.8 to newer versions are not supported."
-    )]
-    Preview,
-    /// Another frame.
-    #[error(
-        "Could not deserialize metadata record due to unknown frame version {0}(only frame version {FRAME_VERSION} is \
-         supported)"
-    )]
-    Frame(i16),
-    /// No record has this number.
-    #[error("org.apache.kafka.common.errors.UnsupportedVersionException: Unknown metadata id {0}")]
-    UnknownType(i16),
-    /// The record does not follow its schema.
-    #[error("Failed to deserialize record with type {0}")]
-    Record(i16),
-    /// Bytes follow the record.
-    #[error("Found {count} byte(s) of garbage after {api_key}")]
-    Garbage {
-        /// How many.
-        count: usize,
-        /// The record's number.
-        api_key: i16,
-    },
-}
-
 /// A record of the metadata log as JSON: its type, version and data.
 ///
 /// # Errors
-/// See [`MetadataError`].
-pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json, MetadataError> {
+/// In Kafka's words, when the bytes are no such record.
+pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json> {
     read(bytes).map(|(record, _)| record)
 }
 
@@ -66,32 +30,41 @@ pub(crate) fn secret_metadata_record(bytes: &[u8]) -> Option<Json> {
 }
 
 /// The record, and whether something of it is hidden.
-fn read(bytes: &[u8]) -> Result<(Json, bool), MetadataError> {
+fn read(bytes: &[u8]) -> Result<(Json, bool)> {
     let mut reader = Reader::strict(bytes);
     match number(&mut reader, "frame version")? {
         FRAME_VERSION => {}
-        0 => return Err(MetadataError::Preview),
-        other => return Err(MetadataError::Frame(other)),
+        0 => bail!(
+            "Could not deserialize metadata record with frame version 0. Note that upgrades from the preview release \
+             of KRaft in 2.8 to newer versions are not supported."
+        ),
+        other => bail!(
+            "Could not deserialize metadata record due to unknown frame version {other}(only frame version \
+             {FRAME_VERSION} is supported)"
+        ),
     }
     let api_key = number(&mut reader, "type")?;
     let version = number(&mut reader, "version")?;
-    let message =
-        Message::find(schemas::METADATA, api_key).ok_or(MetadataError::UnknownType(api_key))?;
-    let mut data = message
-        .read(&mut reader, version)
-        .map_err(|_: ReadError| MetadataError::Record(api_key))?;
+    let Some(message) = Message::find(schemas::METADATA, api_key) else {
+        bail!(
+            "org.apache.kafka.common.errors.UnsupportedVersionException: Unknown metadata id {api_key}"
+        );
+    };
+    let Ok(mut data) = message.read(&mut reader, version) else {
+        bail!("Failed to deserialize record with type {api_key}");
+    };
+    let count = reader.remaining().len();
+    ensure!(
+        count == 0,
+        "Found {count} byte(s) of garbage after {api_key}"
+    );
     let has_secret = hide_secrets(message.name, &mut data);
-    match reader.remaining().len() {
-        0 => Ok((
-            Json::Object(vec![
-                ("type", Json::Text(constant_name(message.name))),
-                ("version", Json::Number(version.into())),
-                ("data", data),
-            ]),
-            has_secret,
-        )),
-        count => Err(MetadataError::Garbage { count, api_key }),
-    }
+    let record = Json::Object(vec![
+        ("type", Json::Text(constant_name(message.name))),
+        ("version", Json::Number(version.into())),
+        ("data", data),
+    ]);
+    Ok((record, has_secret))
 }
 
 /// Unlike Kafka's tool, this one prints no salt, key or password. Says whether the record has one.
@@ -118,11 +91,11 @@ fn is_sensitive(key: &str) -> bool {
     known.is_none_or(|known| known.is_sensitive())
 }
 
-fn number(reader: &mut Reader<'_>, what: &'static str) -> Result<i16, MetadataError> {
-    let value = reader
-        .unsigned_varint()
-        .map_err(|_| MetadataError::Truncated(what))?;
-    i16::try_from(value).map_err(|_| MetadataError::TooLarge(what))
+fn number(reader: &mut Reader<'_>, what: &str) -> Result<i16> {
+    let Ok(value) = reader.unsigned_varint() else {
+        bail!("Error while reading {what}");
+    };
+    i16::try_from(value).map_err(|_| anyhow!("Value for {what} was too large."))
 }
 
 #[cfg(test)]

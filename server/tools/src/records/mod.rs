@@ -10,7 +10,7 @@ mod reader;
 mod schema;
 pub(crate) mod schemas;
 
-pub(crate) use coordinator::{CoordinatorError, CoordinatorKind, CoordinatorRecord};
+pub(crate) use coordinator::{CoordinatorKind, CoordinatorRecord, UnknownType};
 pub(crate) use json::{Json, java_double};
 pub(crate) use metadata::{read_metadata_record, secret_metadata_record};
 pub(crate) use reader::ReadError;

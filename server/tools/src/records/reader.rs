@@ -69,21 +69,16 @@ impl Message {
 }
 
 impl Encoding {
-    /// The tag of a field, where it is a tagged one.
-    fn tag(self, field: &Field) -> Option<u32> {
-        let (tag, versions) = field.tagged?;
-        has(versions, self.version).then_some(tag)
+    /// Whether the field is always there in this version.
+    fn is_fixed(self, field: &Field) -> bool {
+        has(field.versions, self.version) && field.tag.is_none()
     }
 
     fn fields(self, fields: &'static [Field], reader: &mut Reader<'_>) -> Result<Json, ReadError> {
         let mut values: Vec<Option<Json>> = Vec::with_capacity(fields.len());
         for field in fields {
-            let is_here = has(field.versions, self.version) && self.tag(field).is_none();
-            values.push(if is_here {
-                Some(self.field(field, reader)?)
-            } else {
-                None
-            });
+            let value = self.is_fixed(field).then(|| self.field(field, reader));
+            values.push(value.transpose()?);
         }
         if self.is_flexible {
             self.tagged_fields(fields, &mut values, reader)?;
@@ -106,7 +101,7 @@ impl Encoding {
             let known = fields
                 .iter()
                 .zip(values.iter_mut())
-                .find(|(field, _)| self.tag(field) == Some(tag));
+                .find(|(field, _)| field.tag == Some(tag) && has(field.versions, self.version));
             if let Some((field, value)) = known {
                 let read = self.field(field, &mut content)?;
                 *value = (read != self.default(field)).then_some(read);
@@ -116,19 +111,20 @@ impl Encoding {
     }
 
     fn field(self, field: &Field, reader: &mut Reader<'_>) -> Result<Json, ReadError> {
-        let may_be_null = has(field.nullable, self.version);
-        match self.value(&field.kind, may_be_null, reader)? {
-            Json::Null if !may_be_null => Err(ReadError::Null(field.name)),
+        // A struct that may be null has a byte in front that says so.
+        if field.is_nullable
+            && matches!(field.kind, Kind::Struct)
+            && i8::from_be_bytes(reader.array()?) < 0
+        {
+            return Ok(Json::Null);
+        }
+        match self.value(&field.kind, field, reader)? {
+            Json::Null if !field.is_nullable => Err(ReadError::Null(field.name)),
             value => Ok(value),
         }
     }
 
-    fn value(
-        self,
-        kind: &Kind,
-        may_be_null: bool,
-        reader: &mut Reader<'_>,
-    ) -> Result<Json, ReadError> {
+    fn value(self, kind: &Kind, field: &Field, reader: &mut Reader<'_>) -> Result<Json, ReadError> {
         Ok(match kind {
             Kind::Bool => Json::Bool(reader.array::<1>()? != [0]),
             Kind::Int8 => Json::Number(i8::from_be_bytes(reader.array()?).into()),
@@ -150,18 +146,13 @@ impl Encoding {
                 Some(count) => {
                     let mut elements = Vec::new();
                     for _ in 0..count {
-                        elements.push(self.value(element, false, reader)?);
+                        elements.push(self.value(element, field, reader)?);
                     }
                     Json::Array(elements)
                 }
                 None => Json::Null,
             },
-            Kind::Struct(fields) => {
-                if may_be_null && i8::from_be_bytes(reader.array()?) < 0 {
-                    return Ok(Json::Null);
-                }
-                self.fields(fields, reader)?
-            }
+            Kind::Struct => self.fields(field.fields, reader)?,
         })
     }
 
@@ -175,13 +166,14 @@ impl Encoding {
             (Default::Zero, Kind::Text) => Json::Text(String::new()),
             (Default::Zero, Kind::Binary) => Json::Binary(Vec::new()),
             (Default::Zero, Kind::Array(_)) => Json::Array(Vec::new()),
-            (Default::Zero, Kind::Struct(fields)) => Json::Object(
-                fields
-                    .iter()
-                    .filter(|field| has(field.versions, self.version) && self.tag(field).is_none())
-                    .map(|field| (field.name, self.default(field)))
-                    .collect(),
-            ),
+            (Default::Zero, Kind::Struct) => {
+                let fixed = field.fields.iter().filter(|field| self.is_fixed(field));
+                Json::Object(
+                    fixed
+                        .map(|field| (field.name, self.default(field)))
+                        .collect(),
+                )
+            }
             (Default::Zero, _) => Json::Number(0),
         }
     }

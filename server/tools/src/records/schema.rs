@@ -25,14 +25,16 @@ pub(crate) struct Field {
     pub(crate) name: &'static str,
     /// The versions that have it.
     pub(crate) versions: Versions,
-    /// The versions in which it may be null.
-    pub(crate) nullable: Versions,
-    /// Its tag and the versions in which it is a tagged field.
-    pub(crate) tagged: Option<(u32, Versions)>,
+    /// Whether it may be null.
+    pub(crate) is_nullable: bool,
+    /// Its tag, if it is a tagged field.
+    pub(crate) tag: Option<u32>,
     /// What it is when it is absent; only looked at for tagged fields, which JSON leaves out then.
     pub(crate) default: Default,
     /// How it is encoded.
     pub(crate) kind: Kind,
+    /// What a struct, or each struct of an array, consists of.
+    pub(crate) fields: &'static [Field],
 }
 
 /// The default of a tagged field.
@@ -71,8 +73,19 @@ pub(crate) enum Kind {
     Binary,
     /// A count, and the elements.
     Array(&'static Kind),
-    /// Fields.
-    Struct(&'static [Field]),
+    /// The fields of the field.
+    Struct,
+}
+
+/// A message that is flexible in all its versions, as yet without fields.
+pub(crate) const fn message(api_key: i16, name: &'static str, versions: Versions) -> Message {
+    Message {
+        name,
+        api_key,
+        versions,
+        flexible_from: 0,
+        fields: &[],
+    }
 }
 
 impl Message {
@@ -81,36 +94,61 @@ impl Message {
     pub(crate) fn find(table: &'static [Message], api_key: i16) -> Option<&'static Message> {
         table.iter().find(|message| message.api_key == api_key)
     }
+
+    pub(crate) const fn flexible_since(mut self, version: i16) -> Self {
+        self.flexible_from = version;
+        self
+    }
+
+    pub(crate) const fn never_flexible(self) -> Self {
+        self.flexible_since(i16::MAX)
+    }
+
+    pub(crate) const fn of(self, fields: &'static [Field]) -> Self {
+        Message { fields, ..self }
+    }
 }
 
-/// A field that is never null and never tagged.
-pub(crate) const fn field(name: &'static str, versions: Versions, kind: Kind) -> Field {
+/// A field of all versions that is never null and never tagged.
+pub(crate) const fn field(name: &'static str, kind: Kind) -> Field {
     Field {
         name,
-        versions,
-        nullable: (1, 0),
-        tagged: None,
+        versions: (0, i16::MAX),
+        is_nullable: false,
+        tag: None,
         default: Default::Zero,
         kind,
+        fields: &[],
     }
 }
 
 impl Field {
-    /// The field, which may be null in these versions.
-    pub(crate) const fn nullable(self, versions: Versions) -> Self {
-        Field {
-            nullable: versions,
-            ..self
-        }
+    pub(crate) const fn since(mut self, version: i16) -> Self {
+        self.versions.0 = version;
+        self
     }
 
-    /// The field, which is tagged in these versions.
-    pub(crate) const fn tagged(self, tag: u32, versions: Versions, default: Default) -> Self {
-        Field {
-            tagged: Some((tag, versions)),
-            default,
-            ..self
-        }
+    pub(crate) const fn until(mut self, version: i16) -> Self {
+        self.versions.1 = version;
+        self
+    }
+
+    pub(crate) const fn nullable(mut self) -> Self {
+        self.is_nullable = true;
+        self
+    }
+
+    pub(crate) const fn tagged(mut self, tag: u32) -> Self {
+        self.tag = Some(tag);
+        self
+    }
+
+    pub(crate) const fn default(self, default: Default) -> Self {
+        Field { default, ..self }
+    }
+
+    pub(crate) const fn of(self, fields: &'static [Field]) -> Self {
+        Field { fields, ..self }
     }
 }
 

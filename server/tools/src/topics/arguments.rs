@@ -1,13 +1,17 @@
 //! The options of `topics` and their validation.
 
+use anyhow::{Result, ensure};
 use clap::Args;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
+use crate::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct TopicsArguments {
+    #[command(flatten)]
+    given: Given,
+
     #[command(flatten)]
     pub(super) cluster: ClusterOptions,
 
@@ -107,20 +111,8 @@ pub(super) enum Action {
     Delete,
 }
 
-impl Action {
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Action::Create => "create",
-            Action::List => "list",
-            Action::Describe => "describe",
-            Action::Alter => "alter",
-            Action::Delete => "delete",
-        }
-    }
-}
-
 /// Finds the action, and refuses options that do not go with it or each other.
-pub(super) fn check(arguments: &TopicsArguments) -> Result<Action, ToolError> {
+pub(super) fn check(arguments: &TopicsArguments) -> Result<Action> {
     let actions = [
         (arguments.create, Action::Create),
         (arguments.list, Action::List),
@@ -128,122 +120,51 @@ pub(super) fn check(arguments: &TopicsArguments) -> Result<Action, ToolError> {
         (arguments.alter, Action::Alter),
         (arguments.delete, Action::Delete),
     ];
-    let mut asked = actions.into_iter().filter(|(is_asked, _)| *is_asked);
-    let (Some((_, action)), None) = (asked.next(), asked.next()) else {
-        return Err(ToolError::failed(
-            "Command must include exactly one action: --list, --describe, --create, --alter or --delete",
-        ));
-    };
-    let needs_topic = !matches!(action, Action::List | Action::Describe);
-    if needs_topic && arguments.topic.is_none() {
-        return Err(missing("topic"));
-    }
-    if action == Action::Describe
-        && arguments.if_exists
-        && arguments.topic.is_none()
-        && arguments.topic_id.is_none()
-    {
-        return Err(ToolError::failed(
-            "--topic or --topic-id is required to describe a topic",
-        ));
+    let names = "--list, --describe, --create, --alter or --delete";
+    let (action, given) = (only_action(&actions, names)?, &arguments.given);
+    match action {
+        Action::Describe if arguments.if_exists => ensure!(
+            arguments.topic.is_some() || arguments.topic_id.is_some(),
+            "--topic or --topic-id is required to describe a topic"
+        ),
+        Action::List | Action::Describe => {}
+        Action::Create | Action::Alter | Action::Delete => given.require("topic")?,
     }
     if action == Action::Alter {
-        if !arguments.config.is_empty() {
-            return Err(ToolError::failed(
-                "Option combination \"[bootstrap-server],[config]\" can't be used with option \"[alter]\" \
-                 (To alter topic configurations, the kafka-configs tool can be used.)",
-            ));
-        }
-        if arguments.partitions.is_none() {
-            return Err(missing("partitions"));
-        }
+        ensure!(
+            arguments.config.is_empty(),
+            "Option combination \"[bootstrap-server],[config]\" can't be used with option \"[alter]\" \
+             (To alter topic configurations, the kafka-configs tool can be used.)"
+        );
+        given.require("partitions")?;
     }
-    check_combinations(arguments, action)?;
-    Ok(action)
+    check_combinations(given, action).map(|()| action)
 }
 
-fn missing(option: &str) -> ToolError {
-    ToolError::failed(format!("Missing required argument \"[{option}]\""))
-}
-
-fn check_combinations(arguments: &TopicsArguments, action: Action) -> Result<(), ToolError> {
+fn check_combinations(given: &Given, action: Action) -> Result<()> {
     use Action::{Alter, Create, Delete, Describe, List};
-    let goes_with: [(&str, bool, &[Action]); 12] = [
-        ("config", !arguments.config.is_empty(), &[Alter, Create]),
-        (
-            "partitions",
-            arguments.partitions.is_some(),
-            &[Alter, Create],
-        ),
-        (
-            "replication-factor",
-            arguments.replication_factor.is_some(),
-            &[Create],
-        ),
-        (
-            "replica-assignment",
-            arguments.replica_assignment.is_some(),
-            &[Alter, Create],
-        ),
-        (
-            "under-replicated-partitions",
-            arguments.under_replicated_partitions,
-            &[Describe],
-        ),
-        (
-            "under-min-isr-partitions",
-            arguments.under_min_isr_partitions,
-            &[Describe],
-        ),
-        (
-            "at-min-isr-partitions",
-            arguments.at_min_isr_partitions,
-            &[Describe],
-        ),
-        (
-            "unavailable-partitions",
-            arguments.unavailable_partitions,
-            &[Describe],
-        ),
-        (
-            "topics-with-overrides",
-            arguments.topics_with_overrides,
-            &[Describe],
-        ),
-        ("if-exists", arguments.if_exists, &[Alter, Delete, Describe]),
-        ("if-not-exists", arguments.if_not_exists, &[Create]),
-        (
-            "exclude-internal",
-            arguments.exclude_internal,
-            &[List, Describe],
-        ),
+    let goes_with: &[(&str, &[Action])] = &[
+        ("config", &[Alter, Create]),
+        ("partitions", &[Alter, Create]),
+        ("replication-factor", &[Create]),
+        ("replica-assignment", &[Alter, Create]),
+        ("under-replicated-partitions", &[Describe]),
+        ("under-min-isr-partitions", &[Describe]),
+        ("at-min-isr-partitions", &[Describe]),
+        ("unavailable-partitions", &[Describe]),
+        ("topics-with-overrides", &[Describe]),
+        ("if-exists", &[Alter, Delete, Describe]),
+        ("if-not-exists", &[Create]),
+        ("exclude-internal", &[List, Describe]),
     ];
-    let wrong = goes_with
+    if let Some(option) = given.misplaced(action, goes_with).first() {
+        given.exclude(option, &["create", "list", "describe", "alter", "delete"])?;
+    }
+    if action == Create {
+        given.exclude("replica-assignment", &["partitions", "replication-factor"])?;
+    }
+    let reports = goes_with
         .iter()
-        .find(|(_, is_set, actions)| *is_set && !actions.contains(&action));
-    if let Some((option, ..)) = wrong {
-        return Err(conflicting(option, action.name()));
-    }
-    if action == Create && arguments.replica_assignment.is_some() {
-        if arguments.partitions.is_some() {
-            return Err(conflicting("replica-assignment", "partitions"));
-        }
-        if arguments.replication_factor.is_some() {
-            return Err(conflicting("replica-assignment", "replication-factor"));
-        }
-    }
-    let reports: Vec<_> = goes_with[4..9]
-        .iter()
-        .filter(|(_, is_set, _)| *is_set)
-        .collect();
-    match reports[..] {
-        [first, second, ..] => Err(conflicting(first.0, second.0)),
-        _ => Ok(()),
-    }
-}
-
-fn conflicting(one: &str, other: &str) -> ToolError {
-    ToolError::failed(format!(
-        "Option \"[{one}]\" can't be used with option \"[{other}]\""
-    ))
+        .filter(|(_, actions)| *actions == [Describe]);
+    given.at_most_one(&Vec::from_iter(reports.map(|(option, _)| *option)))
 }

@@ -1,5 +1,6 @@
 //! More partitions, and the end of topics.
 
+use anyhow::Result;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, topic_name,
 };
@@ -11,11 +12,10 @@ use kafka_protocol::messages::{BrokerId, CreatePartitionsRequest, DeleteTopicsRe
 
 use super::arguments::TopicsArguments;
 use super::create::parse_assignment;
-use super::selection::{existing, plain};
-use crate::error::ToolError;
+use super::selection::existing;
 
 /// Adds partitions to the topics.
-pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Result<(), ToolError> {
+pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Result<()> {
     let assignment = arguments.replica_assignment.as_deref().unwrap_or_default();
     let assignment = parse_assignment(assignment)?;
     let topics = existing(arguments, cluster).await?;
@@ -29,10 +29,9 @@ pub(super) async fn alter(arguments: &TopicsArguments, cluster: &Cluster) -> Res
         .with_timeout_ms(REQUEST_TIMEOUT_MS);
     let response = cluster
         .call_controller("createPartitions", &request)
-        .await
-        .map_err(plain)?;
+        .await?;
     for result in &response.results {
-        KafkaError::check(result.error_code, result.error_message.as_deref()).map_err(plain)?;
+        KafkaError::check(result.error_code, result.error_message.as_deref())?;
     }
     Ok(())
 }
@@ -53,10 +52,7 @@ fn grown(topic: &TopicListing, count: i32, assignment: &[Vec<i32>]) -> CreatePar
 }
 
 /// Deletes the topics.
-pub(super) async fn delete(
-    arguments: &TopicsArguments,
-    cluster: &Cluster,
-) -> Result<(), ToolError> {
+pub(super) async fn delete(arguments: &TopicsArguments, cluster: &Cluster) -> Result<()> {
     let topics = existing(arguments, cluster).await?;
     if topics.is_empty() {
         return Ok(());
@@ -67,12 +63,9 @@ pub(super) async fn delete(
     let request = DeleteTopicsRequest::default()
         .with_topics(topics.collect())
         .with_timeout_ms(REQUEST_TIMEOUT_MS);
-    let response = cluster
-        .call_controller("deleteTopics", &request)
-        .await
-        .map_err(plain)?;
+    let response = cluster.call_controller("deleteTopics", &request).await?;
     for result in &response.responses {
-        KafkaError::check(result.error_code, result.error_message.as_deref()).map_err(plain)?;
+        KafkaError::check(result.error_code, result.error_message.as_deref())?;
     }
     Ok(())
 }

@@ -1,7 +1,9 @@
 //! A new topic.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 
+use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS, topic_name};
 use indexmap::IndexMap;
 use kafka_protocol::messages::create_topics_request::{
@@ -11,8 +13,6 @@ use kafka_protocol::messages::{BrokerId, CreateTopicsRequest};
 use kafka_protocol::protocol::StrBytes;
 
 use super::arguments::TopicsArguments;
-use super::selection::plain;
-use crate::error::ToolError;
 use crate::lists::{java_int, joined};
 
 /// TOPIC_ALREADY_EXISTS
@@ -25,7 +25,7 @@ pub(super) async fn create(
     arguments: &TopicsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let name = arguments.topic.as_deref().unwrap_or_default();
     let topic = new_topic(name, arguments)?;
     if name.contains(['.', '_']) {
@@ -38,40 +38,29 @@ pub(super) async fn create(
     let request = CreateTopicsRequest::default()
         .with_topics(vec![topic])
         .with_timeout_ms(REQUEST_TIMEOUT_MS);
-    let response = cluster
-        .call_controller("createTopics", &request)
-        .await
-        .map_err(plain)?;
+    let response = cluster.call_controller("createTopics", &request).await?;
     for topic in &response.topics {
         match KafkaError::check(topic.error_code, topic.error_message.as_deref()) {
             Ok(()) => writeln!(out, "Created topic {name}.")?,
             Err(error) if error.code == EXISTS && arguments.if_not_exists => {}
-            Err(error) => return Err(plain(error)),
+            Err(error) => return Err(error.into()),
         }
     }
     Ok(())
 }
 
-fn new_topic(name: &str, arguments: &TopicsArguments) -> Result<CreatableTopic, ToolError> {
+fn new_topic(name: &str, arguments: &TopicsArguments) -> Result<CreatableTopic> {
     let assignment = arguments.replica_assignment.as_deref().unwrap_or_default();
     let assignment = parse_assignment(assignment)?;
     let configs = parse_configs(&arguments.config)?;
-    if arguments
-        .replication_factor
-        .is_some_and(|factor| !(1..=i32::from(i16::MAX)).contains(&factor))
-    {
-        return Err(ToolError::failed(format!(
-            "The replication factor must be between 1 and {} inclusive",
-            i16::MAX
-        )));
+    let (factor, most) = (arguments.replication_factor, i32::from(i16::MAX));
+    if factor.is_some_and(|factor| !(1..=most).contains(&factor)) {
+        bail!("The replication factor must be between 1 and {most} inclusive");
     }
-    if arguments
-        .partitions
-        .is_some_and(|partitions| partitions < 1)
-    {
-        return Err(ToolError::failed("The partitions must be greater than 0"));
+    if arguments.partitions.is_some_and(|count| count < 1) {
+        bail!("The partitions must be greater than 0");
     }
-    let replication_factor = arguments.replication_factor.unwrap_or(BROKERS_DEFAULT);
+    let replication_factor = factor.unwrap_or(BROKERS_DEFAULT);
     let assignments = (0..).zip(assignment).map(|(index, replicas)| {
         CreatableReplicaAssignment::default()
             .with_partition_index(index)
@@ -94,7 +83,7 @@ fn new_topic(name: &str, arguments: &TopicsArguments) -> Result<CreatableTopic, 
 ///
 /// # Errors
 /// In Kafka's words.
-pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>, ToolError> {
+pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>> {
     let mut assignment: Vec<Vec<i32>> = Vec::new();
     if text.is_empty() {
         return Ok(assignment);
@@ -102,26 +91,18 @@ pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>, ToolError> {
     for (partition, replicas) in text.split(',').enumerate() {
         let replicas = replicas.split(':').map(str::trim).map(java_int);
         let replicas: Vec<i32> = replicas.collect::<Result<_, _>>()?;
-        let is_repeated = |(index, id): (usize, &i32)| replicas[..index].contains(id);
-        let repeated: Vec<_> = replicas
-            .iter()
-            .enumerate()
-            .filter(|&entry| is_repeated(entry))
-            .map(|(_, id)| id)
-            .collect();
-        if !repeated.is_empty() {
-            return Err(ToolError::failed(format!(
-                "Partition replica lists may not contain duplicate entries: {}",
-                joined(repeated)
-            )));
-        }
+        let mut seen = BTreeSet::new();
+        let repeated = Vec::from_iter(replicas.iter().filter(|id| !seen.insert(*id)));
+        ensure!(
+            repeated.is_empty(),
+            "Partition replica lists may not contain duplicate entries: {}",
+            joined(repeated)
+        );
         if assignment
             .first()
             .is_some_and(|first| first.len() != replicas.len())
         {
-            return Err(ToolError::failed(format!(
-                "Partition {partition} has different replication factor: {replicas:?}"
-            )));
+            bail!("Partition {partition} has different replication factor: {replicas:?}");
         }
         assignment.push(replicas);
     }
@@ -129,18 +110,14 @@ pub(super) fn parse_assignment(text: &str) -> Result<Vec<Vec<i32>>, ToolError> {
 }
 
 /// Reads `name=value`s; of a name that is there twice the later one counts.
-fn parse_configs(texts: &[String]) -> Result<IndexMap<String, String>, ToolError> {
+fn parse_configs(texts: &[String]) -> Result<IndexMap<String, String>> {
     let mut configs = IndexMap::new();
     for text in texts {
         let (name, value) = text
             .split_once('=')
             .map(|(name, value)| (name.trim(), value.trim()))
             .filter(|(_, value)| !value.is_empty() && !value.contains('='))
-            .ok_or_else(|| {
-                ToolError::failed(
-                    "requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\".",
-                )
-            })?;
+            .context("requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\".")?;
         configs.insert(name.to_owned(), value.to_owned());
     }
     Ok(configs)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use anyhow::{Result, anyhow, ensure};
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{Cluster, ResourceType, TopicDescription, TopicPartition};
 use highwater_storage::types::TopicId;
@@ -11,8 +12,7 @@ use uuid::Uuid;
 use super::arguments::TopicsArguments;
 use super::print::{Filter, TopicView, settings};
 use super::reassignments::list_reassignments;
-use super::selection::{existing, plain};
-use crate::error::ToolError;
+use super::selection::existing;
 use crate::java_order::hash_map_order;
 
 /// Partitions of one response where the command line says nothing.
@@ -23,7 +23,7 @@ pub(super) async fn describe(
     arguments: &TopicsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     let topics = find(arguments, cluster, out).await?;
     if topics.is_empty() {
         return Ok(());
@@ -31,9 +31,8 @@ pub(super) async fn describe(
     let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let configs = cluster
         .describe_configs(ResourceType::Topic, &names, false)
-        .await
-        .map_err(plain)?;
-    let nodes = cluster.nodes().await.map_err(plain)?;
+        .await?;
+    let nodes = cluster.nodes().await?;
     let live_brokers: BTreeSet<_> = nodes.iter().map(|node| node.id).collect();
     let partitions: Vec<_> = topics
         .iter()
@@ -45,7 +44,7 @@ pub(super) async fn describe(
     let reassignments = match list_reassignments(cluster, Some(&partitions)).await {
         Ok(reassignments) => reassignments,
         Err(error) if error.is_unsupported() => Default::default(),
-        Err(error) => return Err(plain(error)),
+        Err(error) => return Err(error.into()),
     };
     let filter = Filter::of(arguments);
     for (topic, configs) in topics.iter().zip(configs) {
@@ -65,7 +64,7 @@ async fn find(
     arguments: &TopicsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<Vec<TopicDescription>, ToolError> {
+) -> Result<Vec<TopicDescription>> {
     let id = arguments.topic_id.as_deref().map(parse_id).transpose()?;
     if let Some(id) = id.filter(|id| !id.is_nil()) {
         if arguments.if_exists && arguments.topic.is_some() {
@@ -85,8 +84,7 @@ async fn find(
     let limit = arguments
         .partition_size_limit_per_response
         .unwrap_or(PARTITIONS_PER_RESPONSE);
-    let described = cluster.describe_topics(&names, limit).await;
-    let mut topics = described.map_err(plain)?;
+    let mut topics = cluster.describe_topics(&names, limit).await?;
     let count = topics.len();
     hash_map_order(&mut topics, count, |topic| &topic.name);
     Ok(topics)
@@ -97,30 +95,27 @@ async fn with_id(
     arguments: &TopicsArguments,
     cluster: &Cluster,
     id: Uuid,
-) -> Result<Vec<TopicDescription>, ToolError> {
-    let topics = cluster.list_topics().await.map_err(plain)?;
+) -> Result<Vec<TopicDescription>> {
+    let topics = cluster.list_topics().await?;
     let is_there = topics
         .iter()
         .any(|topic| topic.id == id && !(arguments.exclude_internal && is_internal(&topic.name)));
     if is_there {
-        let topic = cluster.describe_topic_id(id).await.map_err(plain)?;
+        let topic = cluster.describe_topic_id(id).await?;
         return Ok(vec![topic]);
     }
-    match arguments.if_exists {
-        true => Ok(Vec::new()),
-        false => Err(ToolError::failed(format!(
-            "TopicId '{}' does not exist as expected",
-            TopicId(id)
-        ))),
-    }
+    ensure!(
+        arguments.if_exists,
+        "TopicId '{}' does not exist as expected",
+        TopicId(id)
+    );
+    Ok(Vec::new())
 }
 
-fn parse_id(text: &str) -> Result<Uuid, ToolError> {
-    let id: TopicId = text.parse().map_err(|_| {
-        ToolError::failed(format!(
-            "{text} is no topic id: 22 characters in URL-safe base64"
-        ))
-    })?;
+fn parse_id(text: &str) -> Result<Uuid> {
+    let id: TopicId = text
+        .parse()
+        .map_err(|_| anyhow!("{text} is no topic id: 22 characters in URL-safe base64"))?;
     Ok(id.0)
 }
 

@@ -10,31 +10,36 @@ mod selection;
 
 use std::io::Write;
 
+use anyhow::{Error, Result};
 pub(crate) use arguments::TopicsArguments;
-use highwater_cluster_client::admin::Cluster;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
 pub(super) use reassignments::{Reassignment, list_reassignments};
 
 use self::arguments::{Action, check};
 use self::selection::chosen;
-use crate::error::ToolError;
+use crate::error::{fail_on, reason, warn};
 
 /// Runs the tool. Kafka's reports what went wrong on stdout.
-pub(super) async fn run(arguments: TopicsArguments, out: &mut dyn Write) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: TopicsArguments, out: &mut dyn Write) -> Result<()> {
     let action = check(&arguments)?;
     if !arguments.delete_config.is_empty() {
-        ToolError::warn(
+        warn(
             "delete-config option is no longer supported and deprecated since version 4.0. \
              The config will be fully removed in future releases.",
         );
     }
     let cluster = arguments.cluster.cluster()?;
-    match act(action, &arguments, &cluster, out).await {
-        Err(ToolError::Failed(text)) => {
-            writeln!(out, "Error while executing topic command : {text}")?;
-            Err(ToolError::Exit(1))
-        }
-        result => result,
-    }
+    let done = act(action, &arguments, &cluster, out).await;
+    let text = match done.map_err(Error::downcast::<KafkaError>) {
+        Ok(()) => return Ok(()),
+        // This tool prints no class.
+        Err(Ok(of_cluster)) => of_cluster.message,
+        Err(Err(error)) => reason(error)?,
+    };
+    fail_on(
+        out,
+        &format!("Error while executing topic command : {text}"),
+    )
 }
 
 async fn act(
@@ -42,7 +47,7 @@ async fn act(
     arguments: &TopicsArguments,
     cluster: &Cluster,
     out: &mut dyn Write,
-) -> Result<(), ToolError> {
+) -> Result<()> {
     match action {
         Action::Create => create::create(arguments, cluster, out).await,
         Action::List => list(arguments, cluster, out).await,
@@ -52,33 +57,19 @@ async fn act(
     }
 }
 
-async fn list(
-    arguments: &TopicsArguments,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+async fn list(arguments: &TopicsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let topics = chosen(arguments, cluster).await?;
     let names: Vec<_> = topics.into_iter().map(|topic| topic.name).collect();
-    writeln!(out, "{}", names.join("\n"))?;
-    Ok(())
+    Ok(writeln!(out, "{}", names.join("\n"))?)
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
-
     use super::*;
-
-    #[derive(Debug, clap::Parser)]
-    struct Line {
-        #[command(flatten)]
-        arguments: TopicsArguments,
-    }
+    use crate::options;
 
     pub(super) fn parse(line: &str) -> TopicsArguments {
-        let words = ["topics", "--bootstrap-server", "h:1"];
-        let words = words.into_iter().chain(line.split_whitespace());
-        Line::try_parse_from(words).expect("parses").arguments
+        options::parse(&format!("--bootstrap-server h:1 {line}")).expect("parses")
     }
 
     fn checked(line: &str) -> Result<Action, String> {

@@ -1,25 +1,20 @@
 //! The topics that the options select.
 
+use anyhow::{Result, bail};
 use highwater_cluster::topic_name::is_internal;
-use highwater_cluster_client::admin::{Cluster, KafkaError, TopicListing};
+use highwater_cluster_client::admin::{Cluster, TopicListing};
 
 use super::arguments::TopicsArguments;
-use crate::error::ToolError;
 use crate::patterns::TopicPattern;
-
-/// An error of the protocol as this tool words it: without the class.
-pub(super) fn plain(error: KafkaError) -> ToolError {
-    ToolError::Failed(error.message)
-}
 
 /// The topics that `--topic` and `--exclude-internal` leave, by name.
 pub(super) async fn chosen(
     arguments: &TopicsArguments,
     cluster: &Cluster,
-) -> Result<Vec<TopicListing>, ToolError> {
+) -> Result<Vec<TopicListing>> {
     let pattern = arguments.topic.as_deref().map(TopicPattern::new);
     let pattern = pattern.transpose()?;
-    let mut topics = cluster.list_topics().await.map_err(plain)?;
+    let mut topics = cluster.list_topics().await?;
     topics.retain(|topic| {
         let is_wanted = pattern
             .as_ref()
@@ -33,12 +28,12 @@ pub(super) async fn chosen(
 pub(super) async fn existing(
     arguments: &TopicsArguments,
     cluster: &Cluster,
-) -> Result<Vec<TopicListing>, ToolError> {
+) -> Result<Vec<TopicListing>> {
     let topics = chosen(arguments, cluster).await?;
     match arguments.topic.as_deref() {
-        Some(topic) if topics.is_empty() && !topic.is_empty() && !arguments.if_exists => Err(
-            ToolError::failed(format!("Topic '{topic}' does not exist as expected")),
-        ),
+        Some(topic) if topics.is_empty() && !topic.is_empty() && !arguments.if_exists => {
+            bail!("Topic '{topic}' does not exist as expected")
+        }
         _ => Ok(topics),
     }
 }

@@ -1,13 +1,12 @@
 //! How the commands word a failed request.
 
+use anyhow::{Error, anyhow};
 use highwater_cluster_client::admin::KafkaError;
 
-use crate::error::ToolError;
-
 /// For `map_err`: says what was tried, and why it failed.
-pub(super) fn failed_to(action: &str) -> impl Fn(KafkaError) -> ToolError {
+pub(super) fn failed_to(action: &str) -> impl Fn(KafkaError) -> Error {
     move |error| {
         let reason = error.message.trim_end_matches('.');
-        ToolError::failed(format!("Failed to {action}: {reason}."))
+        anyhow!("Failed to {action}: {reason}.")
     }
 }

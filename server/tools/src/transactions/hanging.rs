@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
 use highwater_host::clock::now_ms;
@@ -10,21 +11,10 @@ use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{ListTransactionsRequest, ProducerId};
 
 use super::failure::failed_to;
-use crate::error::ToolError;
-use crate::table;
+use crate::table::Table;
 
 const PARTITIONS_PER_REQUEST: usize = 500;
 const MINUTE_MS: i64 = 60_000;
-const HEADERS: [&str; 8] = [
-    "Topic",
-    "Partition",
-    "ProducerId",
-    "ProducerEpoch",
-    "CoordinatorEpoch",
-    "StartOffset",
-    "LastTimestamp",
-    "Duration(min)",
-];
 
 type OpenTransactions = BTreeMap<(ProducerId, TopicPartition), ProducerState>;
 
@@ -48,17 +38,15 @@ pub(super) struct FindHanging {
 }
 
 impl FindHanging {
-    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
+    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
         let partitions = match (&self.topic, self.partition) {
             (None, _) if self.broker_id.is_none() => {
-                return ToolError::refuse(
-                    "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search",
+                bail!(
+                    "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search"
                 );
             }
             (None, Some(_)) => {
-                return ToolError::refuse(
-                    "The --partition argument requires --topic to be provided",
-                );
+                bail!("The --partition argument requires --topic to be provided");
             }
             (Some(topic), Some(index)) => vec![TopicPartition::new(topic, index)],
             (_, None) => self
@@ -73,19 +61,22 @@ impl FindHanging {
         remove_coordinated(cluster, &mut open)
             .await
             .map_err(failed_to("describe transactions"))?;
-        let rows = open.iter().map(|((id, partition), producer)| {
-            vec![
-                partition.topic.clone(),
-                partition.partition.to_string(),
-                id.to_string(),
-                producer.producer_epoch.to_string(),
-                producer.coordinator_epoch.to_string(),
-                producer.current_txn_start_offset.to_string(),
-                producer.last_timestamp.to_string(),
-                (now_ms().saturating_sub(producer.last_timestamp) / MINUTE_MS).to_string(),
-            ]
+        let rows = Vec::from_iter(
+            open.iter()
+                .map(|((_, partition), state)| (partition, state)),
+        );
+        let mut table = Table::new(&rows);
+        table.column("Topic", |(partition, _)| &partition.topic);
+        table.column("Partition", |(partition, _)| partition.partition);
+        table.column("ProducerId", |(_, state)| state.producer_id.0);
+        table.column("ProducerEpoch", |(_, state)| state.producer_epoch);
+        table.column("CoordinatorEpoch", |(_, state)| state.coordinator_epoch);
+        table.column("StartOffset", |(_, state)| state.current_txn_start_offset);
+        table.column("LastTimestamp", |(_, state)| state.last_timestamp);
+        table.column("Duration(min)", |(_, state)| {
+            now_ms().saturating_sub(state.last_timestamp) / MINUTE_MS
         });
-        Ok(table::print(&HEADERS, &Vec::from_iter(rows), out)?)
+        Ok(table.print_with_tabs(out)?)
     }
 
     async fn partitions(&self, cluster: &Cluster) -> Result<Vec<TopicPartition>, KafkaError> {

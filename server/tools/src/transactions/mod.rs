@@ -7,10 +7,10 @@ mod partition;
 
 use std::io::Write;
 
+use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::ToolError;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -52,10 +52,7 @@ enum Command {
 }
 
 /// Runs the tool.
-pub(super) async fn run(
-    arguments: TransactionsArguments,
-    out: &mut dyn Write,
-) -> Result<(), ToolError> {
+pub(super) async fn run(arguments: TransactionsArguments, out: &mut dyn Write) -> Result<()> {
     let cluster = &arguments.cluster.cluster()?;
     match arguments.command {
         Command::List(command) => command.run(cluster, out).await,

@@ -2,14 +2,14 @@
 
 use std::io::Write;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{AbortSpec, Cluster, KafkaError, TopicPartition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 
 use super::failure::failed_to;
-use crate::error::ToolError;
-use crate::table;
+use crate::table::Table;
 
 #[derive(Debug, Args)]
 struct Target {
@@ -51,7 +51,7 @@ pub(super) struct DescribeProducers {
 }
 
 impl DescribeProducers {
-    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<(), ToolError> {
+    pub(super) async fn run(self, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
         let replica = self
             .broker_id
             .map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
@@ -62,28 +62,19 @@ impl DescribeProducers {
             .producers(cluster, self.broker_id)
             .await
             .map_err(failed_to(&action))?;
-        let rows = producers.iter().map(|producer| {
-            vec![
-                producer.producer_id.to_string(),
-                producer.producer_epoch.to_string(),
-                producer.coordinator_epoch.to_string(),
-                producer.last_sequence.to_string(),
-                producer.last_timestamp.to_string(),
-                match producer.current_txn_start_offset {
-                    ..0 => "None".to_owned(),
-                    offset => offset.to_string(),
-                },
-            ]
+        let mut table = Table::new(&producers);
+        table.column("ProducerId", |producer| producer.producer_id.0);
+        table.column("ProducerEpoch", |producer| producer.producer_epoch);
+        table.column("LatestCoordinatorEpoch", |it| it.coordinator_epoch);
+        table.column("LastSequence", |producer| producer.last_sequence);
+        table.column("LastTimestamp", |producer| producer.last_timestamp);
+        table.column("CurrentTransactionStartOffset", |producer| {
+            match producer.current_txn_start_offset {
+                ..0 => "None".to_owned(),
+                offset => offset.to_string(),
+            }
         });
-        let headers = [
-            "ProducerId",
-            "ProducerEpoch",
-            "LatestCoordinatorEpoch",
-            "LastSequence",
-            "LastTimestamp",
-            "CurrentTransactionStartOffset",
-        ];
-        Ok(table::print(&headers, &Vec::from_iter(rows), out)?)
+        Ok(table.print_with_tabs(out)?)
     }
 }
 
@@ -110,7 +101,7 @@ pub(super) struct Abort {
 }
 
 impl Abort {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<(), ToolError> {
+    pub(super) async fn run(self, cluster: &Cluster) -> Result<()> {
         let mut spec = match self.start_offset {
             Some(offset) => self.starting_at(cluster, offset).await?,
             None => self.as_given()?,
@@ -121,7 +112,7 @@ impl Abort {
         aborted.map_err(failed_to(&format!("abort transaction {spec}")))
     }
 
-    async fn starting_at(&self, cluster: &Cluster, offset: i64) -> Result<AbortSpec, ToolError> {
+    async fn starting_at(&self, cluster: &Cluster, offset: i64) -> Result<AbortSpec> {
         let partition = self.target.partition();
         let action = format!("validate producer state for partition {partition}");
         let producers = self
@@ -133,9 +124,9 @@ impl Abort {
             .iter()
             .find(|producer| offset >= 0 && producer.current_txn_start_offset == offset);
         let Some(producer) = found else {
-            return ToolError::refuse(format!(
+            bail!(
                 "Could not find any open transactions starting at offset {offset} on partition {partition}"
-            ));
+            );
         };
         Ok(AbortSpec {
             partition,
@@ -145,18 +136,18 @@ impl Abort {
         })
     }
 
-    fn as_given(&self) -> Result<AbortSpec, ToolError> {
+    fn as_given(&self) -> Result<AbortSpec> {
         match (
             self.producer_id,
             self.producer_epoch,
             self.coordinator_epoch,
         ) {
-            (None, ..) => ToolError::refuse(
+            (None, ..) => bail!(
                 "The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) \
-                 or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)",
+                 or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)"
             ),
-            (_, None, _) => ToolError::refuse("Missing required argument --producer-epoch"),
-            (.., None) => ToolError::refuse("Missing required argument --coordinator-epoch"),
+            (_, None, _) => bail!("Missing required argument --producer-epoch"),
+            (.., None) => bail!("Missing required argument --coordinator-epoch"),
             (Some(producer_id), Some(producer_epoch), Some(coordinator_epoch)) => Ok(AbortSpec {
                 partition: self.target.partition(),
                 producer_id,

@@ -72,11 +72,9 @@ pub(super) fn format(
 ) -> anyhow::Result<()> {
     let credentials = arguments.add_scram.parse()?;
     check_quorum(arguments, &config.quorum)?;
-    let (wanted, features) = arguments
-        .levels
-        .check(arguments.initial().is_some() && config.quorum.voters.is_empty())
-        .map_err(anyhow::Error::msg)?;
-    let version = levels::initial_version().map_err(anyhow::Error::msg)?;
+    let is_dynamic = arguments.initial().is_some() && config.quorum.voters.is_empty();
+    let (wanted, features) = arguments.levels.check(is_dynamic)?;
+    let version = levels::initial_version()?;
 
     let settings = config.log_manager();
     let mut is_done = true;

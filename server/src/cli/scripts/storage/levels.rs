@@ -1,5 +1,6 @@
 //! The feature levels that `storage format` is asked for. By default a new cluster has the highest supported ones.
 
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_controller::{InitialFeatures, supported_features};
 use highwater_replication::cluster::features::ADDED_FEATURES;
@@ -23,10 +24,7 @@ pub(super) struct LevelArguments {
 impl LevelArguments {
     /// Refuses levels that the cluster cannot have. Returns the name of the metadata version that is asked for, and
     /// the levels of other features that differ from the default.
-    pub(super) fn check(
-        &self,
-        is_dynamic_quorum: bool,
-    ) -> Result<(&'static str, InitialFeatures), String> {
+    pub(super) fn check(&self, is_dynamic_quorum: bool) -> Result<(&'static str, InitialFeatures)> {
         let mut chosen = InitialFeatures::default();
         let mut version = match &self.release_version {
             Some(release) => releases::metadata_version(release)?,
@@ -35,17 +33,17 @@ impl LevelArguments {
         for text in &self.feature {
             match releases::parse_level(text)? {
                 (METADATA_VERSION_FEATURE, _) if self.release_version.is_some() => {
-                    return Err(format!(
+                    bail!(
                         "Use --release-version instead of --feature {METADATA_VERSION_FEATURE}=X to avoid ambiguity."
-                    ));
+                    );
                 }
                 (METADATA_VERSION_FEATURE, level) => version = level,
                 (KRAFT_VERSION, level) if level == i16::from(is_dynamic_quorum) => {}
                 (KRAFT_VERSION, level) => {
-                    return Err(format!(
+                    bail!(
                         "Cannot set kraft.version to {level}: it is 1 with --standalone, --initial-controllers or \
                          --no-initial-controllers and no controller.quorum.voters, and 0 otherwise."
-                    ));
+                    );
                 }
                 (name, level) => {
                     check_level(name, level)?;
@@ -63,21 +61,17 @@ impl LevelArguments {
     }
 }
 
-fn check_level(name: &str, level: i16) -> Result<(), String> {
+fn check_level(name: &str, level: i16) -> Result<()> {
     let mut known: Vec<_> = releases::default_levels(0).map(|(name, _)| name).collect();
     if !known.contains(&name) {
         known.sort_unstable();
         let known = known.join(", ");
-        return Err(format!(
-            "Unsupported feature: {name}. Supported features are: {known}"
-        ));
+        bail!("Unsupported feature: {name}. Supported features are: {known}");
     }
     match initial_level(name) {
         highest if (0..=highest).contains(&level) => Ok(()),
-        0 => Err(format!(
-            "Cannot set {name} to {level}: only level 0 is supported."
-        )),
-        _ => Err(format!("No feature:{name} with feature level {level}")),
+        0 => bail!("Cannot set {name} to {level}: only level 0 is supported."),
+        _ => bail!("No feature:{name} with feature level {level}"),
     }
 }
 
@@ -89,7 +83,7 @@ fn initial_level(name: &str) -> i16 {
 }
 
 /// The name of the metadata version of a new cluster.
-pub(super) fn initial_version() -> Result<&'static str, String> {
+pub(super) fn initial_version() -> Result<&'static str> {
     releases::metadata_version_name(initial_level(METADATA_VERSION_FEATURE))
 }
 

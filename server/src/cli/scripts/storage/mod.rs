@@ -66,13 +66,11 @@ pub(super) fn run(command: StorageCommand, out: &mut dyn Write) -> anyhow::Resul
             format::format(&arguments, &*file.load()?, out)?
         }
         StorageCommand::VersionMapping { release_version } => {
-            let text = releases::version_mapping(&release_version).map_err(anyhow::Error::msg)?;
-            writeln!(out, "{text}")?;
+            writeln!(out, "{}", releases::version_mapping(&release_version)?)?;
         }
         StorageCommand::FeatureDependencies { feature } => {
             for feature in &feature {
-                let text = releases::dependencies(feature).map_err(anyhow::Error::msg)?;
-                writeln!(out, "{text}")?;
+                writeln!(out, "{}", releases::dependencies(feature)?)?;
             }
         }
         StorageCommand::RandomUuid => writeln!(out, "{}", log_dirs::new_cluster_id())?,

@@ -25,7 +25,9 @@ def lines_by_file(library: Library) -> dict[str, list[str]]:
         lines = files[root] = []
         for path, item in library.exports(root):
             lines.append(f"use {path} as _;")
-            if item is not None:
+            if item is None:
+                print(f"{path}: only the path is used, since rustdoc does not show the definition")
+            else:
                 used.add(item)
                 lines.extend(uses(Syntax(library, item.crate, named), path, item))
 

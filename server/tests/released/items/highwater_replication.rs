@@ -1594,3 +1594,4 @@ const _: () = { fn f(x: &highwater_replication::state::truncation::Truncation) {
 const _: () = { fn f(x: Box<highwater_replication::state::truncation::Truncation>) -> Box<impl ?Sized + std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };
 use highwater_replication::state::truncation::truncation as _;
 const _: () = { fn f(a0: std::option::Option<highwater_replication::state::truncation::EpochEnd>, a1: &impl highwater_replication::state::truncation::FollowerLog) -> highwater_replication::state::truncation::Truncation { highwater_replication::state::truncation::truncation(a0, a1) } };
+const _: () = { fn f(x: Box<highwater_replication::cluster::ClusterImage>) -> Box<impl ?Sized + std::clone::Clone + std::cmp::PartialEq + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };

@@ -259,7 +259,7 @@ const scenarios = {
   async lessons(browser) {
     const page = await open(browser, url);
     const lessons = await page.$$eval('[data-lesson]', buttons => buttons.map(button => button.dataset.lesson).filter(Boolean));
-    check(lessons.length === 9, `nine scripts, not ${lessons.length}`);
+    check(lessons.length === 10, `ten scripts, not ${lessons.length}`);
     for (const lesson of lessons) {
       await click(page, `#lessons [data-lesson="${lesson}"]`);
       await until(page, `${lesson} begins`, () => !document.getElementById('lesson').hidden);

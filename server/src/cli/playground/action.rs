@@ -74,6 +74,13 @@ pub(super) enum Action {
         #[serde(default)]
         prefix: Option<String>,
     },
+    /// Fetches once, as a consumer with `client.rack` does.
+    Consume {
+        /// The broker in whose rack the consumer is.
+        beside: i32,
+        /// From which offset on.
+        offset: i64,
+    },
     /// Produces so many records a second from now on.
     Rate {
         /// How many; 0 for none.
@@ -129,6 +136,7 @@ impl Action {
             | Action::Thaw { broker: id }
             | Action::Isolate { broker: id }
             | Action::Reconnect { broker: id }
+            | Action::Consume { beside: id, .. }
             | Action::Slow { broker: id, .. } => broker(*id),
             Action::Cut { from, to, .. } if from == to => Err("a link has two ends".to_owned()),
             Action::Cut { from, to, .. } => node(*from).and_then(|()| node(*to)),

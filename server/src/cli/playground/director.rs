@@ -9,9 +9,10 @@ use tokio::time::{Instant, interval, sleep};
 
 use super::action::Action;
 use super::admin;
+use super::consumer::{self, Consumed};
 use super::lessons::{self, Check, Progress, Seen, Stage, Step};
 use super::narrator::{Event, Kind, set};
-use super::plan::{BROKERS, CONTROLLER, NODES};
+use super::plan::{self, BROKERS, CONTROLLER, NODES};
 use super::producer::{self, Outcome, Produced};
 use super::view::Process;
 use super::world::{LAG_MS, World};
@@ -130,6 +131,7 @@ impl World {
                 self.produce(count, acks, to, prefix.as_deref()).await;
                 Ok(())
             }
+            Action::Consume { beside, offset } => self.consume(beside, offset).await,
             Action::Rate { per_second } => {
                 self.say(match per_second {
                     0 => "The producer stops.".to_owned(),
@@ -254,6 +256,20 @@ impl World {
             self.add_event(self.refusal(&produced, error));
         }
         self.on_produced(produced);
+    }
+
+    async fn consume(&self, beside: i32, offset: i64) -> Result<(), String> {
+        let topic = self.topic()?;
+        let leader = self.state.lock().view.decided().and_then(|it| it.leader);
+        let leader = leader.ok_or("the partition has no leader")?;
+        let consumed = consumer::consume(&self.plan, leader, &topic, beside, offset).await?;
+        let Consumed { broker, end_offset } = consumed;
+        let rack = plan::rack(beside);
+        self.say(format!(
+            "A consumer in {rack} fetches from offset {offset}: broker {broker} serves it, up to offset {end_offset}."
+        ));
+        self.state.lock().consumed = Some(consumed);
+        Ok(())
     }
 
     fn refusal(&self, produced: &Produced, error: &str) -> Event {
@@ -411,7 +427,9 @@ impl World {
             let before = state.view.clone();
             let progress = state.lesson.as_mut().ok_or("no lesson is being taken")?;
             let step = progress.begin_step().ok_or("there is no step to do now")?;
-            (step, before, number, progress.run)
+            let run = progress.run;
+            state.consumed = None;
+            (step, before, number, run)
         };
         let world = Arc::clone(self);
         tokio::spawn(async move { world.do_step(run, step, &before, number).await });
@@ -450,6 +468,7 @@ impl World {
                     now: &state.view,
                     before,
                     produced: &produced,
+                    consumed: state.consumed,
                 })
             };
             let is_late = Instant::now() > deadline;

@@ -4,6 +4,7 @@
 
 mod action;
 mod admin;
+mod consumer;
 mod director;
 mod folder;
 mod lessons;

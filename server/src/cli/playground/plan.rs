@@ -125,6 +125,11 @@ impl Plan {
                 "advertised.listeners",
                 format!("{client},{}", node(self.proxy(broker))),
             ),
+            ("broker.rack", rack(broker)),
+            (
+                "replica.selector.class",
+                "org.apache.kafka.common.replica.RackAwareReplicaSelector".to_owned(),
+            ),
             ("inter.broker.listener.name", "BROKERS".to_owned()),
             (
                 "http.listeners",
@@ -165,6 +170,11 @@ impl Plan {
         }
         text
     }
+}
+
+/// Each broker is in a rack of its own.
+pub(super) fn rack(broker: i32) -> String {
+    format!("zone-{broker}")
 }
 
 /// Name of its folder, its properties file and its log lines.

@@ -15,6 +15,7 @@ use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admin;
+use super::consumer::Consumed;
 use super::lessons::Progress;
 use super::log_tail::LogTail;
 use super::narrator::{self, Event, Kind};
@@ -56,6 +57,7 @@ pub(super) struct State {
     pub(super) produced: VecDeque<Produced>,
     pub(super) produced_in_all: u64,
     pub(super) values_made: u64,
+    pub(super) consumed: Option<Consumed>,
     pub(super) lesson: Option<Progress>,
     pub(super) lessons_begun: u64,
     /// The cluster is made ready, for a lesson or at the start.
@@ -116,6 +118,7 @@ impl World {
                 produced: VecDeque::new(),
                 produced_in_all: 0,
                 values_made: 0,
+                consumed: None,
                 lesson: None,
                 lessons_begun: 0,
                 is_preparing: false,

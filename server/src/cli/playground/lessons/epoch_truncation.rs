@@ -168,6 +168,7 @@ mod tests {
                 now,
                 before: now,
                 produced: &[],
+                consumed: None,
             })
         };
         assert!(matches!(judge(&now), Check::Done(_)));

@@ -133,6 +133,7 @@ mod tests {
                 now,
                 before: &before,
                 produced: &[],
+                consumed: None,
             })
         };
         assert!(matches!(judge(&now), Check::Wait(_)));

@@ -184,6 +184,7 @@ mod tests {
                 now: &now,
                 before: &now,
                 produced,
+                consumed: None,
             })
         };
         assert!(matches!(
@@ -201,6 +202,7 @@ mod tests {
             now: &now,
             before: &now,
             produced: &produced,
+            consumed: None,
         };
         assert!(matches!(acknowledged_with(&seen, 3), Check::Done(_)));
         assert!(matches!(acknowledged_with(&seen, 2), Check::Wait(_)));

@@ -4,6 +4,7 @@
 mod after_append;
 mod eligible_replicas;
 mod epoch_truncation;
+mod follower_fetch;
 mod high_watermark;
 mod leader_crash;
 mod min_isr;
@@ -14,6 +15,7 @@ mod unclean_recovery;
 use serde_json::{Value, json};
 
 use super::action::Action;
+use super::consumer::Consumed;
 use super::producer::Produced;
 use super::view::View;
 
@@ -54,6 +56,8 @@ pub(super) struct Seen<'a> {
     pub(super) before: &'a View,
     /// What was produced since the step began.
     pub(super) produced: &'a [Produced],
+    /// What was last consumed since the step began.
+    pub(super) consumed: Option<Consumed>,
 }
 
 /// How a step stands.
@@ -74,7 +78,7 @@ fn when(is_so: bool, seen: impl FnOnce() -> String, wanted: &str) -> Check {
 }
 
 /// All of them, in the order in which they are best taken.
-pub(super) static LESSONS: [&Lesson; 9] = [
+pub(super) static LESSONS: [&Lesson; 10] = [
     &high_watermark::LESSON,
     &slow_follower::LESSON,
     &leader_crash::LESSON,
@@ -84,6 +88,7 @@ pub(super) static LESSONS: [&Lesson; 9] = [
     &epoch_truncation::LESSON,
     &eligible_replicas::LESSON,
     &unclean_recovery::LESSON,
+    &follower_fetch::LESSON,
 ];
 
 /// The lesson of this name.
@@ -234,6 +239,7 @@ mod tests {
                 now: &view,
                 before: &view,
                 produced: &[],
+                consumed: None,
             };
             assert!(
                 matches!((first.check)(&seen), Check::Wait(_)),

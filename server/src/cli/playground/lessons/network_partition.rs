@@ -172,7 +172,8 @@ mod tests {
             check(&Seen {
                 now: &now,
                 before: &before,
-                produced: &[]
+                produced: &[],
+                consumed: None
             }),
             Check::Done(_)
         ));
@@ -181,7 +182,8 @@ mod tests {
             check(&Seen {
                 now: &now,
                 before: &before,
-                produced: &[]
+                produced: &[],
+                consumed: None
             }),
             Check::Wait(_)
         ));

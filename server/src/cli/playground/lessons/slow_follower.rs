@@ -132,6 +132,7 @@ mod tests {
             now: &now,
             before: &before,
             produced: &[],
+            consumed: None,
         };
         assert!(!is_done(1, &seen), "still in the ISR");
         elect(&mut now, 0, Some(1), 0, &[1, 2]);
@@ -139,12 +140,14 @@ mod tests {
             now: &now,
             before: &before,
             produced: &[],
+            consumed: None,
         };
         assert!(is_done(1, &seen) && is_done(2, &seen) && !is_done(3, &seen));
         let seen = Seen {
             now: &before,
             before: &before,
             produced: &[],
+            consumed: None,
         };
         assert!(is_done(3, &seen) && is_done(4, &seen));
     }

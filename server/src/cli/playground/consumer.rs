@@ -1,0 +1,73 @@
+//! Consuming as a client with `client.rack` does: it asks the leader, and then the replica that the leader names.
+
+use highwater_broker::console::offsets::error_name;
+use highwater_storage::record_batch::Batches;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_response::PartitionData;
+use kafka_protocol::messages::{FetchRequest, TopicName};
+use kafka_protocol::protocol::StrBytes;
+
+use super::plan::{self, Plan};
+use super::producer;
+
+/// The newest version of Fetch that names topics, not their ids.
+const FETCH_BY_NAME: i16 = 12;
+/// How long a fetch waits for its first record.
+const MAX_WAIT_MS: i32 = 6000;
+const MAX_BYTES: i32 = 1 << 20;
+
+/// What a consumer has read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Consumed {
+    /// The broker that served it.
+    pub(super) broker: i32,
+    /// The offset after the last record.
+    pub(super) end_offset: i64,
+}
+
+/// Reads partition 0 from `offset` on, from the rack of broker `beside`.
+pub(super) async fn consume(
+    plan: &Plan,
+    leader: i32,
+    topic: &str,
+    beside: i32,
+    offset: i64,
+) -> Result<Consumed, String> {
+    let partition = FetchPartition::default()
+        .with_fetch_offset(offset)
+        .with_partition_max_bytes(MAX_BYTES);
+    let topic = FetchTopic::default()
+        .with_topic(TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_partitions(vec![partition]);
+    let request = FetchRequest::default()
+        .with_rack_id(StrBytes::from_string(plan::rack(beside)))
+        .with_max_wait_ms(MAX_WAIT_MS)
+        .with_min_bytes(1)
+        .with_max_bytes(MAX_BYTES)
+        .with_topics(vec![topic]);
+    let mut broker = leader;
+    let mut answer = fetch(plan.client_port(broker), request.clone()).await?;
+    if answer.preferred_read_replica.0 >= 0 {
+        broker = answer.preferred_read_replica.0;
+        answer = fetch(plan.client_port(broker), request).await?;
+    }
+    let records = answer.records.unwrap_or_default();
+    let last = Batches::new(&records).last().transpose();
+    let last = last.map_err(|error| error.to_string())?;
+    let end_offset = last.map_or(offset, |(header, _)| header.next_offset());
+    Ok(Consumed { broker, end_offset })
+}
+
+/// Uses a connection of its own, since a fetch that waits holds up all requests behind it.
+async fn fetch(port: u16, request: FetchRequest) -> Result<PartitionData, String> {
+    let client = producer::client(port);
+    let answer = client.call_within(FETCH_BY_NAME..=FETCH_BY_NAME, |_| request);
+    let (_, response) = answer.await.map_err(|error| error.to_string())?;
+    let topics = response.responses.into_iter();
+    let partition = topics.flat_map(|topic| topic.partitions).next();
+    let partition = partition.ok_or("an empty answer")?;
+    match partition.error_code {
+        0 => Ok(partition),
+        code => Err(error_name(code)),
+    }
+}

@@ -69,6 +69,15 @@ fn check_partitions(image: &ClusterImage) -> Verdict {
                 topic.name,
                 image.offset()
             );
+            // Without eligible leader replicas, the last member stays listed when its broker goes.
+            let mut members = isr.iter().filter_map(|id| image.broker(*id));
+            ensure!(
+                isr.len() == 1 || members.all(|broker| broker.is_active()),
+                "isr-active",
+                "{}-{index} at offset {} has a fenced or stopping broker in its ISR: {state:?}",
+                topic.name,
+                image.offset()
+            );
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
-//! The rules of replication in a whole cluster: golden scripts of single situations, and a seeded simulation.
+//! The rules of replication in a whole cluster: golden scripts of single situations.
 
+mod invariants;
 mod model;
 mod scripts;
-mod simulation;

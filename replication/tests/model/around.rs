@@ -34,7 +34,6 @@ impl Around<'_> {
     pub(crate) fn directory(&self, image: &Arc<ClusterImage>) -> Directory {
         Directory {
             image: Arc::clone(image),
-            all_are_active: self.is_off(Rule::ActiveIsr),
         }
     }
 }
@@ -42,7 +41,6 @@ impl Around<'_> {
 /// How brokers stand in one image.
 pub(crate) struct Directory {
     image: Arc<ClusterImage>,
-    all_are_active: bool,
 }
 
 impl BrokerDirectory for Directory {
@@ -50,7 +48,7 @@ impl BrokerDirectory for Directory {
         let registration = self.image.broker(broker)?;
         Some(BrokerStanding {
             broker_epoch: registration.epoch,
-            is_active: self.all_are_active || registration.is_active(),
+            is_active: registration.is_active(),
         })
     }
 }

@@ -11,7 +11,6 @@ use highwater_replication::state::replica::ReplicaState;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch};
 use uuid::Uuid;
 
-use super::clock::Clock;
 use super::log::ReplicaLog;
 use super::message::{Channel, LogEnd};
 
@@ -19,15 +18,12 @@ use super::message::{Channel, LogEnd};
 #[derive(Debug)]
 pub(crate) struct Broker {
     pub(crate) id: BrokerId,
-    pub(crate) clock: Clock,
     /// The replica's log; the process keeps it in memory, the disk has its synced part.
     pub(crate) log: ReplicaLog,
     /// Whether there is a log at all.
     pub(crate) has_log: bool,
     /// `.kafka_cleanshutdown`: the epoch of the run that stopped cleanly.
     pub(crate) clean_shutdown: Option<BrokerEpoch>,
-    /// The epoch of its last run.
-    pub(crate) last_epoch: Option<BrokerEpoch>,
     /// min.insync.replicas of the topic, as far as it has heard.
     pub(crate) min_isr: usize,
     /// How many entries of the metadata log it has.
@@ -38,8 +34,6 @@ pub(crate) struct Broker {
     pub(crate) is_paused: bool,
     /// How often it registered after an end that was not a clean stop: whether it lost records then, nobody can know.
     pub(crate) unclean_registrations: usize,
-    /// Since when the process is not paused.
-    pub(crate) awake_since_ms: i64,
 }
 
 /// What a follower asks its leader next.

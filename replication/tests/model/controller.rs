@@ -2,7 +2,6 @@
 //! was elected last can commit. One that was deposed may not know it yet.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 
 use highwater_replication::cluster::alter_partition::{IsrProposal, alter_partition};
@@ -11,7 +10,7 @@ use highwater_replication::cluster::configs::{
     ConfigOperation, ConfigRules, incremental_alter_configs,
 };
 use highwater_replication::cluster::elect_leaders::{
-    ElectionType, balance_leaders, elect_leaders, elect_unclean_leaders,
+    ElectionType, elect_leaders, elect_unclean_leaders,
 };
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, broker_heartbeat};
 use highwater_replication::cluster::liveness::{BrokerLiveness, LivenessConfig};
@@ -29,12 +28,9 @@ use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::errors::{alter_error, error_name};
 use super::message::{Body, Channel, Node};
-use super::metadata::{
-    CLUSTER_ID, Entry, TOPIC, TOPIC_ID, all_unfenced, config, features, log_dir, partition,
-};
+use super::metadata::{CLUSTER_ID, Entry, TOPIC, TOPIC_ID, features, log_dir, partition};
 use super::notes::Notes;
 use super::rules::Rule;
-use super::setup::join;
 
 /// The default of `unclean.recovery.timeout.ms`.
 const RECOVERY_TIMEOUT_MS: i64 = 20_000;
@@ -81,8 +77,6 @@ pub(crate) enum Wish {
     SessionCheck,
     /// Fences this broker, as if it had been silent for its session.
     Fence(BrokerId),
-    /// Gives the leadership back to the preferred leader.
-    Balance,
     /// Elects where nobody leads and the topic allows an unclean election.
     UncleanCheck,
     /// Elects by the reported log ends, if the wait for replicas is over.
@@ -93,23 +87,6 @@ pub(crate) enum Wish {
     Reassign(Option<Vec<i32>>),
     /// kafka-configs for the topic.
     Configure(String, String),
-}
-
-impl fmt::Display for Wish {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SessionCheck => f.write_str("session-check"),
-            Self::Fence(broker) => write!(f, "fence {broker}"),
-            Self::Balance => f.write_str("balance"),
-            Self::UncleanCheck => f.write_str("unclean-check"),
-            Self::Recover => f.write_str("recover"),
-            Self::Elect(ElectionKind::Preferred) => f.write_str("elect-preferred"),
-            Self::Elect(ElectionKind::Unclean) => f.write_str("elect-unclean"),
-            Self::Reassign(Some(replicas)) => write!(f, "reassign {}", join(replicas)),
-            Self::Reassign(None) => f.write_str("cancel-reassignment"),
-            Self::Configure(key, value) => write!(f, "configure {key}={value}"),
-        }
-    }
 }
 
 /// Which election is asked for.
@@ -227,7 +204,7 @@ impl Controller {
 
     /// Does what is wished, if it is the active controller and has nothing on its way. Gives why not otherwise.
     pub(crate) fn on_wish(&mut self, wish: &Wish, desk: &mut Desk<'_>) -> Result<(), String> {
-        let image = self.judged_image(desk.off.filter(|rule| *rule == Rule::CleanElection));
+        let image = Arc::clone(&self.image);
         let defaults = ReplicationDefaults::default();
         let active = self.active.as_mut().ok_or("not the active controller")?;
         if active.uncommitted.is_some() {
@@ -249,7 +226,6 @@ impl Controller {
                 }
                 fence_broker(&image, &defaults, *id).map_err(text)?
             }
-            Wish::Balance => balance_leaders(&image, &defaults, 10).0,
             Wish::UncleanCheck => elect_unclean_leaders(&image, &defaults, 10).0,
             Wish::Recover => {
                 let (recovery, liveness) = (&mut active.recovery, Some(&active.liveness));
@@ -299,19 +275,6 @@ impl Controller {
         Ok(())
     }
 
-    /// The image that requests are judged on: the committed one, unless a rule is off that looks at it.
-    fn judged_image(&self, off: Option<Rule>) -> Arc<ClusterImage> {
-        let doctored: Vec<MetadataRecord> = match off {
-            Some(Rule::CleanElection) => vec![config("unclean.leader.election.enable", "true")],
-            Some(Rule::ActiveIsr) => all_unfenced(&self.image),
-            _ => return Arc::clone(&self.image),
-        };
-        let applied = self
-            .image
-            .apply(&doctored, self.image.offset(), self.image.epoch());
-        Arc::new(applied.expect("records fit").0)
-    }
-
     fn judge(&mut self, channel: Channel, body: Body, desk: &mut Desk<'_>) {
         let Node::Broker(sender) = channel.from else {
             return;
@@ -356,7 +319,7 @@ impl Controller {
         request: BrokerRegistrationRequest,
         desk: &mut Desk<'_>,
     ) {
-        let image = self.judged_image(desk.off.filter(|rule| *rule == Rule::CleanElection));
+        let image = Arc::clone(&self.image);
         let Some(active) = &self.active else { return };
         let id = request.id;
         let defaults = ReplicationDefaults::default();
@@ -376,7 +339,7 @@ impl Controller {
     }
 
     fn heartbeat(&mut self, reply_to: Channel, heartbeat: &BrokerHeartbeat, desk: &mut Desk<'_>) {
-        let image = self.judged_image(desk.off.filter(|rule| *rule == Rule::CleanElection));
+        let image = Arc::clone(&self.image);
         let Some(active) = &mut self.active else {
             return;
         };
@@ -413,7 +376,7 @@ impl Controller {
         proposal: highwater_replication::state::isr::IsrProposal,
         desk: &mut Desk<'_>,
     ) {
-        let image = self.judged_image(desk.off);
+        let image = Arc::clone(&self.image);
         let mut asked = IsrProposal {
             topic_id: TOPIC_ID,
             partition: 0,

@@ -44,11 +44,6 @@ impl Epochs {
         self.entries.last().map(|entry| entry.0)
     }
 
-    /// All of them, in order.
-    pub(crate) fn entries(&self) -> &[(LeaderEpoch, i64)] {
-        &self.entries
-    }
-
     /// The largest epoch not above `epoch`, and where it ends.
     pub(crate) fn end_offset_for(
         &self,

@@ -20,9 +20,6 @@ const BACK_OFF_MS: i64 = 1_000;
 impl Broker {
     /// Begins to follow in a leader epoch.
     pub(crate) fn begin_to_follow(&mut self, leader_epoch: LeaderEpoch, around: &mut Around<'_>) {
-        if around.is_off(Rule::TruncateByEpoch) {
-            self.log.truncate_to(self.log.high_watermark());
-        }
         let (follower, truncate_to) = FollowerState::on_become_follower(leader_epoch, &self.log);
         let id = self.id;
         if let Some(offset) = truncate_to {
@@ -47,7 +44,7 @@ impl Broker {
     /// Sends the follower's next request to its leader, if it may and none is on its way.
     pub(crate) fn send_fetch(&mut self, around: &mut Around<'_>) -> bool {
         let id = self.id;
-        let now_ms = self.clock.read(around.now_ms);
+        let now_ms = around.now_ms;
         let log_start_offset = self.log.start_offset();
         let Some(run) = &mut self.run else {
             return false;
@@ -98,7 +95,7 @@ impl Broker {
         body: Body,
         around: &mut Around<'_>,
     ) {
-        let now_ms = self.clock.read(around.now_ms);
+        let now_ms = around.now_ms;
         let Some(run) = &mut self.run else { return };
         if run.fetch_connection == Some(channel.back()) {
             run.awaits_leader = false;
@@ -310,7 +307,7 @@ impl Broker {
 
     fn rest(&mut self, step: FollowerStep, around: &mut Around<'_>) {
         let id = self.id;
-        let now_ms = self.clock.read(around.now_ms);
+        let now_ms = around.now_ms;
         let Some(follower) = self.run.as_mut().and_then(|run| run.follower.as_mut()) else {
             return;
         };

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use highwater_replication::state::commit::Acks;
 use highwater_storage::{BrokerId, LeaderEpoch};
 
 use super::log::{Record, ReplicaLog};
@@ -25,27 +24,12 @@ pub(crate) enum Answer {
     Unknown(&'static str),
 }
 
-/// A produce of one record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Produce {
-    pub(crate) acks: Acks,
-    pub(crate) broker: BrokerId,
-    /// `None` while it waits, or when the broker ended before it could answer.
-    pub(crate) answer: Option<Answer>,
-    /// Whether the broker that knew of it is gone.
-    pub(crate) is_orphan: bool,
-    /// When it is to be answered at the latest.
-    pub(crate) deadline_ms: i64,
-}
-
 /// The truth about the partition.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     /// All that is committed, from offset 0 on. Its length is the true high watermark: the highest that any leader
     /// ever had. Only an unclean election takes something away.
     pub(crate) committed: Vec<Record>,
-    /// Produces, by the value of their record.
-    pub(crate) produced: BTreeMap<u32, Produce>,
     /// Offsets and records that were promised to a producer with acks=all.
     pub(crate) acked: BTreeMap<i64, Record>,
     /// Offsets and records that a consumer has read.
@@ -133,25 +117,6 @@ impl History {
     pub(crate) fn on_acked(&mut self, leader_epoch: LeaderEpoch, offset: i64, record: Record) {
         if !self.is_void(leader_epoch) {
             self.acked.insert(offset, record);
-        }
-    }
-
-    /// A producer was told something.
-    pub(crate) fn on_answer(&mut self, value: u32, answer: Answer) {
-        let Some(produce) = self.produced.get_mut(&value) else {
-            return;
-        };
-        if let Some(before) = produce.answer.replace(answer) {
-            self.violations.push(format!(
-                "m{value} was answered twice: {before:?}, {answer:?}"
-            ));
-        }
-    }
-
-    /// The broker that would have answered a produce is gone.
-    pub(crate) fn on_orphan(&mut self, value: u32) {
-        if let Some(produce) = self.produced.get_mut(&value) {
-            produce.is_orphan = true;
         }
     }
 

@@ -9,12 +9,11 @@ use highwater_replication::state::alter_partition::{
 use highwater_replication::state::fencing::check_leader_epoch;
 use highwater_replication::state::fetch_position::{PositionVerdict, judge_position};
 use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
-use highwater_replication::state::high_watermark::{HighWatermarkInput, next_high_watermark};
 use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::leader::{LeaderEffects, LeaderState};
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_replication::state::truncation::{EpochEnd, FollowerLog};
-use highwater_storage::{BrokerId, LeaderEpoch};
+use highwater_storage::LeaderEpoch;
 
 use super::around::Around;
 use super::broker::Broker;
@@ -26,7 +25,7 @@ use super::setup::join;
 /// Calls a method of the leader's state with everything it looks at. Gives `None` when the broker does not lead.
 macro_rules! ask_leader {
     ($broker:expr, $around:expr, |$state:ident, $log:ident, $moment:ident| $call:expr) => {{
-        let now_ms = $broker.clock.read($around.now_ms);
+        let now_ms = $around.now_ms;
         let $log = highwater_replication::state::truncation::FollowerLog::offsets(&$broker.log);
         match &mut $broker.run {
             Some(run) => match (&run.image, run.replica.as_leader_mut()) {
@@ -75,12 +74,12 @@ impl Broker {
         self.look_at_parked(around);
     }
 
-    /// Moves the leader's high watermark to where its state says, or further where a rule is off.
+    /// Moves the leader's high watermark to where its state says.
     pub(super) fn move_high_watermark(&mut self, next: Option<i64>, around: &mut Around<'_>) {
         let Some(leader) = self.leading() else { return };
         let leader_epoch = leader.leader_epoch();
         let from = self.log.high_watermark();
-        let Some(to) = next.max(self.careless_high_watermark(leader, around)) else {
+        let Some(to) = next else {
             return;
         };
         let id = self.id;
@@ -91,28 +90,6 @@ impl Broker {
         around
             .history
             .on_leader_high_watermark(id, leader_epoch, &self.log, from);
-    }
-
-    /// The next high watermark by a rule that forgets pending changes of the ISR.
-    fn careless_high_watermark(&self, leader: &LeaderState, around: &Around<'_>) -> Option<i64> {
-        let isr = leader.isr();
-        let counts: &dyn Fn(BrokerId) -> bool = match around.off? {
-            Rule::PendingExpansion => &|broker| isr.committed().contains(&broker),
-            Rule::PendingShrink => {
-                &|broker| isr.is_maximal_member(broker) && !isr.leaving().contains(&broker)
-            }
-            _ => return None,
-        };
-        let input = HighWatermarkInput {
-            high_watermark: self.log.high_watermark(),
-            log_end_offset: self.log.end_offset(),
-            committed_isr: isr.committed().len(),
-            effective_min_isr: leader.effective_min_isr(),
-        };
-        let followers = leader.followers().iter();
-        let followers =
-            followers.map(|(broker, progress)| (progress.log_end_offset, || counts(*broker)));
-        next_high_watermark(input, followers)
     }
 
     /// A request of a follower arrived.
@@ -197,9 +174,6 @@ impl Broker {
         }
         match judge_position(fetch.fetch_offset, sent.last_fetched_epoch, &self.log) {
             PositionVerdict::Prefix => {}
-            PositionVerdict::Diverging(_)
-                if around.is_off(Rule::Divergence)
-                    && fetch.fetch_offset <= self.log.end_offset() => {}
             PositionVerdict::Diverging(end) => return Ok(Some(end)),
             PositionVerdict::OutOfRange => return Err(LeaderError::OffsetOutOfRange),
         }

@@ -14,7 +14,6 @@ use uuid::Uuid;
 
 use super::around::Around;
 use super::broker::{Broker, Run};
-use super::history::Answer;
 use super::leading::ask_leader;
 use super::message::{Body, Channel, Node, Purpose};
 use super::metadata::{TOPIC, TOPIC_ID, partition};
@@ -24,14 +23,9 @@ use super::setup::join;
 impl Broker {
     /// The process starts on what is on its disk.
     pub(crate) fn start(&mut self, incarnation: Uuid, around: &mut Around<'_>) {
-        let clean_shutdown = self.clean_shutdown.take();
-        let previous_epoch = match around.is_off(Rule::CleanShutdown) {
-            true => self.last_epoch,
-            false => clean_shutdown,
-        };
+        let previous_epoch = self.clean_shutdown.take();
         self.log.reopen();
         self.is_paused = false;
-        self.awake_since_ms = around.now_ms;
         self.run = Some(Run::new(self.id, incarnation, previous_epoch));
         let (id, end) = (self.id, self.log.end_offset());
         around
@@ -41,11 +35,7 @@ impl Broker {
 
     /// The process ends, whatever it was about to do. Its memory is gone; what it wrote is not.
     pub(crate) fn end(&mut self, around: &mut Around<'_>) {
-        if let Some(run) = self.run.take() {
-            for parked in &run.parked {
-                around.history.on_orphan(parked.value);
-            }
-        }
+        self.run = None;
         self.is_paused = false;
         around.network.lose_to(Node::Broker(self.id));
     }
@@ -139,7 +129,6 @@ impl Broker {
                 .notes
                 .add(|| format!("{id}: registered with broker epoch {epoch}"));
             run.epoch = Some(epoch);
-            self.last_epoch = Some(epoch);
         }
     }
 
@@ -172,7 +161,7 @@ impl Broker {
         let id = self.id;
         let Some(run) = &mut self.run else { return };
         let has_own_registration = run.epoch.is_some_and(|epoch| image.offset() >= epoch.0);
-        if !has_own_registration && !around.is_off(Rule::OwnRegistration) {
+        if !has_own_registration {
             return;
         }
         run.image = Some(Arc::clone(image));
@@ -195,15 +184,12 @@ impl Broker {
         };
         let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
         let config = LeaderConfig {
-            min_insync_replicas: match around.is_off(Rule::StrictMinIsr) {
-                true => 1,
-                false => rules.min_insync_replicas,
-            },
+            min_insync_replicas: rules.min_insync_replicas,
             observers: rules.observers,
         };
         self.min_isr = rules.min_insync_replicas;
         let log = self.log.offsets();
-        let now_ms = self.clock.read(around.now_ms);
+        let now_ms = around.now_ms;
         let directory = around.directory(image);
         let moment = Moment {
             now_ms,
@@ -231,7 +217,7 @@ impl Broker {
         };
         let mut log = self.log.offsets();
         let end_offset = log.log_end_offset;
-        let now_ms = self.clock.read(around.now_ms);
+        let now_ms = around.now_ms;
         let directory = around.directory(image);
         let moment = Moment {
             now_ms,
@@ -324,9 +310,6 @@ impl Broker {
     fn fail_parked(&mut self, error: &'static str, around: &mut Around<'_>) {
         let Some(run) = &mut self.run else { return };
         for parked in std::mem::take(&mut run.parked) {
-            around
-                .history
-                .on_answer(parked.value, Answer::Unknown(error));
             around.notes.add(|| format!("m{}: {error}", parked.value));
         }
     }

@@ -45,8 +45,6 @@ pub(crate) struct ReplicaLog {
     durable: Contents,
     /// `replication-offset-checkpoint`.
     checkpointed_high_watermark: i64,
-    /// Grows with each change of records or epochs.
-    version: u64,
 }
 
 impl ReplicaLog {
@@ -77,15 +75,6 @@ impl ReplicaLog {
 
     pub(crate) fn high_watermark(&self) -> i64 {
         self.high_watermark
-    }
-
-    /// Grows with each change of records or epochs; two logs of the same version are the same.
-    pub(crate) fn version(&self) -> u64 {
-        self.version
-    }
-
-    pub(crate) fn epochs(&self) -> &Epochs {
-        &self.epochs
     }
 
     /// The record at `offset`, if the log has it.
@@ -121,13 +110,11 @@ impl ReplicaLog {
     }
 
     pub(crate) fn append(&mut self, record: Record) {
-        self.version += 1;
         self.epochs.assign(record.epoch, self.end_offset());
         self.contents.records.push(record);
     }
 
     pub(crate) fn assign_epoch_start(&mut self, epoch: LeaderEpoch, offset: i64) {
-        self.version += 1;
         self.epochs.assign(epoch, offset);
     }
 
@@ -137,7 +124,6 @@ impl ReplicaLog {
 
     /// Cuts the end off. Epochs that begin at `offset` or later go even when no record does.
     pub(crate) fn truncate_to(&mut self, offset: i64) {
-        self.version += 1;
         if offset < self.start_offset() {
             self.restart_at(offset);
             return;
@@ -149,7 +135,6 @@ impl ReplicaLog {
 
     /// Drops everything; the next record gets `offset`.
     pub(crate) fn restart_at(&mut self, offset: i64) {
-        self.version += 1;
         self.contents = Contents {
             start_offset: offset,
             records: Vec::new(),
@@ -160,15 +145,11 @@ impl ReplicaLog {
 
     /// The log is deleted, and an empty one takes its place.
     pub(crate) fn wipe(&mut self) {
-        *self = Self {
-            version: self.version + 1,
-            ..Self::default()
-        };
+        *self = Self::default();
     }
 
     /// Drops what lies before `offset`.
     pub(crate) fn advance_start(&mut self, offset: i64) {
-        self.version += 1;
         let gone = (offset - self.start_offset()).max(0) as usize;
         self.contents.records.drain(..gone);
         self.contents.start_offset = offset;
@@ -187,22 +168,14 @@ impl ReplicaLog {
 
     /// The power goes. Of what was not synced, everything from `keep` on is lost.
     pub(crate) fn lose_from(&mut self, keep: i64) {
-        self.version += 1;
         self.contents
             .truncate_to(keep.max(self.synced_end_offset()));
         self.durable.clone_from(&self.contents);
     }
 
-    /// The power goes, and what is found is the log of the last sync: truncations since then are undone, too.
-    pub(crate) fn revert_to_synced(&mut self) {
-        self.version += 1;
-        self.contents.clone_from(&self.durable);
-    }
-
     /// Opens the log after a start: epochs that have no records are gone, and the high watermark is what the
     /// checkpoint says.
     pub(crate) fn reopen(&mut self) {
-        self.version += 1;
         self.epochs = Epochs::default();
         for (offset, record) in (self.contents.start_offset..).zip(&self.contents.records) {
             self.epochs.assign(record.epoch, offset);

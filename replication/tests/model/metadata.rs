@@ -5,8 +5,8 @@ use std::sync::Arc;
 use highwater_replication::cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::{
-    BrokerRegistrationChangeRecord, ConfigRecord, FeatureLevelRecord, FeatureRange,
-    PartitionRecord, RESOURCE_TYPE_TOPIC, RegisterBrokerRecord, TopicRecord,
+    ConfigRecord, FeatureLevelRecord, FeatureRange, PartitionRecord, RESOURCE_TYPE_TOPIC,
+    RegisterBrokerRecord, TopicRecord,
 };
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, PartitionImage};
 use highwater_storage::{BrokerId, TopicId};
@@ -170,20 +170,4 @@ pub(crate) fn config(name: &str, value: &str) -> MetadataRecord {
         value: Some(value.to_owned()),
     }
     .into()
-}
-
-/// Records that would put all brokers into service.
-pub(crate) fn all_unfenced(image: &ClusterImage) -> Vec<MetadataRecord> {
-    let fenced = image.brokers().values().filter(|broker| broker.fenced);
-    fenced
-        .map(|broker| {
-            BrokerRegistrationChangeRecord {
-                broker_id: broker.id.0,
-                broker_epoch: broker.epoch.0,
-                fenced: -1,
-                ..BrokerRegistrationChangeRecord::default()
-            }
-            .into()
-        })
-        .collect()
 }

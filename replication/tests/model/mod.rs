@@ -1,12 +1,11 @@
 //! A model of a cluster around the product's rules of replication. The rules (`replication/src/state` and
 //! `replication/cluster/src`) are the real ones; the model has what they leave to others: logs, a network, processes
-//! that come and go, time. Scripts and simulation both drive it with the same steps.
+//! that come and go, time. Scripts drive it step by step.
 //!
 //! One partition is enough: the rules know no others.
 
 pub(crate) mod around;
 pub(crate) mod broker;
-pub(crate) mod clock;
 pub(crate) mod controller;
 pub(crate) mod epochs;
 pub(crate) mod errors;

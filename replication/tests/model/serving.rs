@@ -5,7 +5,7 @@ use highwater_replication::state::leader::LeaderState;
 
 use super::around::Around;
 use super::broker::{Broker, Parked, acks_name};
-use super::history::{Answer, Produce};
+use super::history::Answer;
 use super::leading::ask_leader;
 use super::log::Record;
 use super::rules::Rule;
@@ -18,18 +18,7 @@ impl Broker {
             return false;
         }
         let deadline_ms = around.now_ms + around.setup.produce_timeout_ms;
-        around.history.produced.insert(
-            value,
-            Produce {
-                acks,
-                broker: id,
-                answer: None,
-                is_orphan: false,
-                deadline_ms,
-            },
-        );
         let answer = |answer: Answer, around: &mut Around<'_>| {
-            around.history.on_answer(value, answer);
             around.notes.add(|| match answer {
                 Answer::Ok(offset) => {
                     format!("m{value}: acks={} promised at {offset}", acks_name(acks))
@@ -42,15 +31,7 @@ impl Broker {
             answer(Answer::Refused("NOT_LEADER_OR_FOLLOWER"), around);
             return true;
         };
-        let admitted = match around.off {
-            Some(Rule::MinIsrBeforeAppend) => true,
-            Some(Rule::StrictMinIsr) => {
-                let isr = leader.isr().committed().len();
-                commit::admit_append(acks, isr, effective_min_isr(self.min_isr, leader))
-            }
-            _ => leader.admits_append(acks),
-        };
-        if !admitted {
+        if !leader.admits_append(acks) && !around.is_off(Rule::MinIsrBeforeAppend) {
             answer(Answer::Refused("NOT_ENOUGH_REPLICAS"), around);
             return true;
         }
@@ -98,7 +79,6 @@ impl Broker {
     /// Looks which parked produces are done, unless they are held back.
     pub(crate) fn look_at_parked(&mut self, around: &mut Around<'_>) {
         let high_watermark = self.log.high_watermark();
-        let min_isr = self.min_isr;
         let Some(run) = &mut self.run else { return };
         if run.holds_parked {
             return;
@@ -109,16 +89,7 @@ impl Broker {
         let parked = std::mem::take(&mut run.parked);
         let mut still = Vec::new();
         for produce in parked {
-            let status = match around.off {
-                Some(Rule::AckAtHighWatermark) => CommitStatus::Committed,
-                Some(Rule::StrictMinIsr) => commit::commit_status(
-                    high_watermark,
-                    produce.required_offset,
-                    leader.isr().maximal_len(),
-                    effective_min_isr(min_isr, leader),
-                ),
-                _ => leader.commit_status(high_watermark, produce.required_offset),
-            };
+            let status = leader.commit_status(high_watermark, produce.required_offset);
             let Parked {
                 value, base_offset, ..
             } = produce;
@@ -132,7 +103,6 @@ impl Broker {
                     Answer::Unknown("NOT_ENOUGH_REPLICAS_AFTER_APPEND")
                 }
             };
-            around.history.on_answer(value, answer);
             if let Answer::Ok(offset) = answer
                 && let Some(record) = self.log.get(offset)
             {
@@ -160,9 +130,6 @@ impl Broker {
         run.parked = still;
         for produce in &expired {
             let value = produce.value;
-            around
-                .history
-                .on_answer(value, Answer::Unknown("REQUEST_TIMED_OUT"));
             around.notes.add(|| format!("m{value}: REQUEST_TIMED_OUT"));
         }
         !expired.is_empty()
@@ -183,10 +150,7 @@ impl Broker {
             around.notes.add(|| format!("{id}: OFFSET_OUT_OF_RANGE"));
             return true;
         }
-        let end = match around.is_off(Rule::ReadToHighWatermark) {
-            true => self.log.end_offset(),
-            false => self.log.high_watermark(),
-        };
+        let end = self.log.high_watermark();
         let records = self.log.read(offset, end, usize::MAX);
         around.notes.add(|| match records.len() as i64 {
             0 => format!("{id}: no records"),

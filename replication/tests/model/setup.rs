@@ -5,7 +5,6 @@ use std::fmt;
 
 use highwater_storage::{BrokerId, LeaderEpoch};
 
-use super::clock::Clock;
 use super::log::Record;
 
 /// The cluster at the beginning. Its brokers are registered and in service, its metadata is known to all.
@@ -39,7 +38,6 @@ pub(crate) struct Setup {
     pub(crate) produce_timeout_ms: i64,
     /// What is in the logs.
     pub(crate) logs: BTreeMap<BrokerId, InitialLog>,
-    pub(crate) clocks: BTreeMap<BrokerId, Clock>,
 }
 
 /// A log at the beginning. The leader's counts as committed up to its high watermark.
@@ -75,7 +73,6 @@ impl Default for Setup {
             late_reads: false,
             produce_timeout_ms: 30_000,
             logs: BTreeMap::new(),
-            clocks: BTreeMap::new(),
         }
     }
 }
@@ -124,19 +121,7 @@ impl Setup {
             "fetch-records" => self.fetch_records = number(value)?,
             "late-reads" => self.late_reads = switch(value)?,
             "produce-timeout" => self.produce_timeout_ms = number(value)?,
-            _ => match key.strip_prefix("clock-") {
-                Some(broker) => {
-                    let (offset, rate) = value
-                        .split_once('x')
-                        .ok_or_else(|| format!("{value} is not OFFSETxRATE"))?;
-                    let clock = Clock {
-                        offset_ms: number(offset)?,
-                        rate_per_mille: number(rate)?,
-                    };
-                    self.clocks.insert(id(broker)?, clock);
-                }
-                None => return Err(format!("unknown setting {key}")),
-            },
+            _ => return Err(format!("unknown setting {key}")),
         }
         Ok(())
     }
@@ -171,51 +156,6 @@ impl Setup {
             synced: synced.unwrap_or(end),
         };
         self.logs.insert(broker, log);
-        Ok(())
-    }
-}
-
-impl fmt::Display for Setup {
-    /// As the lines that a script begins with.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |ids: &[BrokerId]| join(ids.iter());
-        let on = |flag: bool| if flag { "on" } else { "off" };
-        write!(
-            f,
-            "cluster brokers={} controllers={} replicas={} isr={}",
-            list(&self.brokers),
-            self.controllers,
-            list(&self.replicas),
-            list(&self.isr)
-        )?;
-        let leader = self
-            .leader
-            .map_or("none".to_owned(), |leader| leader.to_string());
-        write!(f, " leader={leader} leader-epoch={}", self.leader_epoch)?;
-        write!(f, " min-isr={} elr={}", self.min_isr, on(self.elr))?;
-        if !self.elr_members.is_empty() {
-            write!(f, " elr={}", list(&self.elr_members))?;
-        }
-        if !self.observers.is_empty() {
-            write!(f, " observers={}", list(&self.observers))?;
-        }
-        write!(
-            f,
-            " unclean={} late-reads={} lag-max={} session={} fetch-records={} produce-timeout={}",
-            on(self.unclean),
-            on(self.late_reads),
-            self.replica_lag_time_max_ms,
-            self.session_timeout_ms,
-            self.fetch_records,
-            self.produce_timeout_ms
-        )?;
-        for (broker, clock) in &self.clocks {
-            let Clock {
-                offset_ms,
-                rate_per_mille,
-            } = clock;
-            write!(f, " clock-{broker}={offset_ms}x{rate_per_mille}")?;
-        }
         Ok(())
     }
 }

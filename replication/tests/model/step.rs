@@ -1,11 +1,8 @@
 //! What can happen next, as lines of a script.
 
-use std::fmt;
-
 use highwater_replication::state::commit::Acks;
 use highwater_storage::BrokerId;
 
-use super::broker::acks_name;
 use super::controller::{ElectionKind, Wish};
 use super::message::{Channel, Node, Purpose};
 use super::setup::{id, number};
@@ -35,10 +32,6 @@ pub(crate) enum Step {
     Hold(BrokerId, bool),
     /// A broker receives committed metadata: so many entries, or all.
     Metadata(BrokerId, Option<usize>),
-    /// A broker forces its log to disk.
-    Sync(BrokerId),
-    /// A broker writes the checkpoint of its high watermark.
-    Checkpoint(BrokerId),
     /// A leader deletes records before an offset.
     DeleteRecords(BrokerId, i64),
     /// The next message of a channel arrives.
@@ -50,8 +43,8 @@ pub(crate) enum Step {
     Mend(Node, Node),
     /// The process ends.
     Crash(BrokerId),
-    /// The machine ends: what was not synced is lost from an offset on, or with it all that happened since the sync.
-    PowerCut(BrokerId, Option<i64>),
+    /// The machine ends: what was not synced is lost from an offset on.
+    PowerCut(BrokerId, i64),
     /// The process stops cleanly.
     Stop(BrokerId),
     /// The process wants to stop, and asks the controller first.
@@ -73,46 +66,6 @@ pub(crate) enum Step {
     Ask(usize, Wish),
 }
 
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Advance(ms) => write!(f, "advance {ms}"),
-            Self::Produce(b, acks) => write!(f, "produce {b} acks={}", acks_name(*acks)),
-            Self::Consume(b, offset) => write!(f, "consume {b} from {offset}"),
-            Self::SendFetch(b) => write!(f, "send-fetch {b}"),
-            Self::SendAlter(b, c) => write!(f, "send-alter {b} C{c}"),
-            Self::SendHeartbeat(b, c) => write!(f, "send-heartbeat {b} C{c}"),
-            Self::GiveUp(b, purpose) => write!(f, "give-up {b} {purpose}"),
-            Self::LagCheck(b) => write!(f, "lag-check {b}"),
-            Self::Expire(b) => write!(f, "expire {b}"),
-            Self::Hold(b, true) => write!(f, "hold {b}"),
-            Self::Hold(b, false) => write!(f, "release {b}"),
-            Self::Metadata(b, None) => write!(f, "metadata {b}"),
-            Self::Metadata(b, Some(count)) => write!(f, "metadata {b} {count}"),
-            Self::Sync(b) => write!(f, "sync {b}"),
-            Self::Checkpoint(b) => write!(f, "checkpoint {b}"),
-            Self::DeleteRecords(b, offset) => write!(f, "delete-records {b} before {offset}"),
-            Self::Deliver(channel) => write!(f, "deliver {channel}"),
-            Self::Lose(channel) => write!(f, "lose {channel}"),
-            Self::Cut(from, to) => write!(f, "cut {from}->{to}"),
-            Self::Mend(from, to) => write!(f, "mend {from}->{to}"),
-            Self::Crash(b) => write!(f, "crash {b}"),
-            Self::PowerCut(b, Some(keep)) => write!(f, "power-cut {b} keep={keep}"),
-            Self::PowerCut(b, None) => write!(f, "power-cut {b} as-synced"),
-            Self::Stop(b) => write!(f, "stop {b}"),
-            Self::WantStop(b) => write!(f, "want-stop {b}"),
-            Self::Start(b) => write!(f, "start {b}"),
-            Self::Pause(b) => write!(f, "pause {b}"),
-            Self::Resume(b) => write!(f, "resume {b}"),
-            Self::Wipe(b) => write!(f, "wipe {b}"),
-            Self::ElectController(c) => write!(f, "elect C{c}"),
-            Self::Depose(c) => write!(f, "depose C{c}"),
-            Self::Commit(c) => write!(f, "commit C{c}"),
-            Self::Ask(c, wish) => write!(f, "ask C{c} {wish}"),
-        }
-    }
-}
-
 impl Step {
     /// Reads what a controller is asked for; `None` when it is something else.
     pub(crate) fn parse_wish(text: &str) -> Result<Option<Wish>, String> {
@@ -120,7 +73,6 @@ impl Step {
         Ok(Some(match words.as_slice() {
             ["session-check"] => Wish::SessionCheck,
             ["fence", broker] => Wish::Fence(id(broker)?),
-            ["balance"] => Wish::Balance,
             ["unclean-check"] => Wish::UncleanCheck,
             ["recover"] => Wish::Recover,
             ["elect-preferred"] => Wish::Elect(ElectionKind::Preferred),
@@ -187,8 +139,6 @@ impl Step {
                 let count = words.get(1).map(|count| number(count)).transpose()?;
                 Self::Metadata(broker()?, count)
             }
-            "sync" => Self::Sync(broker()?),
-            "checkpoint" => Self::Checkpoint(broker()?),
             "delete-records" => Self::DeleteRecords(broker()?, number(word(2)?)?),
             "deliver" => Self::Deliver(channel(&words)?),
             "lose" => Self::Lose(channel(&words)?),
@@ -200,10 +150,7 @@ impl Step {
                 }
             }
             "crash" => Self::Crash(broker()?),
-            "power-cut" => match word(1)? {
-                "as-synced" => Self::PowerCut(broker()?, None),
-                _ => Self::PowerCut(broker()?, Some(number(value(1, "keep")?)?)),
-            },
+            "power-cut" => Self::PowerCut(broker()?, number(value(1, "keep")?)?),
             "stop" => Self::Stop(broker()?),
             "want-stop" => Self::WantStop(broker()?),
             "start" => Self::Start(broker()?),
@@ -213,14 +160,6 @@ impl Step {
             "elect" => Self::ElectController(controller(0)?),
             "depose" => Self::Depose(controller(0)?),
             "commit" => Self::Commit(controller(0)?),
-            "ask" => {
-                let rest = line.trim_start().strip_prefix("ask").unwrap_or_default();
-                let rest = rest
-                    .trim_start()
-                    .trim_start_matches(|c: char| !c.is_whitespace());
-                let wish = Self::parse_wish(rest)?.ok_or_else(|| format!("unknown wish {rest}"))?;
-                Self::Ask(controller(0)?, wish)
-            }
             other => return Err(format!("unknown step {other}")),
         })
     }

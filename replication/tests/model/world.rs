@@ -9,7 +9,6 @@ use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::around::Around;
 use super::broker::{Broker, Run};
-use super::clock::Clock;
 use super::controller::Controller;
 use super::history::History;
 use super::log::ReplicaLog;
@@ -52,7 +51,7 @@ pub(crate) struct World {
 
 impl World {
     /// The cluster of a setup.
-    pub(crate) fn new(setup: Setup, notes: Notes, off: Option<Rule>) -> Self {
+    pub(crate) fn new(setup: Setup, off: Option<Rule>) -> Self {
         let metadata = MetadataLog::new(&setup);
         let mut world = Self {
             now_ms: 0,
@@ -63,7 +62,7 @@ impl World {
             metadata,
             network: Network::default(),
             history: History::default(),
-            notes,
+            notes: Notes::default(),
             off,
             may_lose: false,
             unclean_was_asked: false,
@@ -104,17 +103,14 @@ impl World {
         run.serves_clients = true;
         let broker = Broker {
             id,
-            clock: setup.clocks.get(&id).copied().unwrap_or(Clock::TRUE),
             log: ReplicaLog::with(setup.logs.get(&id).cloned().unwrap_or_default()),
             has_log: setup.replicas.contains(&id),
             clean_shutdown: None,
-            last_epoch: Some(epoch),
             min_isr: setup.min_isr,
             metadata_position: 0,
             run: Some(run),
             is_paused: false,
             unclean_registrations: 0,
-            awake_since_ms: 0,
         };
         self.brokers.insert(id, broker);
     }
@@ -202,8 +198,6 @@ impl World {
                 broker.look_at_parked(&mut around);
             }
             Step::Metadata(id, count) => return self.give_metadata(*id, *count),
-            Step::Sync(id) => self.awake(*id)?.0.log.sync(),
-            Step::Checkpoint(id) => self.awake(*id)?.0.log.checkpoint(),
             Step::DeleteRecords(id, before) => {
                 let (broker, mut around) = self.awake(*id)?;
                 let deleted = broker.delete_records(*before, &mut around);
@@ -248,9 +242,6 @@ impl World {
                     return Err("it runs already");
                 }
                 broker.start(incarnation, &mut around);
-                if self.off == Some(Rule::OwnRegistration) {
-                    self.publish(*id);
-                }
             }
             Step::Wipe(id) => {
                 let (broker, _) = self.at(*id)?;
@@ -261,12 +252,11 @@ impl World {
                 broker.clean_shutdown = None;
             }
             Step::Resume(id) => {
-                let (broker, around) = self.at(*id)?;
+                let (broker, _) = self.at(*id)?;
                 if !broker.is_paused {
                     return Err("it is not paused");
                 }
                 broker.is_paused = false;
-                broker.awake_since_ms = around.now_ms;
             }
             Step::Pause(id) => self.awake(*id)?.0.is_paused = true,
             Step::WantStop(id) => {
@@ -285,10 +275,8 @@ impl World {
                 }
                 broker.end(&mut around);
                 let before = broker.log.end_offset();
-                match step {
-                    Step::PowerCut(_, Some(keep)) => broker.log.lose_from(*keep),
-                    Step::PowerCut(_, None) => broker.log.revert_to_synced(),
-                    _ => {}
+                if let Step::PowerCut(_, keep) = step {
+                    broker.log.lose_from(*keep);
                 }
                 let after = broker.log.end_offset();
                 self.notes.add(|| match before == after {

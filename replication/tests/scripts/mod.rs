@@ -2,20 +2,21 @@
 //!
 //! A script begins with a `cluster` line and maybe `log` lines, which say what there is. Each line after that is an
 //! event; the indented lines below it are all that it makes happen. The rules are the product's; `model/` around them
-//! keeps logs, network and time. Every check of the simulation holds after every event here, too.
+//! keeps logs, network and time. Every check of `invariants/` has to hold after every event.
 //!
 //! When a script fails, the difference is printed: `-` was expected, `+` is what happened.
 //! `HIGHWATER_REWRITE_SCRIPTS=1` writes what happened into the files instead: read the difference before it is kept.
 
+mod rules_off;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::invariants::Invariants;
 use crate::model::macros::Line;
-use crate::model::notes::Notes;
 use crate::model::rules::Rule;
 use crate::model::setup::Setup;
 use crate::model::world::World;
-use crate::simulation::invariants::Invariants;
 
 /// What an effect is indented by.
 const INDENT: &str = "    ";
@@ -45,7 +46,7 @@ fn run(text: &str, off: Option<Rule>) -> Result<String, String> {
             setup.read_log(log).map_err(failed)?;
             continue;
         }
-        let world = world.get_or_insert_with(|| World::new(setup.clone(), Notes::kept(), off));
+        let world = world.get_or_insert_with(|| World::new(setup.clone(), off));
         let event = Line::parse(event).map_err(failed)?;
         for effect in world.perform(&event) {
             out.push_str(INDENT);
@@ -68,12 +69,6 @@ fn scripts(folder: &Path, found: &mut Vec<PathBuf>) {
         }
     }
     found.sort();
-}
-
-/// What is wrong in a script without a safety rule, if an invariant does not hold.
-pub(crate) fn broken_without(rule: Rule, script: &str) -> Option<String> {
-    let text = fs::read_to_string(folder().join(script)).expect("a script");
-    run(&text, Some(rule)).err()
 }
 
 fn folder() -> PathBuf {

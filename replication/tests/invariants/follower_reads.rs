@@ -1,16 +1,14 @@
-use super::{Invariant, Seen};
+use super::Invariant;
 use crate::model::world::World;
 
 /// What a follower would show to consumers is committed: its high watermark is not beyond the true one, and below it are
 /// the committed records. A follower that has not been compared with its leader since an unclean election is left out.
-#[derive(Debug, Default)]
-pub(super) struct FollowerReads {
-    seen: Seen,
-}
+#[derive(Debug)]
+pub(super) struct FollowerReads;
 
 impl Invariant for FollowerReads {
     fn name(&self) -> &'static str {
-        "I20 follower reads"
+        "follower reads"
     }
 
     fn is_about_loss(&self) -> bool {
@@ -33,13 +31,6 @@ impl Invariant for FollowerReads {
                 })
             })
             .collect();
-        let key = followers.iter().map(|broker| {
-            let high_watermark = broker.log.high_watermark() as u64;
-            (broker.id, broker.log.version() * 1_000_000 + high_watermark)
-        });
-        if self.seen.is_same(key.collect(), history) {
-            return Ok(());
-        }
         for broker in followers {
             let log = &broker.log;
             for offset in log.start_offset()..log.high_watermark() {

@@ -1,35 +1,21 @@
-use highwater_storage::BrokerId;
-
 use super::Invariant;
 use crate::model::log::ReplicaLog;
 use crate::model::world::World;
 
 /// Two logs that have a record of the same epoch at the same offset have the same records up to there.
-#[derive(Debug, Default)]
-pub(super) struct LogMatching {
-    versions: Vec<(BrokerId, u64)>,
-}
+#[derive(Debug)]
+pub(super) struct LogMatching;
 
 impl Invariant for LogMatching {
     fn name(&self) -> &'static str {
-        "I4 log matching"
+        "log matching"
     }
 
     fn check(&mut self, world: &World) -> Result<(), String> {
-        let brokers = world.brokers.values();
-        let versions: Vec<_> = brokers
-            .map(|broker| (broker.id, broker.log.version()))
-            .collect();
         let brokers: Vec<_> = world.brokers.values().collect();
         for (index, first) in brokers.iter().enumerate() {
             for second in &brokers[..index] {
-                let same = |id: BrokerId| {
-                    let version = versions.iter().find(|(broker, _)| *broker == id);
-                    version.is_some_and(|version| self.versions.contains(version))
-                };
-                if !(same(first.id) && same(second.id))
-                    && let Some(offset) = mismatch(&first.log, &second.log)
-                {
+                if let Some(offset) = mismatch(&first.log, &second.log) {
                     return Err(format!(
                         "brokers {} and {} differ at {offset}: {:?} and {:?}, although later epochs agree",
                         first.id,
@@ -40,7 +26,6 @@ impl Invariant for LogMatching {
                 }
             }
         }
-        self.versions = versions;
         Ok(())
     }
 }

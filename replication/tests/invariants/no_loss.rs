@@ -24,7 +24,7 @@ pub(super) struct NoLoss {
 
 impl Invariant for NoLoss {
     fn name(&self) -> &'static str {
-        "I7 no loss"
+        "no loss"
     }
 
     fn is_about_loss(&self) -> bool {

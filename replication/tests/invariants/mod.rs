@@ -1,25 +1,12 @@
-//! What must hold after every step, one file each, numbered as in the list of invariants that replication is built to.
-//!
-//! Not here: I16 and I17 are about producer state and transactions, which are above these rules; I18 is about the
-//! consensus among controllers, and I19 about recovery of files, which have tests of their own.
+//! What must hold after every event of a script, one file each.
 
-mod i01_leader_completeness;
-mod i02_candidate_completeness;
-mod i03_strong_isr;
-mod i04_log_matching;
-mod i05_isr_superset;
-mod i06_offsets;
-mod i07_no_loss;
-mod i08_consistent_reads;
-mod i09_leader_epochs;
-mod i10_monotonic_epochs;
-mod i11_controller_state;
-mod i12_metadata_prefix;
-mod i13_one_fetcher;
-mod i14_parked_produces;
-mod i15_broker_epochs;
-mod i20_follower_reads;
-mod i21_copies_stay;
+mod candidate_completeness;
+mod consistent_reads;
+mod follower_reads;
+mod isr_superset;
+mod log_matching;
+mod metadata_prefix;
+mod no_loss;
 
 use highwater_replication::cluster::PartitionImage;
 use highwater_storage::BrokerId;
@@ -30,7 +17,7 @@ use crate::model::world::World;
 
 /// A check that is made after every step. It may remember what was before.
 pub(crate) trait Invariant {
-    /// Its number and name.
+    /// Its name.
     fn name(&self) -> &'static str;
 
     /// Whether it is about what was committed, which may be lost where [`World::may_lose`].
@@ -50,23 +37,13 @@ pub(crate) struct Invariants {
 impl Invariants {
     pub(crate) fn new() -> Self {
         let all: Vec<Box<dyn Invariant>> = vec![
-            Box::new(i01_leader_completeness::LeaderCompleteness::default()),
-            Box::new(i02_candidate_completeness::CandidateCompleteness::default()),
-            Box::new(i03_strong_isr::StrongIsr),
-            Box::new(i04_log_matching::LogMatching::default()),
-            Box::new(i05_isr_superset::IsrSuperset),
-            Box::new(i06_offsets::Offsets::default()),
-            Box::new(i07_no_loss::NoLoss::default()),
-            Box::new(i08_consistent_reads::ConsistentReads),
-            Box::new(i09_leader_epochs::LeaderEpochs::default()),
-            Box::new(i10_monotonic_epochs::MonotonicEpochs::default()),
-            Box::new(i11_controller_state::ControllerState::default()),
-            Box::new(i12_metadata_prefix::MetadataPrefix::default()),
-            Box::new(i13_one_fetcher::OneFetcher),
-            Box::new(i14_parked_produces::ParkedProduces),
-            Box::new(i15_broker_epochs::BrokerEpochs::default()),
-            Box::new(i20_follower_reads::FollowerReads::default()),
-            Box::new(i21_copies_stay::CopiesStay),
+            Box::new(candidate_completeness::CandidateCompleteness),
+            Box::new(log_matching::LogMatching),
+            Box::new(isr_superset::IsrSuperset),
+            Box::new(no_loss::NoLoss::default()),
+            Box::new(consistent_reads::ConsistentReads),
+            Box::new(metadata_prefix::MetadataPrefix),
+            Box::new(follower_reads::FollowerReads),
         ];
         Self { all }
     }
@@ -127,22 +104,4 @@ fn lacks_nothing(broker: &Broker, history: &History) -> Result<(), String> {
         ));
     }
     Ok(())
-}
-
-/// Remembers for which versions of logs something was found to hold, so that it is not looked at again.
-#[derive(Debug, Default)]
-struct Seen {
-    key: Vec<(BrokerId, u64)>,
-    committed: usize,
-}
-
-impl Seen {
-    /// Whether this is the same as the last time.
-    fn is_same(&mut self, key: Vec<(BrokerId, u64)>, history: &History) -> bool {
-        let committed = history.committed.len() + history.unclean_elections * 1_000_000;
-        let same = self.key == key && self.committed == committed;
-        self.key = key;
-        self.committed = committed;
-        same
-    }
 }

@@ -8,7 +8,7 @@ pub(super) struct ConsistentReads;
 
 impl Invariant for ConsistentReads {
     fn name(&self) -> &'static str {
-        "I8 consistent reads"
+        "consistent reads"
     }
 
     fn is_about_loss(&self) -> bool {

@@ -9,7 +9,7 @@ pub(super) struct IsrSuperset;
 
 impl Invariant for IsrSuperset {
     fn name(&self) -> &'static str {
-        "I5 ISR superset"
+        "ISR superset"
     }
 
     fn check(&mut self, world: &World) -> Result<(), String> {

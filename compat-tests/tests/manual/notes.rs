@@ -8,13 +8,9 @@ use Note::{After, As, FailsWith, With};
 pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test ", "it runs this test"),
     ("README.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
-    ("README.md", "highwater playground", "it opens a browser; the `browser` suite runs it"),
-    ("docs/playground.md", "highwater playground", "as in the README"),
-    ("docs/replication.md", "highwater playground", "as in the README"),
     ("docs/replication.md", "cargo test ", "a part of the `cluster` suite"),
     ("docs/benchmarks.md", "bench", "measurements of many minutes, beside Apache Kafka"),
     ("docs/from-apache-kafka.md", "docker build ", "a build of minutes, which the `docker` suite makes"),
-    ("docs/security.md", "CLUSTER_ID=… ", "it has placeholders and needs three hosts; the `security` suite has such a cluster"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];
 
@@ -48,11 +44,30 @@ const SECURED_BROKER: &str = "
 const AS_ADMIN: &str =
     "--bootstrap-server 127.0.0.1:9092 --command-config secured/client.properties";
 
+/// The file that the page of security shows, for three hosts on loopback. Nodes 2 and 3 run already.
+const SECURED_CLUSTER: &str = r#"
+    ^C
+    highwater certs three $(for n in 1 2 3; do echo --host kafka$n.example.org,127.0.0.$n; done)
+    sed -n '/^## A cluster/,/^super.users/p' $DOCS/security.md | sed -E '1,/^```/d; s|certs/|three/|
+      s/kafka(.)\.example\.org:/127.0.0.\1:/g; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:909[4]/:9094/g
+      s/^log.dirs=.*/log.dirs=node1/' >server.properties
+    echo 'SCRAM-SHA-256=[name=admin,password=secret]' >first-users
+    ID=$(highwater storage random-uuid)
+    for n in 2 3; do \
+      sed -E "/^(node.id|log.dirs)/s/1/$n/; /^ssl.keystore/s/kafka1/kafka$n/; /^listeners/s/0\.1:/0.$n:/g" \
+        server.properties >$n.properties; \
+      highwater storage format -t $ID -c $n.properties --add-scram $(cat first-users); \
+      highwater server-start -daemon $n.properties; \
+    done"#;
+
+const NO_BROWSER: &str = "--no-open";
+
 /// The notes of the examples that are run.
 #[rustfmt::skip]
 pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("README.md", "cargo run --release", As("highwater")),
     ("README.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
+    ("README.md", "highwater playground", With(NO_BROWSER)),
 
     ("docs/cluster.md", "kill -9 ", After("PID=$(sed -n 's/^  broker-2 .* pid //p' server-1.log)")),
     // In a second terminal, once the killed process has let go of its port.
@@ -85,6 +100,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         echo hello | kcat -b 127.0.0.1:9092 -t orders -P
         kcat -b 127.0.0.1:9092 -G billing orders -o beginning -e")),
 
+    ("docs/playground.md", "highwater playground", With(NO_BROWSER)),
+
     ("docs/quorum.md", "highwater metadata-quorum --bootstrap-server one:9092 describe ", After(SERVER_PROPERTIES)),
     ("docs/quorum.md", "highwater metadata-quorum --bootstrap-server one:9092 describe ", After("
         CLUSTER_ID=$(highwater storage random-uuid)
@@ -93,8 +110,11 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         printf '%s\\n' process.roles=controller node.id=4 controller.quorum.bootstrap.servers=127.0.0.1:9093 \\
           listeners=CONTROLLER://127.0.0.1:9095 controller.listener.names=CONTROLLER log.dirs=four >four.properties")),
 
+    ("docs/replication.md", "highwater playground", With(NO_BROWSER)),
+
     // The page shows the refusal first, and then the same command after the ACLs.
     ("docs/security.md", "echo hello | kcat $alice -t orders -P\n", FailsWith("Topic authorization failed")),
+    ("docs/security.md", "CLUSTER_ID=$ID ", After(SECURED_CLUSTER)),
 
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
     ("docs/tools.md", "highwater link-tools bin", After("^C")),

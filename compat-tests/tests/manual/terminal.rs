@@ -7,6 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use compat_tests::cache::workspace_root;
 use compat_tests::highwater::binary;
 use compat_tests::own_tools::output;
 use compat_tests::process::{ManagedProcess, free_port, poll};
@@ -17,13 +18,12 @@ use tempfile::TempDir;
 /// Stops the nodes that run in the foreground.
 const CTRL_C: &str = "^C";
 /// A command that starts nodes: what is piped into it, its variables, and the command itself.
-const SERVER: &str =
-    r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(?:$| start| cluster | --).*)";
+const SERVER: &str = r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(?:$| start| cluster | playground | --).*)";
 /// Limit for a start or a stop, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// The manual's ports. Each is replaced by the one at its place in a range of free ports.
-const PORTS: [&str; 9] = [
-    "9092", "9093", "9094", "9095", "9096", "9097", "9098", "9099", "9644",
+const PORTS: [&str; 11] = [
+    "9092", "9093", "9094", "9095", "9096", "9097", "9098", "9099", "9100", "9101", "9644",
 ];
 
 pub(crate) struct Terminal {
@@ -78,7 +78,8 @@ impl Terminal {
         let folder = self.folder.path().display();
         let command = command
             .replace("one:9092", "127.0.0.1:9092")
-            .replace("highwater cluster ", "highwater cluster --port 9092 ");
+            .replace("highwater cluster ", "highwater cluster --port 9092 ")
+            .replace("highwater playground ", "highwater playground --port 9092 ");
         let command =
             Regex::new(r"(?-u)\b9\d{3}\b")?.replace_all(&command, |found: &Captures<'_>| {
                 let mut ports = PORTS.iter().zip(self.first_port..);
@@ -99,6 +100,7 @@ impl Terminal {
             .arg(format!(". ~/.variables\n{script}"))
             .current_dir(folder)
             .env("HOME", folder)
+            .env("DOCS", workspace_root().join("docs"))
             .env("HIGHWATER_PID_DIR", folder.join(".pids"))
             .env("PATH", format!("{}/.path:{path}", folder.display()));
         shell
@@ -124,7 +126,8 @@ impl Terminal {
         }
         let command = command.trim_end_matches('&');
         let mut shell = self.shell(&format!("{prefix}exec {command}"));
-        let is_cluster = command.starts_with("highwater cluster ");
+        let is_cluster = command.starts_with("highwater cluster ")
+            || command.starts_with("highwater playground ");
         if !command.contains(" --port ") && !command.contains(".properties") {
             let listener = format!("PLAINTEXT://127.0.0.1:{}", self.first_port);
             shell.env("KAFKA_LISTENERS", listener);

@@ -74,12 +74,12 @@ impl Broker {
         self.look_at_parked(around);
     }
 
-    /// Moves the leader's high watermark to where its state says.
+    /// Moves the leader's high watermark to where its state says, or further where a rule is off.
     pub(super) fn move_high_watermark(&mut self, next: Option<i64>, around: &mut Around<'_>) {
         let Some(leader) = self.leading() else { return };
         let leader_epoch = leader.leader_epoch();
         let from = self.log.high_watermark();
-        let Some(to) = next else {
+        let Some(to) = next.max(self.careless_high_watermark(leader, around)) else {
             return;
         };
         let id = self.id;
@@ -90,6 +90,17 @@ impl Broker {
         around
             .history
             .on_leader_high_watermark(id, leader_epoch, &self.log, from);
+    }
+
+    /// The next high watermark by a rule that forgets a replica that is about to join.
+    fn careless_high_watermark(&self, leader: &LeaderState, around: &Around<'_>) -> Option<i64> {
+        if !around.is_off(Rule::PendingExpansion) {
+            return None;
+        }
+        let members = leader.isr().committed().iter();
+        let followers = members.filter_map(|broker| leader.follower(*broker));
+        let smallest = followers.map(|progress| progress.log_end_offset).min();
+        smallest.filter(|offset| *offset > self.log.high_watermark())
     }
 
     /// A request of a follower arrived.

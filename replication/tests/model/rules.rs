@@ -7,6 +7,8 @@
 pub(crate) enum Rule {
     /// A fetch counts only in the leader epoch that it names.
     FetchEpoch,
+    /// While a replica is about to join, the high watermark waits for it.
+    PendingExpansion,
     /// A replica joins only once it has what there was when the leader epoch began.
     EpochStart,
     /// acks=all is refused before the append while there are too few in-sync replicas.

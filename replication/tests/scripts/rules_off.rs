@@ -11,6 +11,7 @@ use crate::model::rules::Rule;
 #[rustfmt::skip]
 const NEEDED_BY: &[(Rule, &str, &str)] = &[
     (Rule::FetchEpoch, "truncation/a_fetch_of_the_epoch_before", "candidate completeness"),
+    (Rule::PendingExpansion, "isr/a_candidate_that_is_already_electable", "candidate completeness"),
     (Rule::EpochStart, "isr/nobody_joins_before_the_epoch_start", "candidate completeness"),
     (Rule::MinIsrBeforeAppend, "min_isr/refused_before_the_append", "appends for acks=all"),
     (Rule::PartitionEpoch, "isr/a_proposal_that_arrives_late", "candidate completeness"),

@@ -28,7 +28,7 @@ use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::errors::{alter_error, error_name};
 use super::message::{Body, Channel, Node};
-use super::metadata::{CLUSTER_ID, Entry, TOPIC, TOPIC_ID, features, log_dir, partition};
+use super::metadata::{CLUSTER_ID, Entry, TOPIC, TOPIC_ID, config, features, log_dir, partition};
 use super::notes::Notes;
 use super::rules::Rule;
 
@@ -204,7 +204,7 @@ impl Controller {
 
     /// Does what is wished, if it is the active controller and has nothing on its way. Gives why not otherwise.
     pub(crate) fn on_wish(&mut self, wish: &Wish, desk: &mut Desk<'_>) -> Result<(), String> {
-        let image = Arc::clone(&self.image);
+        let image = self.judged_image(desk);
         let defaults = ReplicationDefaults::default();
         let active = self.active.as_mut().ok_or("not the active controller")?;
         if active.uncommitted.is_some() {
@@ -275,6 +275,18 @@ impl Controller {
         Ok(())
     }
 
+    /// The image that requests are judged on: the committed one, unless elections are not to be clean.
+    fn judged_image(&self, desk: &Desk<'_>) -> Arc<ClusterImage> {
+        if desk.off != Some(Rule::CleanElection) {
+            return Arc::clone(&self.image);
+        }
+        let records = [config("unclean.leader.election.enable", "true")];
+        let applied = self
+            .image
+            .apply(&records, self.image.offset(), self.image.epoch());
+        Arc::new(applied.expect("records fit").0)
+    }
+
     fn judge(&mut self, channel: Channel, body: Body, desk: &mut Desk<'_>) {
         let Node::Broker(sender) = channel.from else {
             return;
@@ -319,7 +331,7 @@ impl Controller {
         request: BrokerRegistrationRequest,
         desk: &mut Desk<'_>,
     ) {
-        let image = Arc::clone(&self.image);
+        let image = self.judged_image(desk);
         let Some(active) = &self.active else { return };
         let id = request.id;
         let defaults = ReplicationDefaults::default();
@@ -339,7 +351,7 @@ impl Controller {
     }
 
     fn heartbeat(&mut self, reply_to: Channel, heartbeat: &BrokerHeartbeat, desk: &mut Desk<'_>) {
-        let image = Arc::clone(&self.image);
+        let image = self.judged_image(desk);
         let Some(active) = &mut self.active else {
             return;
         };

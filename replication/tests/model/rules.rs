@@ -17,6 +17,8 @@ pub(crate) enum Rule {
     PartitionEpoch,
     /// Fetches and proposed members name the run of their broker (KIP-903).
     BrokerEpoch,
+    /// Only a replica that has all committed records is elected.
+    CleanElection,
     /// A follower takes only the answer to the position that it is at.
     StaleAnswer,
     /// A follower appends no batches of epochs later than the one that it follows in (KAFKA-18723).

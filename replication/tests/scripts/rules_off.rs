@@ -1,6 +1,6 @@
 //! The scripts bite: without one of these safety rules an invariant breaks.
 //!
-//! The whole-node simulation would miss these rules seldom or never. The other rules are among its deliberate defects.
+//! The whole-node simulation notices their absence seldom or never. The other rules are among its deliberate defects.
 
 use std::fs;
 
@@ -16,6 +16,7 @@ const NEEDED_BY: &[(Rule, &str, &str)] = &[
     (Rule::MinIsrBeforeAppend, "min_isr/refused_before_the_append", "appends for acks=all"),
     (Rule::PartitionEpoch, "isr/a_proposal_that_arrives_late", "candidate completeness"),
     (Rule::BrokerEpoch, "fencing/a_stale_fetch_that_the_leader_cannot_tell", "candidate completeness"),
+    (Rule::CleanElection, "elections/nobody_who_may_lack_records", "no loss"),
     (Rule::StaleAnswer, "truncation/an_answer_from_before_the_cut", "candidate completeness"),
     (Rule::LaterEpochs, "truncation/records_of_a_later_epoch_after_a_cut", "log matching"),
     (Rule::DivergingHighWatermark, "truncation/three_epochs_two_rounds", "follower reads"),

@@ -1,7 +1,7 @@
 //! Puts the page cache into a known state, without changing a setting of the machine.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -38,18 +38,16 @@ pub(crate) fn room_until_writeback() -> Result<usize> {
     Ok(vmstat_bytes("nr_dirty_background_threshold")?.saturating_sub(vmstat_bytes("nr_dirty")?))
 }
 
-/// Uses so much free memory and gives it back.
+/// Takes so much free memory into use, as clean pages of a file. They are free again as the file gets shorter.
 ///
-/// A virtual machine may return free memory to its host within seconds, and then its first use costs several times as
-/// much. Without this, a short window would be fast or slow depending on what the turn before it has freed.
-pub(crate) fn touch_free_memory(bytes: usize) -> Result<()> {
+/// A virtual machine may return free memory to its host within seconds, and the next use of such a page then costs ten
+/// times as much. A window that takes over these pages does not depend on what the turn before it has freed.
+pub(crate) fn occupy(bytes: usize) -> Result<File> {
     let holes = tempfile::tempfile()?;
     holes.set_len(bytes as u64)?;
-    io::copy(
-        &mut BufReader::with_capacity(1 << 20, holes),
-        &mut io::sink(),
-    )?;
-    Ok(())
+    let null = File::options().write(true).open("/dev/null")?;
+    while rustix::fs::sendfile(&null, &holes, None, 1 << 30)? > 0 {}
+    Ok(holes)
 }
 
 /// Dirty pages, which go when the file is dropped.

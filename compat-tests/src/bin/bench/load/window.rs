@@ -65,6 +65,10 @@ impl Window {
         time >= self.end()
     }
 
+    pub(crate) fn produced_bytes(&self) -> usize {
+        self.produced_bytes.load(Ordering::Relaxed)
+    }
+
     pub(super) fn add_produced(&self, bytes: usize) {
         if self.produced_bytes.fetch_add(bytes, Ordering::Relaxed) >= self.max_bytes {
             self.close();

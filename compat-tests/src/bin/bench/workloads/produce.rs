@@ -1,12 +1,12 @@
 //! Producing as fast as it goes, to one broker or three.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
 use crate::broker::{Bench, SYNC_EACH_BATCH, Setup};
 use crate::load::produce::{ProduceLoad, fill};
-use crate::load::{Length, Measured, Topic, paced, run_window};
+use crate::load::{Length, LoadThread, Measured, Samples, Topic, paced, run_window};
 use crate::page_cache;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
@@ -15,7 +15,9 @@ use crate::warm_up::warm_up;
 /// The most that a window leaves on disk, over all replicas.
 const MAX_DISK_BYTES: usize = 12 << 30;
 /// Beyond this, a bulk load is limited by the disk and not by the cost of fresh memory.
-const MAX_TOUCHED_BYTES: usize = 4 << 30;
+const MAX_OCCUPIED_BYTES: usize = 4 << 30;
+/// How much of that memory is free ahead of the load.
+const FREED_AHEAD_BYTES: usize = 128 << 20;
 /// Requests a second of a producer whose latency is measured beside another load.
 pub(super) const BYSTANDER_RATE: u32 = 1000;
 
@@ -37,13 +39,13 @@ pub(crate) fn bulk(bench: &mut Bench, settings: &Settings, bytes: usize) -> Resu
     let load = ProduceLoad::new(64 << 10, 4, 8);
     warm(bench, settings, load)?;
     let topic = topic_for(bench, load)?;
-    let threads = load.threads(&topic)?;
+    let mut threads = load.threads(&topic)?;
     let length = Length {
         max_bytes: settings.scaled(bytes),
         ..Length::UNTIL_DONE
     };
     page_cache::settle()?;
-    page_cache::touch_free_memory(length.max_bytes.min(MAX_TOUCHED_BYTES))?;
+    threads.push(memory_in_step(length.max_bytes.min(MAX_OCCUPIED_BYTES))?);
     let began = Instant::now();
     let mut measured = run_window(length, threads, &bench.pids()?)?;
     page_cache::settle()?;
@@ -53,6 +55,19 @@ pub(crate) fn bulk(bench: &mut Bench, settings: &Settings, bytes: usize) -> Resu
     figures.push(measured.written_back());
     figures.push(figure("onto the disk", "MB/s", onto_disk));
     Ok(figures)
+}
+
+/// Frees [memory that was in use](page_cache::occupy) as fast as the load fills the page cache.
+fn memory_in_step(bytes: usize) -> Result<LoadThread<'static>> {
+    let occupied = page_cache::occupy(bytes)?;
+    Ok(Box::new(move |window| {
+        while !window.is_over_at(Instant::now()) {
+            let freed = window.produced_bytes() + FREED_AHEAD_BYTES;
+            occupied.set_len(bytes.saturating_sub(freed) as u64)?;
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Ok(Samples::default())
+    }))
 }
 
 /// 1 KB batches to a topic with default settings, one each millisecond, timed alone and again beside `load`.

@@ -99,6 +99,9 @@ impl MappedFile {
         self.fate.check_path()?;
         let file = Arc::new(file?);
         self.open.file.store(Some(Arc::clone(&file)));
+        if let Some(map) = self.open.map.load().as_ref() {
+            read_errors::set_source(&map.bytes, &file);
+        }
         self.open.note_opened();
         Ok(file)
     }
@@ -163,6 +166,7 @@ impl MappedFile {
         let advice = Advice::Random;
         let map = || FileMap::new(&file, end.max(capacity), advice, &self.is_unreadable);
         let map = Arc::new(with_room(map)?);
+        read_errors::set_source(&map.bytes, &file);
         self.open.map.store(Some(Arc::clone(&map)));
         self.open.note_opened();
         Ok(map)

@@ -44,7 +44,11 @@ impl PieceWriter for Channel {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let tls = match self {
-            Self::Plain(stream) => return stream.poll_write_pieces(cx, slices),
+            Self::Plain(stream) => {
+                return highwater_host::read_errors::write_intact(slices, || {
+                    stream.poll_write_mapped(cx, slices)
+                });
+            }
             Self::Tls(tls) => tls,
         };
         ready!(tls.poll_send(cx))?;

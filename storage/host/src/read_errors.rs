@@ -6,10 +6,11 @@
 //! handler waits for writes that are under way. Those get EFAULT from the kernel, never zeros.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
@@ -30,6 +31,14 @@ struct Map {
     end: usize,
     has_failed: bool,
     is_file_unreadable: Arc<AtomicBool>,
+    source: Option<Arc<Source>>,
+}
+
+/// The descriptor of a map's file. It is closed as if the map did not know it.
+#[cfg_attr(not(feature = "tokio"), allow(dead_code, reason = "only sockets send"))]
+struct Source {
+    file: Weak<File>,
+    can_send: OnceLock<bool>,
 }
 
 #[repr(align(128))]
@@ -67,8 +76,34 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
         end: start + map.len(),
         has_failed: false,
         is_file_unreadable: Arc::clone(is_file_unreadable),
+        source: None,
     };
     maps().insert(start, map);
+}
+
+/// Lets sockets send parts of a registered map from `file`, which it shows from the start, while that is open.
+#[doc(hidden)]
+pub fn set_source(map: &[u8], file: &Arc<File>) {
+    let source = Arc::new(Source {
+        file: Arc::downgrade(file),
+        can_send: OnceLock::new(),
+    });
+    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+        map.source = Some(source);
+    }
+}
+
+/// The file and the position from which `sendfile` can send `bytes`, if they are part of a map.
+#[cfg(feature = "tokio")]
+pub(crate) fn source_of(bytes: &[u8]) -> Option<(Arc<File>, u64)> {
+    let address = bytes.as_ptr().addr();
+    let (source, position) = match maps().range(..=address).next_back() {
+        Some((start, map)) if address < map.end => (map.source.clone()?, address - start),
+        _ => return None,
+    };
+    let file = source.file.upgrade()?;
+    let can_send = (source.can_send).get_or_init(|| crate::system::prepare_sendfile(&file));
+    can_send.then_some((file, position as u64))
 }
 
 /// To be called before the map is unmapped.

@@ -1,12 +1,16 @@
 //! A connection: TCP, or what a replaced host uses in its place.
 
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd as _;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use socket2::SockRef;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
+
+use crate::read_errors::source_of;
+use crate::system::{MIN_SENDFILE_BYTES, send_before_more, sendfile};
 
 trait Io: AsyncRead + AsyncWrite + Send + Sync {}
 
@@ -62,6 +66,40 @@ impl Stream {
             Kind::Tcp(tcp) => tcp.poll_read_ready(cx),
             Kind::Custom { .. } => Poll::Ready(Ok(())),
         }
+    }
+
+    /// As a vectored write, but a large slice of a log's map leaves by `sendfile` where the system can. Its pages must be
+    /// in the page cache, and so must [those behind it](crate::system::SENDFILE_MARGIN_BYTES).
+    #[doc(hidden)]
+    #[inline]
+    pub fn poll_write_mapped(
+        &mut self,
+        cx: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let mut large = (slices.iter().enumerate()).filter(|(_, s)| s.len() >= MIN_SENDFILE_BYTES);
+        if let Kind::Tcp(tcp) = &self.0
+            && let Some((at, (file, position))) = large.find_map(|(i, s)| Some((i, source_of(s)?)))
+        {
+            let before = &slices[..at];
+            let send = || {
+                if before.iter().all(|slice| slice.is_empty()) {
+                    sendfile(tcp.as_fd(), &file, position, slices[at].len())
+                } else {
+                    send_before_more(SockRef::from(tcp), before)
+                }
+            };
+            loop {
+                ready!(tcp.poll_write_ready(cx))?;
+                match tcp.try_io(Interest::WRITABLE, send) {
+                    Ok(sent @ 1..) => return Poll::Ready(Ok(sent)),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                    // The file is short or unreadable, or the socket is broken. The write from the map finds out which.
+                    Ok(0) | Err(_) => break,
+                }
+            }
+        }
+        Pin::new(self).poll_write_vectored(cx, slices)
     }
 
     /// Reads what has arrived, or fails with `WouldBlock`.
@@ -145,5 +183,49 @@ impl AsyncWrite for Stream {
             Kind::Tcp(tcp) => tcp.is_write_vectored(),
             Kind::Custom { io, .. } => io.is_write_vectored(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::io::{Read as _, Write as _};
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::read_errors::{register, set_source, unregister};
+
+    #[tokio::test]
+    async fn a_large_slice_of_a_map_is_sent_from_its_file_for_as_far_as_that_goes() {
+        // Memory stands for the map. Its bytes differ from the file's, which shows where each one came from.
+        let (map, in_file) = (vec![0xff; 8 << 20], 6 << 20);
+        let contents: Vec<u8> = (0..in_file).map(|i| (i % 251) as u8).collect();
+        let file = Arc::new(tempfile::tempfile().expect("a file"));
+        (&*file).write_all(&contents).expect("written");
+        register(&map, &Arc::default());
+        set_source(&map, &file);
+        let mut records = map.clone();
+        if crate::system::prepare_sendfile(&file) {
+            records[..in_file].copy_from_slice(&contents);
+        }
+
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
+        let tcp = TcpStream::connect(listener.local_addr().expect("known")).await;
+        let mut stream = Stream::from(tcp.expect("connected"));
+        let (mut peer, _) = listener.accept().expect("accepted");
+        let receiver = std::thread::spawn(move || {
+            let mut received = Vec::new();
+            peer.read_to_end(&mut received).map(|_| received)
+        });
+        let mut slices = [&b"head"[..], &map[1000..], b"tail"].map(IoSlice::new);
+        let mut left = &mut slices[..];
+        while !left.is_empty() {
+            let sent = poll_fn(|cx| stream.poll_write_mapped(cx, left)).await;
+            IoSlice::advance_slices(&mut left, sent.expect("sent"));
+        }
+        drop(stream);
+        unregister(&map);
+        let received = receiver.join().expect("no panic").expect("received");
+        assert!(received == [b"head", &records[1000..], b"tail"].concat());
     }
 }

@@ -1,6 +1,7 @@
 //! Reading: whole batches of one segment as a slice of its map. Takes no lock, unless its segment is one of
 //! hundreds that are being replaced.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -146,12 +147,18 @@ impl Log {
             // The read finds it again, unless the segment has been replaced.
             tracing::debug!(%error, "cannot read ahead");
         }
-        self.read(
+        let read = self.read(
             fetch_offset,
             max_bytes,
             upper_bound_offset,
             at_least_one_batch,
-        )
+        )?;
+        if let Some((segment, range)) = place_of(&segments, &read)
+            && segment.lacks_margin(&range)
+        {
+            segment.load_for_fetch(range);
+        }
+        Ok(read)
     }
 
     /// As [`Log::read`], but None where finding or reading the batches would wait for the disk: then call
@@ -177,6 +184,15 @@ impl Log {
         }
     }
 
+    /// A job that loads the batches behind `read` from disk, if its reader would soon have to wait for them. The job
+    /// waits for the disk; this call does not.
+    #[doc(hidden)]
+    pub fn next_read_ahead(&self, read: &LogRead) -> Option<impl FnOnce() + Send + use<>> {
+        let segments = self.segments.load();
+        let (segment, range) = place_of(&segments, read)?;
+        segment.next_read_ahead(range)
+    }
+
     fn try_read(
         &self,
         fetch_offset: i64,
@@ -197,6 +213,9 @@ impl Log {
             upper_bound_offset,
             at_least_one_batch,
         )?;
+        if place_of(&segments, &read).is_some_and(|(segment, range)| segment.lacks_margin(&range)) {
+            return Ok(None);
+        }
         // More than was asked about: a first batch above the limit, or one from the next segment.
         let is_as_asked = read.records.len() <= max_bytes
             && segments
@@ -284,4 +303,17 @@ impl Log {
             .find(upper_bound_offset, size)?
             .map_or(size, |found| found.position))
     }
+}
+
+/// The segment of `read` and its bytes there. Only good for reading ahead, since the segment may have been replaced.
+fn place_of<'a>(
+    segments: &'a SegmentList,
+    read: &LogRead,
+) -> Option<(&'a Arc<Segment>, Range<usize>)> {
+    let index = segments.floor(read.segment_base_offset);
+    let start = read.position as usize;
+    Some((
+        segments.as_slice().get(index)?,
+        start..start + read.records.len(),
+    ))
 }

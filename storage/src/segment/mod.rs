@@ -45,8 +45,8 @@ pub(crate) struct Segment {
     reserved_until: AtomicU32,
     /// Writeback was started up to here.
     written_back_until: AtomicU32,
-    /// How far the disk was read for the latest reader of old data; 0 if it needs the disk no more.
-    loaded_until: AtomicU32,
+    /// Whether a job is loading what a consumer will ask for next.
+    is_reading_ahead: AtomicBool,
     cache_id: OnceLock<Option<Box<str>>>,
     pub(crate) offset_index: OffsetIndex,
     pub(crate) time_index: TimeIndex,
@@ -77,7 +77,7 @@ impl Segment {
             map_capacity: u64::from(config.segment_bytes),
             reserved_until: AtomicU32::new(0),
             written_back_until: AtomicU32::new(0),
-            loaded_until: AtomicU32::new(0),
+            is_reading_ahead: AtomicBool::new(false),
             cache_id: OnceLock::new(),
             offset_index: OffsetIndex::new(offsets.0, offsets.1, base_offset, index_bytes),
             time_index: TimeIndex::new(times.0, times.1, base_offset, index_bytes),

@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use highwater_host::system::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, load_pages};
+
 use super::Segment;
 use crate::errors::StorageError;
 use crate::index::OffsetEntry;
@@ -17,10 +19,27 @@ const SHORT_BYTES: usize = 16 << 10;
 const LONG_BYTES: usize = 256 << 10;
 /// A longer walk is recovery or compaction rather than a fetch, and gets large pages.
 const SCAN_BYTES: usize = 16 << 20;
-/// What is loaded beyond what a reader of old data asks for. The system goes on from there by itself.
-const EXTRA_BYTES: usize = 1 << 20;
-/// A reader that has this much in the page cache ahead of it has left the old data behind.
-const WARM_BYTES: usize = 8 << 20;
+/// What is loaded beyond what a reader of old data asks for. It includes the margin that `sendfile` needs.
+const EXTRA_BYTES: usize = SENDFILE_MARGIN_BYTES;
+/// A consumer that takes more at a time gets no further read-ahead than one that takes this much.
+const MAX_STEP_BYTES: usize = 2 << 20;
+
+/// For a consumer that was just given `read`: up to where the segment should be cached, and up to where a read-ahead
+/// goes if it is not. `None` if it takes too little at a time to outrun [`EXTRA_BYTES`].
+fn plan_read_ahead(read: Range<usize>) -> Option<(usize, usize)> {
+    let step = read.len().min(MAX_STEP_BYTES);
+    let after = |fetches| read.end + fetches * step;
+    (step >= MIN_SENDFILE_BYTES).then(|| (after(2), after(4)))
+}
+
+/// A segment's one job of reading ahead, from when it is planned until it is dropped.
+struct ReadingAhead(Arc<Segment>);
+
+impl Drop for ReadingAhead {
+    fn drop(&mut self) {
+        self.0.is_reading_ahead.store(false, Ordering::Relaxed);
+    }
+}
 
 impl Segment {
     /// Whether the bytes from `position` on were appended by this process not long ago.
@@ -42,13 +61,44 @@ impl Segment {
             return Ok(true);
         }
         let range = range_from(position, bytes, end);
-        // Before the reader runs dry, so that the disk works while records are sent.
-        let loaded_until = self.loaded_until.load(Ordering::Relaxed) as usize;
-        let is_due = loaded_until > 0 && range.contains(&loaded_until);
-        Ok(!is_due && is_resident(self.map(end)?.get(range)))
+        Ok(is_resident(self.map(end)?.get(range)))
     }
 
-    /// Reads what finding `offset` and reading `bytes` from there will touch, and starts on what comes behind it.
+    /// Whether `read` is large enough for `sendfile`, but not followed by the cached bytes that it needs.
+    pub(crate) fn lacks_margin(&self, read: &Range<usize>) -> bool {
+        read.len() >= MIN_SENDFILE_BYTES && !self.has_page(read.end + SENDFILE_MARGIN_BYTES)
+    }
+
+    /// Whether the byte before `position`, or else the segment's last, is in the page cache.
+    fn has_page(&self, position: usize) -> bool {
+        let size = self.size();
+        let end = position.min(size as usize);
+        let last = end.saturating_sub(1);
+        self.is_hot(last as u32)
+            || self
+                .map(size)
+                .is_ok_and(|map| is_resident(map.get(last..end)))
+    }
+
+    /// A job that loads what follows `read`, if the consumer that got it is about to run out of cached bytes.
+    pub(crate) fn next_read_ahead(
+        self: &Arc<Self>,
+        read: Range<usize>,
+    ) -> Option<impl FnOnce() + Send + use<>> {
+        let (needed, until) = plan_read_ahead(read.clone())?;
+        if self.has_page(needed + EXTRA_BYTES)
+            || self.is_reading_ahead.swap(true, Ordering::Relaxed)
+        {
+            return None;
+        }
+        let job = ReadingAhead(Arc::clone(self));
+        Some(move || {
+            let ReadingAhead(segment) = &job;
+            segment.load_for_fetch(read.end..until);
+        })
+    }
+
+    /// Reads what finding `offset` and reading `bytes` from there will touch, and a little more.
     pub(crate) fn read_ahead(&self, offset: i64, bytes: usize) -> Result<(), StorageError> {
         if self.is_resident_from(offset, bytes)? {
             return Ok(());
@@ -60,15 +110,21 @@ impl Segment {
             self.offset_index.read_ahead();
         }
         let end = self.size();
-        let position = self.indexed_position(offset, end);
-        let ahead = |more| range_from(position, bytes.saturating_add(more), end);
-        if is_resident(self.map(end)?.get(ahead(WARM_BYTES))) {
-            self.loaded_until.store(0, Ordering::Relaxed);
-            return Ok(());
+        self.load_for_fetch(range_from(self.indexed_position(offset, end), bytes, end));
+        Ok(())
+    }
+
+    /// Brings the published bytes in `range` and [`EXTRA_BYTES`] more into the page cache; waits for the disk.
+    pub(crate) fn load_for_fetch(&self, range: Range<usize>) {
+        let end = (range.end + EXTRA_BYTES).min(self.size() as usize);
+        let load = |file: Arc<_>| load_pages(&file, range.start as u64..end as u64);
+        // Some file systems read into a cache of their own. The map also turns a read error into an offline log.
+        if !(self.log.file().is_ok_and(load) && self.has_page(end))
+            && let Err(error) = self.load(range.start as u32, end as u32)
+        {
+            // The read of these bytes finds it again, unless the segment has been replaced.
+            tracing::debug!(%error, "cannot read ahead");
         }
-        let until = ahead(EXTRA_BYTES).end as u32;
-        self.loaded_until.store(until, Ordering::Relaxed);
-        self.load(position, until)
     }
 
     /// Brings published bytes into the page cache; waits for the disk.
@@ -102,4 +158,17 @@ impl Segment {
 
 fn range_from(position: u32, bytes: usize, end: u32) -> Range<usize> {
     position as usize..(position as usize).saturating_add(bytes).min(end as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn read_ahead_grows_with_a_consumer_s_fetches_up_to_a_limit() {
+        const MIB: usize = 1 << 20;
+        assert_eq!(plan_read_ahead(MIB..MIB + 1000), None);
+        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some((4 * MIB, 6 * MIB)));
+        assert_eq!(plan_read_ahead(0..50 * MIB), Some((54 * MIB, 58 * MIB)));
+    }
 }

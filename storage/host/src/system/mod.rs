@@ -10,6 +10,7 @@ mod memory;
 mod page_cache;
 mod process;
 mod process_stats;
+mod sendfile;
 
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
@@ -27,3 +28,7 @@ pub(crate) use page_cache::{
 pub(crate) use process::set_socket_buffer;
 pub use process::{continue_when_parent_ends, raise_open_file_limit};
 pub use process_stats::ProcessStats;
+#[doc(hidden)]
+pub use sendfile::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, load_pages};
+#[cfg(feature = "tokio")]
+pub(crate) use sendfile::{prepare_sendfile, send_before_more, sendfile};

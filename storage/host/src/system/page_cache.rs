@@ -80,7 +80,7 @@ pub fn disable_read_ahead(file: &File) {
 }
 
 #[cfg(target_os = "linux")]
-mod linux {
+pub(super) mod linux {
     use std::fs::File;
     use std::io;
     use std::ops::Range;
@@ -90,7 +90,7 @@ mod linux {
 
     use rustix::fs::{AtFlags, FallocateFlags, Statx, StatxFlags};
 
-    const EXT4: u32 = 0xef53;
+    pub(crate) const EXT4: u32 = 0xef53;
     const XFS: u32 = 0x5846_5342;
     const OVERLAY: u32 = 0x794c_7630;
     const BTRFS: u32 = 0x9123_683e;
@@ -98,7 +98,7 @@ mod linux {
     /// Since Linux 6.8. The ordinary id of a mount is used again by the next one.
     const UNIQUE_MOUNT_ID: u32 = 0x4000;
 
-    fn file_system(file: &File) -> io::Result<u32> {
+    pub(crate) fn file_system(file: &File) -> io::Result<u32> {
         Ok(rustix::fs::fstatfs(file)?.f_type as u32)
     }
 

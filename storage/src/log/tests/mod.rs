@@ -14,6 +14,7 @@ mod kept;
 mod many_segments;
 mod model;
 mod mutation;
+mod read_ahead;
 mod read_errors;
 mod recovery_marks;
 mod reserved_space;

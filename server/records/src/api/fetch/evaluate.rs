@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use highwater_error_code::ErrorCode;
-use highwater_host::clock;
+use highwater_host::system::MIN_SENDFILE_BYTES;
+use highwater_host::{clock, task};
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use highwater_replication::state::replica_progress::FollowerFetch;
@@ -16,6 +17,10 @@ use super::authorization::Denials;
 use crate::api::partitions;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
 use crate::part::RecordsPart;
+
+/// A larger answer is followed by no read-ahead. It keeps the disk busy for long by itself, and its consumer may have
+/// more partitions than the page cache could hold a few fetches of.
+const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
 
 /// Who reads.
 #[derive(Debug, Clone)]
@@ -109,6 +114,7 @@ impl Evaluation {
         for entry in &mut self.entries {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
                 && let Some(records) = &read.records
+                && !records.is_resident()
                 && let Err(error) = records.prefault()
             {
                 tracing::error!(topic_partition = %partition.topic_partition(), %error, "records cannot be read");
@@ -118,6 +124,21 @@ impl Evaluation {
                     ends_wait: true,
                 });
             }
+        }
+    }
+
+    /// Has the records behind these loaded from disk while the answer is on its way.
+    pub(super) fn start_read_ahead(&self) {
+        if !(MIN_SENDFILE_BYTES..=MAX_BYTES_FOR_READ_AHEAD).contains(&self.bytes) {
+            return;
+        }
+        let jobs = self.entries.iter().filter_map(|entry| {
+            let records = entry.outcome.as_ref().ok()?.records.as_ref()?;
+            entry.partition.as_ref()?.log().next_read_ahead(records)
+        });
+        let jobs: Vec<_> = jobs.collect();
+        if !jobs.is_empty() {
+            task::spawn_blocking(move || jobs.into_iter().for_each(|job| job()));
         }
     }
 

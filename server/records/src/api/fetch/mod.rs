@@ -256,6 +256,7 @@ impl Fetch {
         evaluation: Evaluation,
         throttle_ms: i32,
     ) -> ResponseBody {
+        evaluation.start_read_ahead();
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
         if from_follower {

@@ -1,0 +1,36 @@
+//! A consumer of data that is not in the page cache.
+
+use super::*;
+
+const BATCHES: i64 = 48;
+const FETCH_BYTES: usize = 1 << 20;
+
+#[test]
+fn after_a_read_ahead_the_next_fetches_do_not_wait_for_the_disk() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    let mut builder = RecordBatchBuilder::new();
+    builder.append(NOW_MS, None, Some(&vec![7; FETCH_BYTES / 4 - 100]));
+    let quarter = builder.build().expect("a batch");
+    for _ in 0..BATCHES {
+        append(&log, &quarter).expect("appended");
+    }
+    log.close().expect("closed");
+    let log = fixture.open_with(true, BATCHES);
+    // A file system in memory keeps the pages; then there is nothing to read ahead.
+    let segment = log.active_segment().expect("one");
+    segment.read_from_disk_again(0).expect("evicted");
+
+    let first = log
+        .read_from_disk(0, FETCH_BYTES, BATCHES, true)
+        .expect("read");
+    if let Some(job) = log.next_read_ahead(&first) {
+        assert!(log.next_read_ahead(&first).is_none(), "one job at a time");
+        job();
+    }
+    for offset in [4, 8, 12, 16] {
+        let read = log.read_if_resident(offset, FETCH_BYTES, BATCHES, true);
+        let read = read.expect("read").expect("in the page cache");
+        assert_eq!(read.records.len(), 4 * quarter.len());
+    }
+}

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
+use highwater_host::aside;
 use kafka_protocol::ResponseError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
@@ -81,19 +82,19 @@ impl<S: StateMachine> Shard<S> {
 
     /// Whether the shard has ended.
     pub fn is_unloaded(&self) -> bool {
-        matches!(self.inner.lock().phase, Phase::Unloaded)
+        matches!(aside::lock(&self.inner).phase, Phase::Unloaded)
     }
 
     /// Completes when the shard has ended.
     pub async fn unloaded(&self) {
-        let mut is_unloaded = self.inner.lock().is_unloaded.subscribe();
+        let mut is_unloaded = aside::lock(&self.inner).is_unloaded.subscribe();
         // Fails only without a sender, and `self` has it.
         let _ = is_unloaded.wait_for(|is_unloaded| *is_unloaded).await;
     }
 
     /// How many tokens are not answered yet.
     pub fn waiting_requests(&self) -> usize {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         inner
             .phase
             .active()
@@ -102,13 +103,13 @@ impl<S: StateMachine> Shard<S> {
 
     /// Looks at the state.
     pub fn read<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, ResponseError> {
-        Ok(look(&self.inner.lock().phase.active()?.state))
+        Ok(look(&aside::lock(&self.inner).phase.active()?.state))
     }
 
     /// As [`read`](Self::read), but the shard counts as loading until what it has loaded is committed: before that,
     /// another leader may still drop the last records.
     pub fn read_committed<R>(&self, look: impl FnOnce(&S) -> R) -> Result<R, ResponseError> {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         let active = inner.phase.active()?;
         if !active.is_load_committed {
             return Err(ResponseError::CoordinatorLoadInProgress);
@@ -121,7 +122,7 @@ impl<S: StateMachine> Shard<S> {
         self: &Arc<Self>,
         operation: impl FnOnce(&mut S, Now) -> (R, E),
     ) -> Result<R, ResponseError> {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         let now = self.shared.clock.now();
         let (result, effects) = operation(&mut inner.phase.active()?.state, now);
         self.finish(inner, effects.into(), now);
@@ -133,7 +134,7 @@ impl<S: StateMachine> Shard<S> {
         self: &Arc<Self>,
         operation: impl FnOnce(&mut S, ReplyToken, Now) -> (R, E),
     ) -> Result<(R, Waiting<S::Reply>), ResponseError> {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         let active = inner.phase.active()?;
         let now = self.shared.clock.now();
         let (token, waiting) = active.park();
@@ -186,7 +187,7 @@ impl<S: StateMachine> Shard<S> {
 
     /// Opens the shard for requests, unless it was unloaded meanwhile.
     pub(crate) fn activate(self: &Arc<Self>, mut state: S, loaded: Option<Commit>) {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         if !matches!(inner.phase, Phase::Loading) {
             return;
         }
@@ -200,7 +201,7 @@ impl<S: StateMachine> Shard<S> {
 
     /// Answers whoever waits and refuses whoever comes.
     pub(crate) fn unload(&self) {
-        self.inner.lock().unload();
+        aside::lock(&self.inner).unload();
     }
 
     /// Reports commits and runs timers until the shard is unloaded.
@@ -226,7 +227,7 @@ impl<S: StateMachine> Shard<S> {
 
     /// Gives the deadline to sleep for.
     fn on_wake(self: &Arc<Self>, context: &Context<'_>) -> Result<Option<i64>, ResponseError> {
-        let mut inner = self.inner.lock();
+        let mut inner = aside::lock(&self.inner);
         inner.task.clone_from(context.waker());
         let now = self.shared.clock.now();
         let due = inner

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes shapes.rs: how the request of every served API is encoded, from the message schemas in Kafka's clients jar.
+"""Writes shapes.rs: how the request of every API is encoded, from the message schemas in Kafka's clients jar.
 
     .ci/check-generated --write
 """
@@ -10,8 +10,6 @@ import zipfile
 
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4, "int64": 8, "float64": 8, "uuid": 16}
 MAX = 32767
-# Requests without a handler. Their connection is closed before the body is looked at.
-UNSERVED = r".*(Share|Streams|Telemetry).*|(Vote|BeginQuorumEpoch|EndQuorumEpoch|UpdateRaftVoter|UnregisterController)Request"
 
 
 def versions(text):
@@ -78,12 +76,12 @@ def main():
             text = jar.read(name).decode()
             message = json.loads(re.sub(r"(?m)^\s*//.*$", "", text))
             has_listener = {"broker", "controller"} & set(message.get("listeners", []))
-            if message["validVersions"] != "none" and has_listener and not re.fullmatch(UNSERVED, message["name"]):
+            if message["validVersions"] != "none" and has_listener:
                 requests.append(message)
     print("// Written by generate.py from Kafka's message schemas; not edited by hand.")
     print("use super::schema::Shape::*;")
     print("use super::schema::{RequestShape, always, between, from, request, tagged};\n")
-    print("/// Every request that a broker or a controller serves, by ascending api key.")
+    print("/// Every request that a broker or a controller may be sent, by ascending api key.")
     print("pub(super) static SHAPES: &[RequestShape] = &[")
     for message in sorted(requests, key=lambda m: m["apiKey"]):
         structs = {s["name"]: s["fields"] for s in message.get("commonStructs", [])}

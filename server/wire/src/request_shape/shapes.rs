@@ -2,7 +2,7 @@
 use super::schema::Shape::*;
 use super::schema::{RequestShape, always, between, from, request, tagged};
 
-/// Every request that a broker or a controller serves, by ascending api key.
+/// Every request that a broker or a controller may be sent, by ascending api key.
 pub(super) static SHAPES: &[RequestShape] = &[
     // ProduceRequest
     request(
@@ -553,6 +553,65 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
+    // VoteRequest
+    request(
+        52,
+        0,
+        &[
+            always(Text),
+            from(1, Fixed(4)),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Array(&Struct(&[
+                    always(Fixed(12)),
+                    from(1, Fixed(32)),
+                    always(Fixed(12)),
+                    from(2, Fixed(1)),
+                ]))),
+            ]))),
+        ],
+    ),
+    // BeginQuorumEpochRequest
+    request(
+        53,
+        1,
+        &[
+            always(Text),
+            from(1, Fixed(4)),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Array(&Struct(&[
+                    always(Fixed(4)),
+                    from(1, Fixed(16)),
+                    always(Fixed(8)),
+                ]))),
+            ]))),
+            from(
+                1,
+                Array(&Struct(&[always(Text), always(Text), always(Fixed(2))])),
+            ),
+        ],
+    ),
+    // EndQuorumEpochRequest
+    request(
+        54,
+        1,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Array(&Struct(&[
+                    always(Fixed(12)),
+                    between(0, 0, Array(&Fixed(4))),
+                    from(1, Array(&Struct(&[always(Fixed(20))]))),
+                ]))),
+            ]))),
+            from(
+                1,
+                Array(&Struct(&[always(Text), always(Text), always(Fixed(2))])),
+            ),
+        ],
+    ),
     // DescribeQuorumRequest
     request(
         55,
@@ -712,6 +771,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[always(Text), always(Fixed(4))]))),
         ],
     ),
+    // GetTelemetrySubscriptionsRequest
+    request(71, 0, &[always(Fixed(16))]),
+    // PushTelemetryRequest
+    request(72, 0, &[always(Fixed(22)), always(Binary)]),
     // AssignReplicasToDirsRequest
     request(
         73,
@@ -739,6 +802,66 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Nullable(&[always(Text), always(Fixed(4))])),
         ],
     ),
+    // ShareGroupHeartbeatRequest
+    request(
+        76,
+        0,
+        &[
+            always(Text),
+            always(Text),
+            always(Fixed(4)),
+            always(Text),
+            always(Array(&Text)),
+        ],
+    ),
+    // ShareGroupDescribeRequest
+    request(77, 0, &[always(Array(&Text)), always(Fixed(1))]),
+    // ShareFetchRequest
+    request(
+        78,
+        0,
+        &[
+            always(Text),
+            always(Text),
+            always(Fixed(24)),
+            from(2, Fixed(2)),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[
+                    always(Fixed(4)),
+                    always(Array(&Struct(&[
+                        always(Fixed(16)),
+                        always(Array(&Fixed(1))),
+                    ]))),
+                ]))),
+            ]))),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Fixed(4))),
+            ]))),
+        ],
+    ),
+    // ShareAcknowledgeRequest
+    request(
+        79,
+        0,
+        &[
+            always(Text),
+            always(Text),
+            always(Fixed(4)),
+            from(2, Fixed(1)),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[
+                    always(Fixed(4)),
+                    always(Array(&Struct(&[
+                        always(Fixed(16)),
+                        always(Array(&Fixed(1))),
+                    ]))),
+                ]))),
+            ]))),
+        ],
+    ),
     // AddRaftVoterRequest
     request(
         80,
@@ -756,4 +879,205 @@ pub(super) static SHAPES: &[RequestShape] = &[
     ),
     // RemoveRaftVoterRequest
     request(81, 0, &[always(Text), always(Fixed(20))]),
+    // UpdateRaftVoterRequest
+    request(
+        82,
+        0,
+        &[
+            always(Text),
+            always(Fixed(24)),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Text),
+                always(Fixed(2)),
+            ]))),
+            always(Struct(&[always(Fixed(4))])),
+        ],
+    ),
+    // InitializeShareGroupStateRequest
+    request(
+        83,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[always(Fixed(16))]))),
+            ]))),
+        ],
+    ),
+    // ReadShareGroupStateRequest
+    request(
+        84,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[always(Fixed(8))]))),
+            ]))),
+        ],
+    ),
+    // WriteShareGroupStateRequest
+    request(
+        85,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[
+                    always(Fixed(20)),
+                    from(1, Fixed(4)),
+                    always(Array(&Struct(&[always(Fixed(19))]))),
+                ]))),
+            ]))),
+        ],
+    ),
+    // DeleteShareGroupStateRequest
+    request(
+        86,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[always(Fixed(4))]))),
+            ]))),
+        ],
+    ),
+    // ReadShareGroupStateSummaryRequest
+    request(
+        87,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Fixed(16)),
+                always(Array(&Struct(&[always(Fixed(8))]))),
+            ]))),
+        ],
+    ),
+    // StreamsGroupHeartbeatRequest
+    request(
+        88,
+        0,
+        &[
+            always(Text),
+            always(Text),
+            always(Fixed(8)),
+            always(Text),
+            always(Text),
+            always(Fixed(4)),
+            always(Nullable(&[
+                always(Fixed(4)),
+                always(Array(&Struct(&[
+                    always(Text),
+                    always(Array(&Text)),
+                    always(Array(&Text)),
+                    always(Array(&Struct(&[
+                        always(Text),
+                        always(Fixed(6)),
+                        always(Array(&Struct(&[always(Text), always(Text)]))),
+                    ]))),
+                    always(Array(&Text)),
+                    always(Array(&Struct(&[
+                        always(Text),
+                        always(Fixed(6)),
+                        always(Array(&Struct(&[always(Text), always(Text)]))),
+                    ]))),
+                    always(Array(&Struct(&[
+                        always(Array(&Fixed(2))),
+                        always(Array(&Fixed(2))),
+                        always(Array(&Fixed(2))),
+                    ]))),
+                ]))),
+            ])),
+            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+            always(Text),
+            always(Nullable(&[always(Text), always(Fixed(2))])),
+            always(Array(&Struct(&[always(Text), always(Text)]))),
+            always(Array(&Struct(&[always(Text), always(Fixed(12))]))),
+            always(Array(&Struct(&[always(Text), always(Fixed(12))]))),
+            always(Fixed(1)),
+        ],
+    ),
+    // StreamsGroupDescribeRequest
+    request(
+        89,
+        0,
+        &[always(Array(&Text)), always(Fixed(1)), from(1, Fixed(1))],
+    ),
+    // DescribeShareGroupOffsetsRequest
+    request(
+        90,
+        0,
+        &[always(Array(&Struct(&[
+            always(Text),
+            always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+        ])))],
+    ),
+    // AlterShareGroupOffsetsRequest
+    request(
+        91,
+        0,
+        &[
+            always(Text),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Array(&Struct(&[always(Fixed(12))]))),
+            ]))),
+        ],
+    ),
+    // DeleteShareGroupOffsetsRequest
+    request(
+        92,
+        0,
+        &[always(Text), always(Array(&Struct(&[always(Text)])))],
+    ),
+    // StreamsGroupTopologyDescriptionUpdateRequest
+    request(
+        93,
+        0,
+        &[
+            always(Text),
+            always(Text),
+            always(Fixed(4)),
+            always(Struct(&[
+                always(Array(&Struct(&[
+                    always(Text),
+                    always(Array(&Struct(&[
+                        always(Text),
+                        always(Fixed(1)),
+                        always(Array(&Text)),
+                        always(Text),
+                        always(Array(&Text)),
+                        always(Array(&Text)),
+                    ]))),
+                ]))),
+                always(Array(&Struct(&[
+                    always(Struct(&[
+                        always(Text),
+                        always(Fixed(1)),
+                        always(Array(&Text)),
+                        always(Text),
+                        always(Array(&Text)),
+                        always(Array(&Text)),
+                    ])),
+                    always(Struct(&[
+                        always(Text),
+                        always(Fixed(1)),
+                        always(Array(&Text)),
+                        always(Text),
+                        always(Array(&Text)),
+                        always(Array(&Text)),
+                    ])),
+                ]))),
+            ])),
+        ],
+    ),
+    // UnregisterControllerRequest
+    request(94, 0, &[always(Fixed(4))]),
 ];

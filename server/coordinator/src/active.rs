@@ -102,6 +102,7 @@ impl<S: StateMachine> Active<S> {
             // Wakes the task when this worker has served the other connections that are ready.
             let _pending = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(task));
         }
+        let gathered = self.gathered.len();
         while let Some(then) = self.pop_committed(task)? {
             match then {
                 AfterCommit::Report {
@@ -113,6 +114,10 @@ impl<S: StateMachine> Active<S> {
                 }
                 AfterCommit::Reply(replies) => send(&mut self.waiting, replies),
             }
+        }
+        if self.gathered.len() != gathered {
+            self.write_gathered(now, actions)?;
+            task.wake_by_ref();
         }
         Ok(())
     }
@@ -143,9 +148,9 @@ impl<S: StateMachine> Active<S> {
         send(&mut self.waiting, effects.replies);
         for append in effects.appends {
             // Gathering costs a switch of tasks, which pays only while appends come close together.
+            // The first append of a millisecond is written at once, so nothing waits long for a task that is held up.
             let bytes = self.log.shareable_bytes(&append).filter(|_| {
-                let before_ms = self.shareable_at_ms.replace(now.monotonic_ms);
-                before_ms == Some(now.monotonic_ms) || !self.gathered.is_empty()
+                self.shareable_at_ms.replace(now.monotonic_ms) == Some(now.monotonic_ms)
             });
             self.gathered_bytes += bytes.unwrap_or(0);
             if bytes.is_none() || self.gathered_bytes > MAX_GATHERED_BYTES {

@@ -57,7 +57,8 @@ impl EmbeddedBroker {
         ];
         let entries = defaults.into_iter().chain(settings.iter().copied());
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
-
+        // The broker's start checks this too, but by then the data directories are formatted.
+        config.static_config().check_protection(&config.current())?;
         let (on_started, started) = mpsc::channel();
         let (stop, stopped) = oneshot::channel();
         let run = move || runtime::build()?.block_on(run(config, on_started, stopped));

@@ -30,7 +30,7 @@ impl CommitWait {
         Self::register(partition, led_since, required_offset, false)
     }
 
-    /// As [`new`](Self::new), but it waits only until the leader has the append on its disk.
+    /// As [`new`](Self::new), but it waits only until the leader has flushed the append, or owes no flush.
     pub(super) fn for_flush(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,
@@ -46,11 +46,13 @@ impl CommitWait {
         is_for_flush: bool,
     ) -> Self {
         let notify = Arc::new(Notify::new());
-        let watch = match is_for_flush {
-            true => &partition.flush_watch,
-            false => partition.high_watermark_watch(),
+        let registration = match is_for_flush {
+            // Every flush may end the wait, also one that does not reach the append.
+            true => (partition.flush_watch).register(i64::MIN, Arc::clone(&notify)),
+            false => {
+                (partition.high_watermark_watch()).register(required_offset, Arc::clone(&notify))
+            }
         };
-        let registration = watch.register(required_offset, Arc::clone(&notify));
         Self {
             partition,
             led_since,
@@ -75,18 +77,17 @@ impl CommitWait {
         let log = self.partition.log();
         loop {
             // Before the status: if the leadership still lasts then, these offsets were those of this append.
-            let is_flushed = log.synced_offset() >= self.required_offset;
-            if !is_flushed
-                && log.is_flush_owed()
-                && let Some(error) = self.partition.flush_error()
-            {
+            let is_unflushed = log.synced_offset() < self.required_offset && log.is_flush_owed();
+            if is_unflushed && let Some(error) = self.partition.flush_error() {
                 return Err(error.into());
             }
             let (led_since, required_offset) = (self.led_since, self.required_offset);
             let status = match self.partition.commit_status(led_since, required_offset)? {
-                _ if self.is_for_flush && is_flushed => CommitStatus::Committed,
-                _ if self.is_for_flush => CommitStatus::Waiting,
-                status => status,
+                status if !self.is_for_flush => status,
+                _ if is_unflushed => CommitStatus::Waiting,
+                // An only replica shows readers whatever it has acknowledged.
+                CommitStatus::Waiting if !self.partition.leads_followers() => CommitStatus::Waiting,
+                _ => CommitStatus::Committed,
             };
             match status {
                 CommitStatus::Committed => return Ok(()),

@@ -1,21 +1,18 @@
 //! What all partitions of a broker share: the latest metadata, the clock, and the way to the
 //! controller.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
 use highwater_storage::{BrokerEpoch, BrokerId};
-use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::alter_partition::AlterPartitionQueue;
 use super::metrics::ReplicationMetrics;
-use super::partition::flush::FlushQueue;
+use super::partition::flush::FlushQueues;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
 use crate::cluster::ClusterImage;
@@ -32,8 +29,7 @@ pub struct ReplicaContext {
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
     started: Instant,
     proposals: AlterPartitionQueue,
-    /// One for each log directory, so that a slow disk holds up no other.
-    flushes: Mutex<BTreeMap<PathBuf, Arc<FlushQueue>>>,
+    flushes: Arc<FlushQueues>,
     metrics: ReplicationMetrics,
     leader_throttle: Throttle,
     follower_throttle: Throttle,
@@ -53,7 +49,7 @@ impl ReplicaContext {
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
             proposals: AlterPartitionQueue::default(),
-            flushes: Mutex::default(),
+            flushes: Arc::default(),
             metrics: ReplicationMetrics::default(),
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
@@ -137,9 +133,9 @@ impl ReplicaContext {
         &self.proposals
     }
 
-    /// The partitions in `log_dir` that wait for a flush.
-    pub(super) fn flush_queue(&self, log_dir: PathBuf) -> Arc<FlushQueue> {
-        Arc::clone(self.flushes.lock().entry(log_dir).or_default())
+    /// The partitions that wait for a flush.
+    pub(super) fn flushes(&self) -> &Arc<FlushQueues> {
+        &self.flushes
     }
 
     /// What partitions and fetchers count.

@@ -85,6 +85,7 @@ impl ToldFetches {
 pub(super) struct Fixture {
     pub(super) partition: Arc<Partition>,
     pub(super) context: Arc<ReplicaContext>,
+    pub(super) logs: LogManager,
     _dir: tempfile::TempDir,
 }
 
@@ -117,7 +118,7 @@ impl Fixture {
     /// On broker 1 after a crash, and after `change` has had the partition's folder.
     pub(super) fn restarted(self, change: impl FnOnce(&std::path::Path)) -> Self {
         change(&self.partition.log().dir());
-        drop((self.partition, self.context));
+        drop((self.partition, self.context, self.logs));
         Self::in_dir(self._dir, B1, 1)
     }
 
@@ -145,6 +146,7 @@ impl Fixture {
         Self {
             partition: Arc::new(partition),
             context,
+            logs,
             _dir: dir,
         }
     }

@@ -33,7 +33,8 @@ pub struct Appended {
 struct Progress {
     led_since: LeaderEpoch,
     high_watermark: i64,
-    has_followers: bool,
+    /// It is the only replica, and its high watermark waits for a flush, which may be owed for an earlier batch.
+    is_held_back_alone: bool,
 }
 
 impl Partition {
@@ -193,7 +194,7 @@ impl Partition {
         let progress = Progress {
             led_since: leader.led_since(),
             high_watermark: self.log.high_watermark(),
-            has_followers: !leader.followers().is_empty(),
+            is_held_back_alone: is_flush_owed && leader.followers().is_empty(),
         };
         drop(role);
         if let Some(high_watermark) = next {
@@ -210,15 +211,14 @@ impl Partition {
     /// What the producer of a batch still has to wait for.
     fn appended(self: &Arc<Self>, info: AppendInfo, acks: Acks, progress: Progress) -> Appended {
         let (led_since, required_offset) = (progress.led_since, info.last_offset + 1);
-        // An only replica shows readers whatever it has acknowledged, so there `acks=1` waits as `acks=all` does.
-        let needs_commit = acks == Acks::All || acks == Acks::Leader && !progress.has_followers;
-        let commit = if needs_commit && progress.high_watermark < required_offset {
+        let is_flush_awaited = info.is_flush_due || progress.is_held_back_alone;
+        let commit = if acks == Acks::All && progress.high_watermark < required_offset {
             Some(CommitWait::new(
                 Arc::clone(self),
                 led_since,
                 required_offset,
             ))
-        } else if info.is_flush_due && acks != Acks::None {
+        } else if is_flush_awaited && acks != Acks::None {
             Some(CommitWait::for_flush(
                 Arc::clone(self),
                 led_since,

@@ -4,7 +4,8 @@
 //! leader holds its high watermark back, so that no consumer sees a record before its flush, and a follower does not
 //! fetch, because its next fetch acknowledges all that it has.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -16,14 +17,14 @@ use tokio::sync::Notify;
 
 use super::role::Partition;
 
-/// Of the threads for blocking work, the flushes of one log directory take at most so many.
+/// Of the threads for blocking work, flushes take at most so many, and one for each log directory that has none.
 const MAX_THREADS: usize = 8;
 /// The rest after a flush that has failed and left the log online, as for want of descriptors or space.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
-/// The partitions of one log directory that wait for their turn.
+/// The partitions of a broker that wait for their turn, by log directory, so that a slow disk stops no other.
 #[derive(Debug, Default)]
-pub(in crate::runtime) struct FlushQueue(Mutex<Queue>);
+pub(in crate::runtime) struct FlushQueues(Mutex<BTreeMap<PathBuf, Queue>>);
 
 #[derive(Debug, Default)]
 struct Queue {
@@ -45,36 +46,41 @@ pub(super) struct Flushing {
     error: Option<StorageError>,
 }
 
-impl FlushQueue {
-    fn push(self: &Arc<Self>, partition: Weak<Partition>) {
-        let mut queue = self.0.lock();
-        queue.waiting.push_back(partition);
-        if queue.threads < MAX_THREADS {
+impl FlushQueues {
+    fn push(self: &Arc<Self>, partition: &Arc<Partition>) {
+        let log_dir = partition.log.log_dir();
+        let mut queues = self.0.lock();
+        let threads: usize = queues.values().map(|queue| queue.threads).sum();
+        let queue = queues.entry(log_dir.clone()).or_default();
+        queue.waiting.push_back(Arc::downgrade(partition));
+        if queue.threads == 0 || threads < MAX_THREADS {
             queue.threads += 1;
-            drop(queue);
+            drop(queues);
             let this = Arc::clone(self);
             match Handle::try_current() {
-                Ok(_) => drop(task::spawn_blocking(move || this.work())),
+                Ok(_) => drop(task::spawn_blocking(move || this.work(&log_dir))),
                 // A program that uses partitions without a runtime has no thread to spare.
-                Err(_) => this.work(),
+                Err(_) => this.work(&log_dir),
             }
         }
     }
 
-    fn work(&self) {
+    fn work(&self, log_dir: &Path) {
         let mut again = None;
-        loop {
-            let mut queue = self.0.lock();
-            queue.waiting.extend(again.take());
-            let Some(next) = queue.waiting.pop_front() else {
-                queue.threads -= 1;
-                return;
-            };
-            drop(queue);
-            if next.upgrade().is_some_and(|next| next.take_flush_turn()) {
-                again = Some(next);
-            }
+        while let Some(next) = self.next(log_dir, again) {
+            let needs_another = next.upgrade().is_some_and(|next| next.take_flush_turn());
+            again = needs_another.then_some(next);
         }
+    }
+
+    /// Queues `again`, and takes the first in the queue. With `None` the calling thread has left it.
+    fn next(&self, log_dir: &Path, again: Option<Weak<Partition>>) -> Option<Weak<Partition>> {
+        let mut queues = self.0.lock();
+        let queue = queues.get_mut(log_dir)?;
+        queue.waiting.extend(again);
+        let next = queue.waiting.pop_front();
+        queue.threads -= usize::from(next.is_none());
+        next
     }
 }
 
@@ -87,15 +93,11 @@ impl Partition {
         if flushing.since_ms.is_none() {
             flushing.since_ms = Some(self.context.now_ms());
             drop(flushing);
-            self.flush_queue().push(Arc::downgrade(self));
+            self.context.flushes().push(self);
         }
     }
 
-    fn flush_queue(&self) -> Arc<FlushQueue> {
-        self.context.flush_queue(self.log.log_dir())
-    }
-
-    /// Flushes once. Returns whether another turn was asked for meanwhile.
+    /// Flushes once. Returns whether it needs another turn.
     fn take_flush_turn(self: &Arc<Self>) -> bool {
         self.flushing.lock().is_wanted = false;
         if let Err(error) = self.flush_now() {
@@ -103,7 +105,8 @@ impl Partition {
             return false;
         }
         let mut flushing = self.flushing.lock();
-        let is_wanted = flushing.is_wanted;
+        // A flush does not count if retention or compaction has taken one of its segments meanwhile.
+        let is_wanted = flushing.is_wanted || self.log.is_flush_owed();
         let next = Flushing {
             since_ms: is_wanted.then(|| self.context.now_ms()),
             is_wanted,
@@ -128,10 +131,12 @@ impl Partition {
             self.flushing.lock().since_ms = None;
             return;
         }
-        let (queue, this) = (self.flush_queue(), Arc::downgrade(self));
+        let this = Arc::downgrade(self);
         task::spawn(async move {
             tokio::time::sleep(RETRY_BACKOFF).await;
-            queue.push(this);
+            if let Some(this) = this.upgrade() {
+                this.context.flushes().push(&this);
+            }
         });
     }
 

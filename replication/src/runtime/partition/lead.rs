@@ -259,7 +259,7 @@ impl Partition {
         self.finish(deferred);
     }
 
-    fn leads_followers(&self) -> bool {
+    pub(in crate::runtime) fn leads_followers(&self) -> bool {
         let view = self.view.load();
         matches!(
             view.role,

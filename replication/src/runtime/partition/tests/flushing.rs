@@ -208,3 +208,39 @@ async fn an_only_replica_acknowledges_nothing_that_it_does_not_show() {
     behind_it.committed().await.unwrap();
     assert_eq!(fixture.high_watermark(), 3);
 }
+
+#[tokio::test]
+async fn a_flush_whose_segment_is_deleted_meanwhile_is_made_again() {
+    let fixture = leading(&[B1]);
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let log = fixture.partition.log();
+    log.set_config(highwater_storage::LogConfig {
+        segment_bytes: 100,
+        ..highwater_storage::LogConfig::clone(&log.config())
+    });
+    let held = disk.gate.lock().await;
+    let wait = produce(&fixture, Acks::All);
+    until(|| disk.syncs.load(SeqCst) == 1).await;
+    log.follow_log_start_offset(1).unwrap();
+    // Another thread, whose disk is not held up.
+    std::thread::scope(|scope| drop(scope.spawn(|| fixture.logs.run_retention(NOW_MS))));
+    assert_eq!(log.segment_count(), 1);
+    drop(held);
+    wait.committed().await.unwrap();
+}
+
+#[tokio::test]
+async fn acks_1_does_not_wait_for_a_replica_that_is_added_during_its_flush() {
+    let fixture = Fixture::new(2);
+    fixture.become_as(Leadership {
+        replicas: vec![B1],
+        ..leadership(Some(B1), 1, 1, &[B1])
+    });
+    let (disk, _entered) = fixture.flush_on_gated_disk();
+    let held = disk.gate.lock().await;
+    let wait = produce(&fixture, Acks::Leader);
+    fixture.become_as(leadership(Some(B1), 1, 2, &[B1]));
+    drop(held);
+    wait.committed().await.unwrap();
+    assert_eq!(fixture.high_watermark(), 0);
+}

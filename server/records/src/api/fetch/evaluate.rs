@@ -22,6 +22,9 @@ use crate::part::RecordsPart;
 /// more partitions than the page cache could hold a few fetches of.
 const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
 
+/// Reading ahead is a guess, so it leaves most threads for blocking work to those who wait for the disk for certain.
+static READ_AHEAD_TURNS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
+
 /// Who reads.
 #[derive(Debug, Clone)]
 pub(super) struct Reader {
@@ -137,8 +140,13 @@ impl Evaluation {
             entry.partition.as_ref()?.log().next_read_ahead(records)
         });
         let jobs: Vec<_> = jobs.collect();
-        if !jobs.is_empty() {
-            task::spawn_blocking(move || jobs.into_iter().for_each(|job| job()));
+        if !jobs.is_empty()
+            && let Ok(turn) = READ_AHEAD_TURNS.try_acquire()
+        {
+            task::spawn_blocking(move || {
+                let _turn = turn;
+                jobs.into_iter().for_each(|job| job());
+            });
         }
     }
 

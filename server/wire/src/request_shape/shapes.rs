@@ -9,10 +9,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         0,
         9,
         &[
-            always(Text),
-            always(Fixed(6)),
+            from(3, Text),
+            always(Fixed(2)),
+            always(Fixed(4)),
             always(Array(&Struct(&[
-                between(3, 12, Text),
+                between(0, 12, Text),
                 from(13, Fixed(16)),
                 always(Array(&Struct(&[always(Fixed(4)), always(Binary)]))),
             ]))),
@@ -24,12 +25,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
         12,
         &[
             tagged(0, Text),
-            between(4, 14, Fixed(4)),
-            tagged(1, Struct(&[always(Fixed(12))])),
-            always(Fixed(13)),
-            from(7, Fixed(8)),
+            between(0, 14, Fixed(4)),
+            tagged(1, Struct(&[from(15, Fixed(4)), from(15, Fixed(8))])),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            from(3, Fixed(4)),
+            from(4, Fixed(1)),
+            from(7, Fixed(4)),
+            from(7, Fixed(4)),
             always(Array(&Struct(&[
-                between(4, 12, Text),
+                between(0, 12, Text),
                 from(13, Fixed(16)),
                 always(Array(&Struct(&[
                     always(Fixed(4)),
@@ -47,7 +52,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 Array(&Struct(&[
                     between(7, 12, Text),
                     from(13, Fixed(16)),
-                    always(Array(&Fixed(4))),
+                    from(7, Array(&Fixed(4))),
                 ])),
             ),
             from(11, Text),
@@ -88,15 +93,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
         8,
         &[
             always(Text),
-            always(Fixed(4)),
-            always(Text),
+            from(1, Fixed(4)),
+            from(1, Text),
             from(7, Text),
             between(2, 4, Fixed(8)),
             always(Array(&Struct(&[
-                between(2, 9, Text),
+                between(0, 9, Text),
                 from(10, Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(12)),
+                    always(Fixed(4)),
+                    always(Fixed(8)),
                     from(6, Fixed(4)),
                     always(Text),
                 ]))),
@@ -108,23 +114,29 @@ pub(super) static SHAPES: &[RequestShape] = &[
         9,
         6,
         &[
-            between(1, 7, Text),
+            between(0, 7, Text),
             between(
-                1,
+                0,
                 7,
-                Array(&Struct(&[always(Text), always(Array(&Fixed(4)))])),
+                Array(&Struct(&[
+                    between(0, 7, Text),
+                    between(0, 7, Array(&Fixed(4))),
+                ])),
             ),
             from(
                 8,
                 Array(&Struct(&[
-                    always(Text),
+                    from(8, Text),
                     from(9, Text),
                     from(9, Fixed(4)),
-                    always(Array(&Struct(&[
-                        between(8, 9, Text),
-                        from(10, Fixed(16)),
-                        always(Array(&Fixed(4))),
-                    ]))),
+                    from(
+                        8,
+                        Array(&Struct(&[
+                            between(8, 9, Text),
+                            from(10, Fixed(16)),
+                            from(8, Array(&Fixed(4))),
+                        ])),
+                    ),
                 ])),
             ),
             from(7, Fixed(1)),
@@ -170,7 +182,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             between(0, 2, Text),
             from(
                 3,
-                Array(&Struct(&[always(Text), always(Text), from(5, Text)])),
+                Array(&Struct(&[from(3, Text), from(3, Text), from(5, Text)])),
             ),
         ],
     ),
@@ -212,14 +224,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Text),
-                always(Fixed(6)),
+                always(Fixed(4)),
+                always(Fixed(2)),
                 always(Array(&Struct(&[
                     always(Fixed(4)),
                     always(Array(&Fixed(4))),
                 ]))),
                 always(Array(&Struct(&[always(Text), always(Text)]))),
             ]))),
-            always(Fixed(5)),
+            always(Fixed(4)),
+            from(1, Fixed(1)),
         ],
     ),
     // DeleteTopicsRequest
@@ -227,8 +241,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
         20,
         4,
         &[
-            from(6, Array(&Struct(&[always(Text), always(Fixed(16))]))),
-            between(1, 5, Array(&Text)),
+            from(6, Array(&Struct(&[from(6, Text), from(6, Fixed(16))]))),
+            between(0, 5, Array(&Text)),
             always(Fixed(4)),
         ],
     ),
@@ -239,7 +253,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Text),
-                always(Array(&Struct(&[always(Fixed(12))]))),
+                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(8))]))),
             ]))),
             always(Fixed(4)),
         ],
@@ -251,8 +265,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Fixed(4)),
-            from(3, Fixed(10)),
-            from(6, Fixed(2)),
+            from(3, Fixed(8)),
+            from(3, Fixed(2)),
+            from(6, Fixed(1)),
+            from(6, Fixed(1)),
         ],
     ),
     // OffsetForLeaderEpochRequest
@@ -263,7 +279,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(3, Fixed(4)),
             always(Array(&Struct(&[
                 always(Text),
-                always(Array(&Struct(&[always(Fixed(12))]))),
+                always(Array(&Struct(&[
+                    always(Fixed(4)),
+                    from(2, Fixed(4)),
+                    always(Fixed(4)),
+                ]))),
             ]))),
         ],
     ),
@@ -275,13 +295,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(
                 4,
                 Array(&Struct(&[
-                    always(Text),
-                    always(Fixed(11)),
-                    always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
+                    from(4, Text),
+                    from(4, Fixed(8)),
+                    from(4, Fixed(2)),
+                    from(4, Fixed(1)),
+                    from(4, Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
                 ])),
             ),
             between(0, 3, Text),
-            between(0, 3, Fixed(10)),
+            between(0, 3, Fixed(8)),
+            between(0, 3, Fixed(2)),
             between(
                 0,
                 3,
@@ -290,15 +313,35 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // AddOffsetsToTxnRequest
-    request(25, 3, &[always(Text), always(Fixed(10)), always(Text)]),
+    request(
+        25,
+        3,
+        &[
+            always(Text),
+            always(Fixed(8)),
+            always(Fixed(2)),
+            always(Text),
+        ],
+    ),
     // EndTxnRequest
-    request(26, 3, &[always(Text), always(Fixed(11))]),
+    request(
+        26,
+        3,
+        &[
+            always(Text),
+            always(Fixed(8)),
+            always(Fixed(2)),
+            always(Fixed(1)),
+        ],
+    ),
     // WriteTxnMarkersRequest
     request(
         27,
         1,
         &[always(Array(&Struct(&[
-            always(Fixed(11)),
+            always(Fixed(8)),
+            always(Fixed(2)),
+            always(Fixed(1)),
             always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
             always(Fixed(4)),
             from(2, Fixed(1)),
@@ -311,7 +354,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Text),
-            always(Fixed(10)),
+            always(Fixed(8)),
+            always(Fixed(2)),
             from(3, Fixed(4)),
             from(3, Text),
             from(3, Text),
@@ -319,7 +363,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 between(0, 5, Text),
                 from(6, Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(12)),
+                    always(Fixed(4)),
+                    always(Fixed(8)),
                     from(2, Fixed(4)),
                     always(Text),
                 ]))),
@@ -333,10 +378,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Fixed(1)),
             always(Text),
+            from(1, Fixed(1)),
+            always(Text),
+            always(Text),
             always(Fixed(1)),
-            always(Text),
-            always(Text),
-            always(Fixed(2)),
+            always(Fixed(1)),
         ],
     ),
     // CreateAclsRequest
@@ -346,10 +392,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[always(Array(&Struct(&[
             always(Fixed(1)),
             always(Text),
+            from(1, Fixed(1)),
+            always(Text),
+            always(Text),
             always(Fixed(1)),
-            always(Text),
-            always(Text),
-            always(Fixed(2)),
+            always(Fixed(1)),
         ])))],
     ),
     // DeleteAclsRequest
@@ -359,10 +406,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[always(Array(&Struct(&[
             always(Fixed(1)),
             always(Text),
+            from(1, Fixed(1)),
+            always(Text),
+            always(Text),
             always(Fixed(1)),
-            always(Text),
-            always(Text),
-            always(Fixed(2)),
+            always(Fixed(1)),
         ])))],
     ),
     // DescribeConfigsRequest
@@ -375,7 +423,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Text),
                 always(Array(&Text)),
             ]))),
-            always(Fixed(1)),
+            from(1, Fixed(1)),
             from(3, Fixed(1)),
         ],
     ),
@@ -422,7 +470,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Fixed(4)),
                 always(Array(&Struct(&[always(Array(&Fixed(4)))]))),
             ]))),
-            always(Fixed(5)),
+            always(Fixed(4)),
+            always(Fixed(1)),
         ],
     ),
     // CreateDelegationTokenRequest
@@ -532,7 +581,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Array(&Struct(&[
                 always(Array(&Struct(&[always(Text), always(Text)]))),
-                always(Array(&Struct(&[always(Text), always(Fixed(9))]))),
+                always(Array(&Struct(&[
+                    always(Text),
+                    always(Fixed(8)),
+                    always(Fixed(1)),
+                ]))),
             ]))),
             always(Fixed(1)),
         ],
@@ -547,7 +600,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[always(Text), always(Fixed(1))]))),
             always(Array(&Struct(&[
                 always(Text),
-                always(Fixed(5)),
+                always(Fixed(1)),
+                always(Fixed(4)),
                 always(Binary),
                 always(Binary),
             ]))),
@@ -563,9 +617,13 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[
                 always(Text),
                 always(Array(&Struct(&[
-                    always(Fixed(12)),
-                    from(1, Fixed(32)),
-                    always(Fixed(12)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    from(1, Fixed(16)),
+                    from(1, Fixed(16)),
+                    always(Fixed(4)),
+                    always(Fixed(8)),
                     from(2, Fixed(1)),
                 ]))),
             ]))),
@@ -583,12 +641,13 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Array(&Struct(&[
                     always(Fixed(4)),
                     from(1, Fixed(16)),
-                    always(Fixed(8)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
                 ]))),
             ]))),
             from(
                 1,
-                Array(&Struct(&[always(Text), always(Text), always(Fixed(2))])),
+                Array(&Struct(&[from(1, Text), from(1, Text), from(1, Fixed(2))])),
             ),
         ],
     ),
@@ -601,14 +660,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[
                 always(Text),
                 always(Array(&Struct(&[
-                    always(Fixed(12)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
                     between(0, 0, Array(&Fixed(4))),
-                    from(1, Array(&Struct(&[always(Fixed(20))]))),
+                    from(1, Array(&Struct(&[from(1, Fixed(4)), from(1, Fixed(16))]))),
                 ]))),
             ]))),
             from(
                 1,
-                Array(&Struct(&[always(Text), always(Text), always(Fixed(2))])),
+                Array(&Struct(&[from(1, Text), from(1, Text), from(1, Fixed(2))])),
             ),
         ],
     ),
@@ -626,14 +687,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
         56,
         0,
         &[
-            always(Fixed(12)),
+            always(Fixed(4)),
+            always(Fixed(8)),
             always(Array(&Struct(&[
-                always(Fixed(16)),
+                from(2, Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(8)),
-                    between(2, 2, Array(&Fixed(4))),
-                    from(3, Array(&Struct(&[always(Fixed(12))]))),
-                    always(Fixed(5)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    between(0, 2, Array(&Fixed(4))),
+                    from(3, Array(&Struct(&[from(3, Fixed(4)), from(3, Fixed(8))]))),
+                    from(1, Fixed(1)),
+                    always(Fixed(4)),
                 ]))),
             ]))),
         ],
@@ -661,12 +725,14 @@ pub(super) static SHAPES: &[RequestShape] = &[
         0,
         &[
             tagged(0, Text),
-            always(Fixed(8)),
+            always(Fixed(4)),
+            always(Fixed(4)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Array(&Struct(&[
-                    always(Fixed(8)),
-                    always(Struct(&[always(Fixed(12))])),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Struct(&[always(Fixed(8)), always(Fixed(4))])),
                     always(Fixed(8)),
                     tagged(0, Fixed(16)),
                 ]))),
@@ -699,9 +765,14 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
-                always(Fixed(4)),
+                always(Fixed(2)),
+                always(Fixed(2)),
             ]))),
-            always(Array(&Struct(&[always(Text), always(Fixed(4))]))),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Fixed(2)),
+                always(Fixed(2)),
+            ]))),
             always(Text),
             from(1, Fixed(1)),
             from(2, Array(&Fixed(16))),
@@ -713,7 +784,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
         63,
         0,
         &[
-            always(Fixed(22)),
+            always(Fixed(4)),
+            always(Fixed(8)),
+            always(Fixed(8)),
+            always(Fixed(1)),
+            always(Fixed(1)),
             tagged(0, Array(&Fixed(16))),
             tagged(1, Array(&Fixed(16))),
         ],
@@ -734,7 +809,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // AllocateProducerIdsRequest
-    request(67, 0, &[always(Fixed(12))]),
+    request(67, 0, &[always(Fixed(4)), always(Fixed(8))]),
     // ConsumerGroupHeartbeatRequest
     request(
         68,
@@ -762,25 +837,43 @@ pub(super) static SHAPES: &[RequestShape] = &[
         70,
         0,
         &[
-            always(Fixed(21)),
+            always(Fixed(4)),
+            always(Fixed(16)),
+            always(Fixed(1)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
-                always(Fixed(4)),
+                always(Fixed(2)),
+                always(Fixed(2)),
             ]))),
-            always(Array(&Struct(&[always(Text), always(Fixed(4))]))),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Fixed(2)),
+                always(Fixed(2)),
+            ]))),
         ],
     ),
     // GetTelemetrySubscriptionsRequest
     request(71, 0, &[always(Fixed(16))]),
     // PushTelemetryRequest
-    request(72, 0, &[always(Fixed(22)), always(Binary)]),
+    request(
+        72,
+        0,
+        &[
+            always(Fixed(16)),
+            always(Fixed(4)),
+            always(Fixed(1)),
+            always(Fixed(1)),
+            always(Binary),
+        ],
+    ),
     // AssignReplicasToDirsRequest
     request(
         73,
         0,
         &[
-            always(Fixed(12)),
+            always(Fixed(4)),
+            always(Fixed(8)),
             always(Array(&Struct(&[
                 always(Fixed(16)),
                 always(Array(&Struct(&[
@@ -823,14 +916,22 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Text),
-            always(Fixed(24)),
-            from(2, Fixed(2)),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            from(1, Fixed(4)),
+            from(1, Fixed(4)),
+            from(2, Fixed(1)),
+            from(2, Fixed(1)),
             always(Array(&Struct(&[
                 always(Fixed(16)),
                 always(Array(&Struct(&[
                     always(Fixed(4)),
+                    between(0, 0, Fixed(4)),
                     always(Array(&Struct(&[
-                        always(Fixed(16)),
+                        always(Fixed(8)),
+                        always(Fixed(8)),
                         always(Array(&Fixed(1))),
                     ]))),
                 ]))),
@@ -855,7 +956,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
                 always(Array(&Struct(&[
                     always(Fixed(4)),
                     always(Array(&Struct(&[
-                        always(Fixed(16)),
+                        always(Fixed(8)),
+                        always(Fixed(8)),
                         always(Array(&Fixed(1))),
                     ]))),
                 ]))),
@@ -868,7 +970,9 @@ pub(super) static SHAPES: &[RequestShape] = &[
         0,
         &[
             always(Text),
-            always(Fixed(24)),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            always(Fixed(16)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
@@ -878,20 +982,22 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     // RemoveRaftVoterRequest
-    request(81, 0, &[always(Text), always(Fixed(20))]),
+    request(81, 0, &[always(Text), always(Fixed(4)), always(Fixed(16))]),
     // UpdateRaftVoterRequest
     request(
         82,
         0,
         &[
             always(Text),
-            always(Fixed(24)),
+            always(Fixed(4)),
+            always(Fixed(4)),
+            always(Fixed(16)),
             always(Array(&Struct(&[
                 always(Text),
                 always(Text),
                 always(Fixed(2)),
             ]))),
-            always(Struct(&[always(Fixed(4))])),
+            always(Struct(&[always(Fixed(2)), always(Fixed(2))])),
         ],
     ),
     // InitializeShareGroupStateRequest
@@ -902,7 +1008,11 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
             always(Array(&Struct(&[
                 always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(16))]))),
+                always(Array(&Struct(&[
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Fixed(8)),
+                ]))),
             ]))),
         ],
     ),
@@ -914,7 +1024,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
             always(Array(&Struct(&[
                 always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(8))]))),
+                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(4))]))),
             ]))),
         ],
     ),
@@ -927,9 +1037,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[
                 always(Fixed(16)),
                 always(Array(&Struct(&[
-                    always(Fixed(20)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Fixed(4)),
+                    always(Fixed(8)),
                     from(1, Fixed(4)),
-                    always(Array(&Struct(&[always(Fixed(19))]))),
+                    always(Array(&Struct(&[
+                        always(Fixed(8)),
+                        always(Fixed(8)),
+                        always(Fixed(1)),
+                        always(Fixed(2)),
+                    ]))),
                 ]))),
             ]))),
         ],
@@ -954,7 +1072,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
             always(Array(&Struct(&[
                 always(Fixed(16)),
-                always(Array(&Struct(&[always(Fixed(8))]))),
+                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(4))]))),
             ]))),
         ],
     ),
@@ -965,7 +1083,8 @@ pub(super) static SHAPES: &[RequestShape] = &[
         &[
             always(Text),
             always(Text),
-            always(Fixed(8)),
+            always(Fixed(4)),
+            always(Fixed(4)),
             always(Text),
             always(Text),
             always(Fixed(4)),
@@ -977,13 +1096,15 @@ pub(super) static SHAPES: &[RequestShape] = &[
                     always(Array(&Text)),
                     always(Array(&Struct(&[
                         always(Text),
-                        always(Fixed(6)),
+                        always(Fixed(4)),
+                        always(Fixed(2)),
                         always(Array(&Struct(&[always(Text), always(Text)]))),
                     ]))),
                     always(Array(&Text)),
                     always(Array(&Struct(&[
                         always(Text),
-                        always(Fixed(6)),
+                        always(Fixed(4)),
+                        always(Fixed(2)),
                         always(Array(&Struct(&[always(Text), always(Text)]))),
                     ]))),
                     always(Array(&Struct(&[
@@ -999,8 +1120,16 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
             always(Nullable(&[always(Text), always(Fixed(2))])),
             always(Array(&Struct(&[always(Text), always(Text)]))),
-            always(Array(&Struct(&[always(Text), always(Fixed(12))]))),
-            always(Array(&Struct(&[always(Text), always(Fixed(12))]))),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Fixed(4)),
+                always(Fixed(8)),
+            ]))),
+            always(Array(&Struct(&[
+                always(Text),
+                always(Fixed(4)),
+                always(Fixed(8)),
+            ]))),
             always(Fixed(1)),
         ],
     ),
@@ -1027,7 +1156,7 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
             always(Array(&Struct(&[
                 always(Text),
-                always(Array(&Struct(&[always(Fixed(12))]))),
+                always(Array(&Struct(&[always(Fixed(4)), always(Fixed(8))]))),
             ]))),
         ],
     ),

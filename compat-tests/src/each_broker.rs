@@ -101,8 +101,12 @@ pub(crate) fn on_each(run: impl Fn(BrokerKind) -> Outcome) {
 
 /// Says on which broker a test passed or failed.
 pub(crate) fn report(kind: BrokerKind, log: &str, outcome: Outcome) -> Outcome {
-    if outcome.is_err() {
-        eprintln!("==== failed on {kind}; the end of its log:\n{log}\n====");
+    if let Err(panic) = &outcome {
+        // Once more behind the log, because a long output is often shown only by its end.
+        let text = (panic.downcast_ref::<String>().map(String::as_str))
+            .or(panic.downcast_ref::<&str>().copied());
+        let cause = text.and_then(|text| text.lines().next()).unwrap_or("");
+        eprintln!("==== failed on {kind}; the end of its log:\n{log}\n==== {cause}");
     } else {
         eprintln!("passed on {kind}");
     }

@@ -125,9 +125,10 @@ fn followers_without_cluster_action_say_so_and_catch_up_once_they_have_it() {
                 (cluster.partition(1, "orders", 0).ok()?.isr.len() == size).then_some(())
             })
         };
-        let leader = cluster.partition(1, "orders", 0).unwrap().leader;
+        // A broker denies a Fetch before it looks for the topic, so it may not know of it yet.
+        let view = cluster.wait_for_partition("orders", 0, "all know it", |_| true);
         produce(
-            &mut cluster.connect(leader).unwrap(),
+            &mut cluster.connect(view.leader).unwrap(),
             "orders",
             1,
             LONG,

@@ -50,9 +50,8 @@ fn topic_with_three_replicas_is_created_described_and_grows() {
         );
         let mut leaders = Vec::new();
         for (partition, line) in lines.enumerate() {
-            let view = cluster
-                .partition(1, TOPIC, i32::try_from(partition).unwrap())
-                .unwrap();
+            let number = i32::try_from(partition).unwrap();
+            let view = cluster.wait_for_partition(TOPIC, number, "all know it", |_| true);
             let replicas = view
                 .replicas
                 .iter()

@@ -1,7 +1,6 @@
-//! Appending: by a leader, which gives offsets and the epoch, and by a follower, which takes them as they are.
+//! Appending as a leader, which gives offsets and the epoch, and the steps that a follower's append shares.
 
 use std::io::IoSlice;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -14,8 +13,7 @@ use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
-    BatchHeader, Batches, NO_TIMESTAMP, ValidatedBatch, ValidationRules, inflating_cost,
-    validate_produced, verify_crc,
+    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, inflating_cost, validate_produced,
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
@@ -212,98 +210,13 @@ impl Log {
         Ok(infos.collect())
     }
 
-    /// Appends batches as a follower, with the offsets and epochs they have. Batches of an epoch above
-    /// `leader_epoch` and all after them are left out, and so is a batch that is cut off.
-    ///
-    /// # Errors
-    /// [`AppendError::UnexpectedOffset`] when the batches do not continue the log. What precedes a bad batch may
-    /// have been written. When the disk failed, the log is offline from then on, see [`Log::failure`].
-    pub fn append_as_follower(
-        &self,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        let info = self.append_unflushed_as_follower(records, leader_epoch, now_ms)?;
-        if self.is_flush_owed() {
-            self.flush()?;
-        }
-        Ok(info)
-    }
-
-    /// As [`append_as_follower`](Self::append_as_follower), but the caller sees to a flush that
-    /// [is owed](Self::is_flush_owed).
-    ///
-    /// # Errors
-    /// As there.
-    #[doc(hidden)]
-    pub fn append_unflushed_as_follower(
-        &self,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        self.append_replicated(records, leader_epoch, now_ms)
-            .inspect_err(|error| self.on_append_error(error))
-    }
-
     /// A log whose disk fails is worth nothing: what it takes may be lost, and another replica has to take over.
-    fn on_append_error(&self, error: &AppendError) {
+    pub(super) fn on_append_error(&self, error: &AppendError) {
         if let AppendError::Storage(error) = error
             && error.is_disk_failure()
         {
             self.set_failed(error.clone());
         }
-    }
-
-    fn append_replicated(
-        &self,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        let config = self.config.load_full();
-        let mut writer = aside::lock(&self.writer);
-        self.check_open()?;
-        // Another leader may have ended the transactions.
-        writer.producers.verifications.clear();
-        self.append_batches(&mut writer, records, leader_epoch, &config, now_ms)
-            // Epochs are noted before their batches are written.
-            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
-    }
-
-    fn append_batches(
-        &self,
-        writer: &mut Writer,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        config: &LogConfig,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        let mut info = self.empty_info();
-        let mut run = Run::new(records);
-        let mut next_offset = self.log_end_offset();
-        let mut active = self.active_segment()?;
-        for batch in Batches::new(records) {
-            let (header, bytes) =
-                batch.map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
-            if header.partition_leader_epoch > leader_epoch.0 {
-                break;
-            }
-            check_replicated(&header, bytes, next_offset)?;
-            let epoch = LeaderEpoch(header.partition_leader_epoch);
-            self.write_epoch_before_append(epoch, header.base_offset)?;
-            let size = active.size() + run.size_bytes;
-            if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
-                self.append_run(writer, &active, &mut run, config, now_ms)?;
-                active = aside::run(|| self.roll(writer, config, now_ms))?;
-            }
-            next_offset = header.next_offset();
-            run.push(active.size(), header, bytes);
-            info.add(&header);
-        }
-        self.append_run(writer, &active, &mut run, config, now_ms)?;
-        Ok(info)
     }
 
     /// Reserves space on disk for `bytes` of further appends, so that they do not fail on a full disk; but for one that
@@ -317,29 +230,9 @@ impl Log {
         self.active_segment()?.reserve_space(bytes)
     }
 
-    fn append_run(
-        &self,
-        writer: &mut Writer,
-        active: &Arc<Segment>,
-        run: &mut Run<'_>,
-        config: &LogConfig,
-        now_ms: i64,
-    ) -> Result<(), AppendError> {
-        if run.batches.is_empty() {
-            return Ok(());
-        }
-        let bytes = &run.records[run.start..run.start + run.size_bytes as usize];
-        self.write(writer, active, &mut [IoSlice::new(bytes)])?;
-        self.publish(writer, active, &run.batches, config, now_ms)?;
-        run.start += run.size_bytes as usize;
-        run.size_bytes = 0;
-        run.batches.clear();
-        Ok(())
-    }
-
     /// Writes behind the published end. After an error the file is cut back, and once more before the next append,
     /// roll or close.
-    fn write(
+    pub(super) fn write(
         &self,
         writer: &mut Writer,
         active: &Segment,
@@ -361,7 +254,7 @@ impl Log {
 
     /// Makes written batches known: to producers and transactions, then to readers, then to the indexes. Returns
     /// whether `flush.messages` is reached.
-    fn publish(
+    pub(super) fn publish(
         &self,
         writer: &mut Writer,
         active: &Segment,
@@ -429,7 +322,7 @@ impl Log {
         }
     }
 
-    fn empty_info(&self) -> AppendInfo {
+    pub(super) fn empty_info(&self) -> AppendInfo {
         let log_end_offset = self.log_end_offset();
         AppendInfo {
             base_offset: log_end_offset,
@@ -446,46 +339,6 @@ impl Log {
     }
 }
 
-impl AppendInfo {
-    fn add(&mut self, header: &BatchHeader) {
-        if self.size_bytes == 0 {
-            self.base_offset = header.base_offset;
-        }
-        self.last_offset = header.last_offset();
-        if header.max_timestamp > self.max_timestamp {
-            self.max_timestamp = header.max_timestamp;
-            self.offset_of_max_timestamp = header.last_offset();
-        }
-        self.size_bytes += header.size_in_bytes();
-        self.records_count += i64::from(header.records_count);
-    }
-}
-
-/// Batches that go into one segment with one write: they lie one after the other in `records`.
-struct Run<'a> {
-    records: &'a [u8],
-    start: usize,
-    size_bytes: u32,
-    batches: Vec<(u32, BatchHeader, &'a [u8])>,
-}
-
-impl<'a> Run<'a> {
-    fn new(records: &'a [u8]) -> Self {
-        Self {
-            records,
-            start: 0,
-            size_bytes: 0,
-            batches: Vec::new(),
-        }
-    }
-
-    fn push(&mut self, segment_size: u32, header: BatchHeader, bytes: &'a [u8]) {
-        self.batches
-            .push((segment_size + self.size_bytes, header, bytes));
-        self.size_bytes += bytes.len() as u32;
-    }
-}
-
 /// Whether the producers' state admits `next` once it has admitted `previous`, whatever else it holds.
 fn continues(previous: &BatchHeader, next: &BatchHeader) -> bool {
     let is_plain = |header: &BatchHeader| !header.is_transactional() && !header.is_control();
@@ -494,20 +347,4 @@ fn continues(previous: &BatchHeader, next: &BatchHeader) -> bool {
         && previous.base_sequence >= 0
         && previous.last_sequence().checked_add(1) == Some(next.base_sequence);
     is_plain(previous) && is_plain(next) && (!next.has_producer_id() || is_in_sequence)
-}
-
-fn check_replicated(
-    header: &BatchHeader,
-    bytes: &[u8],
-    next_offset: i64,
-) -> Result<(), AppendError> {
-    verify_crc(bytes).map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
-    if header.base_offset < next_offset || header.last_offset() < header.base_offset {
-        return Err(AppendError::UnexpectedOffset(format!(
-            "batch of offsets {} to {} does not continue a log that ends at {next_offset}",
-            header.base_offset,
-            header.last_offset()
-        )));
-    }
-    Ok(())
 }

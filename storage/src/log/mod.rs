@@ -15,6 +15,7 @@ mod doubt;
 mod ended_transactions;
 mod epoch_check;
 mod flush;
+mod follower_append;
 mod future;
 mod gaps;
 mod group_commit;

@@ -1,0 +1,177 @@
+//! Appending as a follower, which takes offsets and epochs as they are.
+
+use std::io::IoSlice;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use highwater_host::aside;
+
+use super::{AppendInfo, Log, Writer};
+use crate::errors::AppendError;
+use crate::log_config::LogConfig;
+use crate::record_batch::{BatchHeader, Batches, verify_crc};
+use crate::segment::Segment;
+use crate::types::LeaderEpoch;
+
+impl Log {
+    /// Appends batches as a follower, with the offsets and epochs they have. Batches of an epoch above
+    /// `leader_epoch` and all after them are left out, and so is a batch that is cut off.
+    ///
+    /// # Errors
+    /// [`AppendError::UnexpectedOffset`] when the batches do not continue the log. What precedes a bad batch may
+    /// have been written. When the disk failed, the log is offline from then on, see [`Log::failure`].
+    pub fn append_as_follower(
+        &self,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        let info = self.append_unflushed_as_follower(records, leader_epoch, now_ms)?;
+        if self.is_flush_owed() {
+            self.flush()?;
+        }
+        Ok(info)
+    }
+
+    /// As [`append_as_follower`](Self::append_as_follower), but the caller sees to a flush that
+    /// [is owed](Self::is_flush_owed).
+    ///
+    /// # Errors
+    /// As there.
+    #[doc(hidden)]
+    pub fn append_unflushed_as_follower(
+        &self,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        self.append_replicated(records, leader_epoch, now_ms)
+            .inspect_err(|error| self.on_append_error(error))
+    }
+
+    fn append_replicated(
+        &self,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        let config = self.config.load_full();
+        let mut writer = aside::lock(&self.writer);
+        self.check_open()?;
+        // Another leader may have ended the transactions.
+        writer.producers.verifications.clear();
+        self.append_batches(&mut writer, records, leader_epoch, &config, now_ms)
+            // Epochs are noted before their batches are written.
+            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
+    }
+
+    fn append_batches(
+        &self,
+        writer: &mut Writer,
+        records: &Bytes,
+        leader_epoch: LeaderEpoch,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
+        let mut info = self.empty_info();
+        let mut run = Run::new(records);
+        let mut next_offset = self.log_end_offset();
+        let mut active = self.active_segment()?;
+        for batch in Batches::new(records) {
+            let (header, bytes) =
+                batch.map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
+            if header.partition_leader_epoch > leader_epoch.0 {
+                break;
+            }
+            check_replicated(&header, bytes, next_offset)?;
+            let epoch = LeaderEpoch(header.partition_leader_epoch);
+            self.write_epoch_before_append(epoch, header.base_offset)?;
+            let size = active.size() + run.size_bytes;
+            if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
+                self.append_run(writer, &active, &mut run, config, now_ms)?;
+                active = aside::run(|| self.roll(writer, config, now_ms))?;
+            }
+            next_offset = header.next_offset();
+            run.push(active.size(), header, bytes);
+            info.add(&header);
+        }
+        self.append_run(writer, &active, &mut run, config, now_ms)?;
+        Ok(info)
+    }
+
+    fn append_run(
+        &self,
+        writer: &mut Writer,
+        active: &Arc<Segment>,
+        run: &mut Run<'_>,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<(), AppendError> {
+        if run.batches.is_empty() {
+            return Ok(());
+        }
+        let bytes = &run.records[run.start..run.start + run.size_bytes as usize];
+        self.write(writer, active, &mut [IoSlice::new(bytes)])?;
+        self.publish(writer, active, &run.batches, config, now_ms)?;
+        run.start += run.size_bytes as usize;
+        run.size_bytes = 0;
+        run.batches.clear();
+        Ok(())
+    }
+}
+
+impl AppendInfo {
+    fn add(&mut self, header: &BatchHeader) {
+        if self.size_bytes == 0 {
+            self.base_offset = header.base_offset;
+        }
+        self.last_offset = header.last_offset();
+        if header.max_timestamp > self.max_timestamp {
+            self.max_timestamp = header.max_timestamp;
+            self.offset_of_max_timestamp = header.last_offset();
+        }
+        self.size_bytes += header.size_in_bytes();
+        self.records_count += i64::from(header.records_count);
+    }
+}
+
+/// Batches that go into one segment with one write: they lie one after the other in `records`.
+struct Run<'a> {
+    records: &'a [u8],
+    start: usize,
+    size_bytes: u32,
+    batches: Vec<(u32, BatchHeader, &'a [u8])>,
+}
+
+impl<'a> Run<'a> {
+    fn new(records: &'a [u8]) -> Self {
+        Self {
+            records,
+            start: 0,
+            size_bytes: 0,
+            batches: Vec::new(),
+        }
+    }
+
+    fn push(&mut self, segment_size: u32, header: BatchHeader, bytes: &'a [u8]) {
+        self.batches
+            .push((segment_size + self.size_bytes, header, bytes));
+        self.size_bytes += bytes.len() as u32;
+    }
+}
+
+fn check_replicated(
+    header: &BatchHeader,
+    bytes: &[u8],
+    next_offset: i64,
+) -> Result<(), AppendError> {
+    verify_crc(bytes).map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
+    if header.base_offset < next_offset || header.last_offset() < header.base_offset {
+        return Err(AppendError::UnexpectedOffset(format!(
+            "batch of offsets {} to {} does not continue a log that ends at {next_offset}",
+            header.base_offset,
+            header.last_offset()
+        )));
+    }
+    Ok(())
+}

@@ -4,6 +4,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod burst;
 mod checkpoint;
 pub mod errors;
 mod file_mode;

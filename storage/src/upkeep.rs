@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 pub use highwater_types::settings::UpkeepSettings;
 use parking_lot::Mutex;
 
+use crate::burst::Bursts;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
 
@@ -125,6 +126,7 @@ pub(crate) struct DirUpkeep {
     pub(crate) writeback: Arc<UpkeepQueue>,
     /// Apart from both, since a recovery mark waits for the disk.
     pub(crate) marks: Arc<UpkeepQueue>,
+    pub(crate) bursts: Bursts,
     pub(crate) is_reserving_unsupported: AtomicBool,
     reserving: Mutex<Vec<Weak<Segment>>>,
 }

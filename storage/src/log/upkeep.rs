@@ -51,7 +51,11 @@ impl Log {
         };
         let has_passed = |step| old_size.checked_div(step) != size.checked_div(step);
         let has_rolled = old_size == 0 && before > 0;
-        if has_rolled || has_passed(step_bytes(&settings)) {
+        let step = step_bytes(&settings);
+        if has_rolled || has_passed(step) {
+            // In whole steps, so that the appends of different logs seldom share this counter.
+            let bytes = (size / step - old_size / step) * step;
+            location.log_dir.upkeep.bursts.on_appended(bytes.into());
             location.log_dir.upkeep.steps.push(&self.topic_partition);
         }
         if has_passed(settings.writeback_bytes) {
@@ -261,7 +265,11 @@ impl Log {
 
     /// Limits what a start after a power cut reads: flushes a busy log, and takes a producer snapshot there.
     pub(super) fn advance_recovery_point(&self) -> Result<(), StorageError> {
-        let settings = self.upkeep_settings(&self.location().log_dir);
+        let log_dir = &self.location().log_dir;
+        if log_dir.upkeep.bursts.is_resting() {
+            return Ok(());
+        }
+        let settings = self.upkeep_settings(log_dir);
         let distance = settings.map_or(0, |settings| u64::from(settings.recovery_mark_bytes))
             * MARKS_PER_FLUSH;
         let mut due = None;

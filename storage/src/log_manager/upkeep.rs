@@ -20,7 +20,7 @@ impl LogManager {
         queues
     }
 
-    /// Serves the logs that are in `queue` now. May wait for the disk.
+    /// Serves the logs that are in `queue` now. May wait for the disk, and for the end of a burst of appends.
     pub fn run_upkeep(&self, queue: &Arc<UpkeepQueue>) {
         let due = || {
             queue
@@ -30,11 +30,13 @@ impl LogManager {
         };
         for log_dir in self.data_dirs() {
             if Arc::ptr_eq(queue, &log_dir.upkeep.writeback) {
+                log_dir.upkeep.bursts.rest();
                 due().for_each(|log| log.start_writeback());
             } else if Arc::ptr_eq(queue, &log_dir.upkeep.steps) {
                 self.release_space_if_short(log_dir);
                 due().for_each(|log| log.keep_up());
             } else if Arc::ptr_eq(queue, &log_dir.upkeep.marks) {
+                log_dir.upkeep.bursts.rest();
                 due().for_each(|log| log.mark());
             }
         }

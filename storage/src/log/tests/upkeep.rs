@@ -148,6 +148,19 @@ fn each_finished_piece_is_written_back_once() {
 }
 
 #[test]
+fn writeback_and_marks_follow_when_a_burst_is_over() {
+    let (machine, _entered) = Machine::enter();
+    let node = Node::start(SETTINGS);
+    let bursts = &node.log.location().log_dir.upkeep.bursts;
+    bursts.on_appended(1 << 50);
+    assert!(bursts.is_resting());
+    node.produce(20);
+    assert!(!bursts.is_resting());
+    assert_eq!(machine.written_back.lock().pop(), Some(0..64 << 10));
+    assert!(node.log.dir().join("recovery-mark").exists());
+}
+
+#[test]
 fn all_of_it_can_be_turned_off() {
     let (machine, _entered) = Machine::enter();
     let node = Node::start(UpkeepSettings {

@@ -2,7 +2,7 @@
 
 use compat_tests::broker::BrokerOptions;
 use compat_tests::each_broker::{for_each_broker, for_each_broker_with};
-use compat_tests::raw::{Connection, encode_frame};
+use compat_tests::raw::{Batch, Connection, Record, encode_frame};
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
     ResponseKind,
@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 
 use crate::support::{
-    FETCH, PRODUCE, batch, code, connect, create_topic, fetch_partition, fetch_request,
+    FETCH, NOW_MS, PRODUCE, batch, code, connect, create_topic, fetch_partition, fetch_request,
     list_offsets, list_offsets_request, produce_request, s,
 };
 
@@ -251,9 +251,19 @@ fn pipelined_appends_keep_their_order() {
 }
 
 #[test]
-fn produces_that_arrive_together_are_judged_one_by_one() {
+fn small_produces_that_arrive_together_are_judged_one_by_one() {
+    judge_one_by_one("pipeline-together", 10);
+}
+
+#[test]
+fn large_produces_that_arrive_together_are_judged_one_by_one() {
+    judge_one_by_one("pipeline-together-large", 35_000);
+}
+
+fn judge_one_by_one(topic: &str, value_bytes: usize) {
+    let record = Record::new("key", &"v".repeat(value_bytes));
+    let batch = |records| Batch::of(vec![record.clone(); records]).at(*NOW_MS, &[]);
     for_each_broker(|broker| {
-        let topic = "pipeline-together";
         create_topic(broker, topic, 2);
         let mut connection = connect(broker);
         let at = |sequence| batch(2).from_producer(81_000, 0, sequence).encode();

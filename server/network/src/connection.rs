@@ -14,7 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -41,8 +41,6 @@ const MAX_IN_FLIGHT: usize = 128;
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 /// Produce requests that are handled together.
 const MAX_PRODUCES_TOGETHER: usize = 16;
-/// Reads after which the task lets others have the thread.
-const READS_PER_TURN: u32 = 8;
 /// Memory of requests in flight; at so much the connection handles no further request.
 const MAX_IN_FLIGHT_BYTES: usize = 4 * 1024 * 1024;
 
@@ -142,7 +140,7 @@ impl Connection {
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         self.open.register(cx.waker());
-        self.turn = Turn::default();
+        ready!(self.turn.poll_begin(cx));
         match self.poll_turn(cx) {
             Ok(Poll::Pending) => self.poll_pause(cx),
             Ok(end) => end,
@@ -154,7 +152,6 @@ impl Connection {
     }
 
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> io::Result<Poll<End>> {
-        let mut reads = 0;
         loop {
             if self.open.is_stopping() {
                 self.closing = true;
@@ -199,14 +196,8 @@ impl Connection {
                 // Woken by the response in front, the running handler or the socket taking bytes.
                 return Ok(self.poll_idle(cx));
             }
-            match self.poll_read(cx)? {
-                Poll::Ready(()) => {}
-                Poll::Pending => return Ok(self.poll_idle(cx)),
-            }
-            reads += 1;
-            if reads == READS_PER_TURN {
-                cx.waker().wake_by_ref();
-                return Ok(Poll::Pending);
+            if self.poll_read(cx)?.is_pending() {
+                return Ok(self.poll_idle(cx));
             }
         }
     }
@@ -262,14 +253,19 @@ impl Connection {
             self.frames.release();
             return Ok(Poll::Pending);
         }
+        if self.turn.poll_next_read(cx).is_pending() {
+            return Ok(Poll::Pending);
+        }
         let Poll::Ready(most) = self.poll_may_read(cx) else {
             return Ok(Poll::Pending);
         };
+        self.frames.allow_wide_reads(self.may_read_wide());
         let Poll::Ready(read) = self.frames.poll_read_from(&mut self.stream, most, cx)? else {
             self.frames.release();
             return Ok(Poll::Pending);
         };
         self.client_closed = read == 0;
+        self.turn.bytes += read;
         self.ctx.metrics.bytes_in.fetch_add(read as u64, Relaxed);
         self.last_active = clock::now();
         self.open.note_activity(self.last_active);
@@ -284,6 +280,7 @@ impl Connection {
         let written = self.queue.poll_write_to(&mut self.stream, cx)?;
         let bytes = before - self.queue.queued_bytes();
         if bytes > 0 {
+            self.turn.bytes += bytes;
             self.ctx.metrics.bytes_out.fetch_add(bytes as u64, Relaxed);
             self.last_active = clock::now();
         }
@@ -346,11 +343,13 @@ impl Connection {
         }
     }
 
-    /// Hands over together the small Produce requests in front, if there are several, so that their batches can share
-    /// writes. Returns whether it did.
+    /// Hands over together the Produce requests without weight in front, if there are several, so that their batches can
+    /// share writes. Returns whether it did.
     fn handle_produces(&mut self) -> bool {
         let room = MAX_PRODUCES_TOGETHER.min(MAX_IN_FLIGHT - self.queue.in_flight());
-        let count = self.frames.small_produces(room);
+        let is_light =
+            |frame: &[u8]| self.handler.weight(frame, self.open.memory().max_weight) == 0;
+        let count = self.frames.produces_in_front(room, is_light);
         if count < 2 || self.login.is_some() || !self.uses_pools() {
             return false;
         }

@@ -18,6 +18,9 @@ pub(crate) const MAX_BATCH_BYTES: usize = 64 * 1024;
 /// What is read past the end of a large frame: enough for a small frame or the header of the next large one. It is the
 /// most that has to be moved when the buffer is used again.
 const READ_AHEAD_BYTES: usize = 4 * 1024;
+/// A read that completes a large Produce may take about this much, if more frames of its size fit. They then share one
+/// write to the log and one to the socket, and are still in the processor's cache when they are checked.
+const WIDE_READ_BYTES: usize = 256 * 1024;
 /// A frame up to this size gets its whole buffer at once (untouched pages cost nothing); the buffer of a larger one
 /// grows as its bytes arrive.
 const MAX_PREALLOCATED_BYTES: usize = 1024 * 1024;
@@ -63,6 +66,9 @@ pub(crate) struct FrameReader {
     allocated_bytes: usize,
     /// What the frame that was taken last keeps alive besides its own bytes.
     pinned_bytes: usize,
+    /// Whether the last read took all that it could, so that more has probably arrived.
+    was_read_full: bool,
+    may_read_wide: bool,
 }
 
 impl FrameReader {
@@ -74,6 +80,8 @@ impl FrameReader {
             small_reads: 0,
             allocated_bytes: 0,
             pinned_bytes: 0,
+            was_read_full: false,
+            may_read_wide: false,
         }
     }
 
@@ -130,8 +138,8 @@ impl FrameReader {
         }
     }
 
-    /// How many complete frames in front, up to `most`, are small Produce requests of one version.
-    pub(crate) fn small_produces(&self, most: usize) -> usize {
+    /// How many complete frames in front, up to `most`, are light Produce requests of one version.
+    pub(crate) fn produces_in_front(&self, most: usize, is_light: impl Fn(&[u8]) -> bool) -> usize {
         let (mut rest, mut count) = (&self.buffer[..], 0);
         let Some(key_and_version) = self.front().get(..4).filter(|it| it.starts_with(&PRODUCE))
         else {
@@ -140,9 +148,11 @@ impl FrameReader {
         while count < most
             && let Some((length, after)) = rest.split_first_chunk::<LENGTH_BYTES>()
             && let length = u32::from_be_bytes(*length) as usize
-            && length <= MAX_COPIED_BYTES.min(self.max_frame_bytes)
+            && length <= self.max_frame_bytes
             && let Some((frame, after)) = after.split_at_checked(length)
             && frame.starts_with(key_and_version)
+            // The caller has weighed the first.
+            && (count == 0 || is_light(frame))
         {
             (rest, count) = (after, count + 1);
         }
@@ -160,6 +170,11 @@ impl FrameReader {
     /// Takes frames of up to `max_frame_bytes` from now on.
     pub(crate) fn set_limit(&mut self, max_frame_bytes: usize) {
         self.max_frame_bytes = max_frame_bytes;
+    }
+
+    /// Says whether reads may [be wide](WIDE_READ_BYTES) from now on.
+    pub(crate) fn allow_wide_reads(&mut self, is_allowed: bool) {
+        self.may_read_wide = is_allowed;
     }
 
     /// The length of the frame in front, if that is too large to share a read with others.
@@ -210,7 +225,17 @@ impl FrameReader {
             }
             return self.buffer.capacity() - held;
         }
-        let whole = frame_bytes + READ_AHEAD_BYTES;
+        let is_wide = self.may_read_wide
+            && self.was_read_full
+            && frame_bytes < WIDE_READ_BYTES * 2 / 3
+            && self.front().starts_with(&PRODUCE);
+        // Whole frames, if the next are like this one: what is left of a frame has to be moved.
+        let frames = if is_wide {
+            (WIDE_READ_BYTES + frame_bytes / 2) / frame_bytes
+        } else {
+            1
+        };
+        let whole = frames * frame_bytes + READ_AHEAD_BYTES;
         let earned = MAX_PREALLOCATED_BYTES.max(held.saturating_mul(2));
         if spare < READ_AHEAD_BYTES.min(whole - held) || (whole <= earned && spare < whole - held) {
             self.buffer.reserve(whole.min(earned) - held);
@@ -251,6 +276,7 @@ impl FrameReader {
         let reading: Pin<&mut _> = pin!(reader.read_buf(&mut limited));
         let read = reading.poll(cx)?;
         if let Poll::Ready(read) = read {
+            self.was_read_full = read == capacity.min(most);
             self.note_read(read, capacity);
         }
         read.map(Ok)
@@ -333,6 +359,7 @@ mod tests {
             produce in any::<bool>(),
             sizes in prop::collection::vec(prop_oneof![1_usize..20, 1_usize..100_000], 0..60),
             kept in any::<bool>(),
+            wide in any::<bool>(),
         ) {
             let frames: Vec<Vec<u8>> = lengths
                 .iter()
@@ -346,6 +373,7 @@ mod tests {
                 })
                 .collect();
             let mut reader = FrameReader::new(1 << 20);
+            reader.allow_wide_reads(wide);
             let mut read = read_all(&mut reader, pieces(stream_of(&frames), sizes)).unwrap();
             if !kept {
                 read.iter_mut().for_each(|frame| *frame = Bytes::copy_from_slice(frame));
@@ -437,6 +465,32 @@ mod tests {
         // The first buffer is small; from then on one buffer serves every frame.
         starts.dedup();
         assert!(starts.len() <= 3, "buffers at {starts:x?}");
+    }
+
+    /// How many frames each read completes, of eight that have `frame`'s bytes and arrive in pieces of `piece_bytes`.
+    fn frames_by_read(frame: Vec<u8>, piece_bytes: usize, may_read_wide: bool) -> Vec<usize> {
+        let mut reader = FrameReader::new(1 << 20);
+        reader.allow_wide_reads(may_read_wide);
+        let mut cx = Context::from_waker(noop_waker_ref());
+        let mut pieces = pieces(stream_of(&vec![frame.clone(); 8]), vec![piece_bytes; 1000]);
+        let mut counts = Vec::new();
+        while let Poll::Ready(Ok(1..)) = reader.poll_read_from(&mut pieces, usize::MAX, &mut cx) {
+            assert!(piece_bytes > 10_000 || reader.allocated_bytes < WIDE_READ_BYTES);
+            let frames = std::iter::from_fn(|| reader.next_frame().unwrap());
+            counts.push(frames.inspect(|read| assert!(*read == frame)).count());
+        }
+        counts.retain(|count| *count > 0);
+        counts
+    }
+
+    #[test]
+    fn large_produces_that_have_arrived_share_a_read_where_that_is_allowed() {
+        let (produce, other) = (vec![0; 66_000], vec![1; 66_000]);
+        assert_eq!(frames_by_read(produce.clone(), usize::MAX, true), [4, 4]);
+        assert_eq!(frames_by_read(produce.clone(), usize::MAX, false), [1; 8]);
+        assert_eq!(frames_by_read(other, usize::MAX, true), [1; 8]);
+        // A slow client gets no wide buffer.
+        assert_eq!(frames_by_read(produce, 1500, true), [1; 8]);
     }
 
     #[test]

@@ -238,7 +238,12 @@ impl RequestHandler for Broker {
         if frame.len() <= MAX_UNWEIGHED_BYTES && (is_of(ApiKey::Produce) || is_of(ApiKey::Fetch)) {
             return 0;
         }
-        request_shape::weight(frame, limit)
+        let weight = request_shape::weight(frame, limit);
+        // Records weigh nothing, so a large Produce for a few partitions is no heavier than a small one.
+        match is_of(ApiKey::Produce) && weight <= MAX_UNWEIGHED_BYTES.min(limit) {
+            true => 0,
+            false => weight,
+        }
     }
 
     fn on_connection_end(&self, ctx: &RequestContext) {

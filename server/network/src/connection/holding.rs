@@ -114,6 +114,14 @@ impl Connection {
         Poll::Pending
     }
 
+    /// Whether a read may bring whole frames behind the large one in front. They have no grant, so they must be handled
+    /// at once, and nobody may be waiting for memory.
+    pub(super) fn may_read_wide(&self) -> bool {
+        self.holdings.frame.granted().is_some()
+            && self.may_handle()
+            && !self.open.memory().frames.is_wanted()
+    }
+
     /// Ready with its weight when the complete frame in front may be handled. A frame that is too heavy never may, and
     /// ends the connection.
     pub(super) fn poll_weight(&mut self, cx: &mut Context<'_>) -> Poll<usize> {

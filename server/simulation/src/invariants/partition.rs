@@ -200,6 +200,14 @@ impl PartitionHistory {
         if is_led && sample.view.leader_epoch == state.leader_epoch {
             if state.isr.contains(&BrokerId(node)) && self.committed.ends_in(&sample.contents) {
                 self.copies.on_in_sync(node);
+                // The leader may know already that this replica has left the ISR.
+                let is_outdated = self.leaderships.is_outdated(state.partition_epoch);
+                let (synced, committed) = (sample.synced_offset, self.committed.end_offset);
+                ensure!(
+                    is_outdated || synced.is_none_or(|synced| synced >= committed),
+                    "isr-has-synced",
+                    "{committed} is committed, and this member of the ISR has synced up to {synced:?}"
+                );
             }
             if let Some(min_isr) = min_isr.filter(|_| state.isr.len() == state.replicas.len()) {
                 self.copies.on_all_in_sync(state, min_isr);

@@ -188,6 +188,8 @@ pub(crate) struct ReplicaSample {
     pub(super) view: Arc<PartitionView>,
     pub(super) status: LogStatus,
     pub(super) contents: Contents,
+    /// With `flush.messages=1`, the offset below which the log takes its batches to be on disk.
+    pub(super) synced_offset: Option<i64>,
     /// Whether the log was opened or created since the last sample.
     pub(super) is_first: bool,
     /// Whether the log had a hole when this run opened it.

@@ -108,6 +108,7 @@ impl Sampler {
             view,
             status,
             contents,
+            synced_offset: (log.config().flush_messages == 1).then(|| log.synced_offset()),
             is_first: self.last.is_none(),
             had_hole: self.had_hole,
             is_rewritten: known.is_none(),

@@ -31,6 +31,23 @@ fn commit(stored: i64, has_unreported_loss: bool) -> Option<&'static str> {
 }
 
 #[test]
+fn with_flush_messages_a_member_of_the_isr_has_synced_what_is_committed() {
+    let commit = |synced_offset| {
+        simulation_machine::run(0, move || {
+            let image = image(5, 1, &[1]);
+            let topic = image.topic("topic").unwrap();
+            let mut history =
+                PartitionHistory::new(topic, 0, &topic.partitions[0], Exposure::default());
+            let mut sample = leader(0, &[0, 0], 2);
+            sample.synced_offset = synced_offset;
+            broken(history.on_sample(1, sample, None, &BTreeMap::new()))
+        })
+    };
+    let expected = [None, None, Some("isr-has-synced")];
+    assert_eq!([None, Some(2), Some(1)].map(commit), expected);
+}
+
+#[test]
 fn a_member_of_the_isr_has_what_is_committed_in_its_files() {
     assert_eq!(commit(2, false), None);
     assert_eq!(commit(1, false), Some("isr-has-committed"));

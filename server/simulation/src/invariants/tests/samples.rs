@@ -60,6 +60,7 @@ pub(super) fn follower(epochs: &[i32], high_watermark: i64) -> ReplicaSample {
             end_offset,
             batches: Arc::new(batches.collect()),
         },
+        synced_offset: None,
         is_first: false,
         had_hole: false,
         is_rewritten: true,

@@ -30,3 +30,24 @@ pub fn report_skipped(reason: &str) {
     let test = thread.name().unwrap_or("a test");
     writeln!(std::io::stderr(), "SKIPPED in {test}: {reason}").ok();
 }
+
+#[cfg(all(test, feature = "suites"))]
+mod tests {
+    /// Cargo runs this crate's tests first and stops at a failure, so nobody waits for a suite that cannot pass.
+    #[test]
+    fn the_programs_that_the_suites_need_are_installed() {
+        let listed = std::process::Command::new("bash")
+            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/install-packages"))
+            .arg("--list")
+            .output()
+            .expect("the suites need bash");
+        assert!(listed.status.success(), "{listed:?}");
+        let missing = String::from_utf8_lossy(&listed.stdout);
+        assert!(
+            missing.is_empty(),
+            "the suites need programs from these packages of Debian: {missing}\
+             `compat-tests/install-packages` installs them, as root. \
+             `cargo test --workspace --exclude compat-tests` needs none of them."
+        );
+    }
+}

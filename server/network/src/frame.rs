@@ -66,7 +66,7 @@ pub(crate) struct FrameReader {
     allocated_bytes: usize,
     /// What the frame that was taken last keeps alive besides its own bytes.
     pinned_bytes: usize,
-    /// Whether the last read took all that it could, so that more has probably arrived.
+    /// Whether the last read was large and took all that it could, so that more has probably arrived.
     was_read_full: bool,
     may_read_wide: bool,
 }
@@ -276,7 +276,7 @@ impl FrameReader {
         let reading: Pin<&mut _> = pin!(reader.read_buf(&mut limited));
         let read = reading.poll(cx)?;
         if let Poll::Ready(read) = read {
-            self.was_read_full = read == capacity.min(most);
+            self.was_read_full = read == capacity.min(most) && read >= MAX_BATCH_BYTES / 2;
             self.note_read(read, capacity);
         }
         read.map(Ok)
@@ -486,11 +486,11 @@ mod tests {
     #[test]
     fn large_produces_that_have_arrived_share_a_read_where_that_is_allowed() {
         let (produce, other) = (vec![0; 66_000], vec![1; 66_000]);
-        assert_eq!(frames_by_read(produce.clone(), usize::MAX, true), [4, 4]);
+        assert_eq!(frames_by_read(produce.clone(), usize::MAX, true), [1, 4, 3]);
         assert_eq!(frames_by_read(produce.clone(), usize::MAX, false), [1; 8]);
         assert_eq!(frames_by_read(other, usize::MAX, true), [1; 8]);
         // A slow client gets no wide buffer.
-        assert_eq!(frames_by_read(produce, 1500, true), [1; 8]);
+        assert_eq!(frames_by_read(produce, 9000, true), [1; 8]);
     }
 
     #[test]

@@ -145,6 +145,8 @@ struct Rewrites {
     marked_producers: u64,
     /// The log's `appended_bytes` at the last snapshot inside a segment.
     appended_at_snapshot: u64,
+    /// Whether the last sweep has left out that flush because of a burst.
+    is_flush_put_off: bool,
 }
 
 /// What only the holder of the writer lock may use.

@@ -49,13 +49,14 @@ impl Log {
         let Some(settings) = self.upkeep_settings(&location.log_dir) else {
             return;
         };
+        location
+            .log_dir
+            .upkeep
+            .bursts
+            .on_appended((size - old_size).into());
         let has_passed = |step| old_size.checked_div(step) != size.checked_div(step);
         let has_rolled = old_size == 0 && before > 0;
-        let step = step_bytes(&settings);
-        if has_rolled || has_passed(step) {
-            // In whole steps, so that the appends of different logs seldom share this counter.
-            let bytes = (size / step - old_size / step) * step;
-            location.log_dir.upkeep.bursts.on_appended(bytes.into());
+        if has_rolled || has_passed(step_bytes(&settings)) {
             location.log_dir.upkeep.steps.push(&self.topic_partition);
         }
         if has_passed(settings.writeback_bytes) {
@@ -266,15 +267,18 @@ impl Log {
     /// Limits what a start after a power cut reads: flushes a busy log, and takes a producer snapshot there.
     pub(super) fn advance_recovery_point(&self) -> Result<(), StorageError> {
         let log_dir = &self.location().log_dir;
-        if log_dir.upkeep.bursts.is_resting() {
-            return Ok(());
-        }
         let settings = self.upkeep_settings(log_dir);
         let distance = settings.map_or(0, |settings| u64::from(settings.recovery_mark_bytes))
             * MARKS_PER_FLUSH;
         let mut due = None;
         self.try_upkeep(|rewrites, _| {
             if distance > 0 && self.appended_bytes() - rewrites.appended_at_snapshot >= distance {
+                // Never twice in a row: bursts may come as regularly as sweeps.
+                rewrites.is_flush_put_off =
+                    !rewrites.is_flush_put_off && log_dir.upkeep.bursts.is_resting();
+                if rewrites.is_flush_put_off {
+                    return;
+                }
                 rewrites.appended_at_snapshot = self.appended_bytes();
                 let writer = self.writer.lock();
                 due = Some((

@@ -114,10 +114,11 @@ impl Connection {
         Poll::Pending
     }
 
-    /// Whether a read may bring whole frames behind the large one in front. They have no grant, so they must be handled
-    /// at once, and nobody may be waiting for memory.
+    /// Whether a read may bring whole frames behind the large one in front. They have no grant and count as what the
+    /// connection holds, so it must be about to handle them, which a quota could prevent, and nobody may wait for memory.
     pub(super) fn may_read_wide(&self) -> bool {
         self.holdings.frame.granted().is_some()
+            && self.ctx.allowance.is_none()
             && self.may_handle()
             && !self.open.memory().frames.is_wanted()
     }

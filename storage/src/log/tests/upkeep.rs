@@ -161,6 +161,24 @@ fn writeback_and_marks_follow_when_a_burst_is_over() {
 }
 
 #[test]
+fn a_burst_puts_off_the_flush_of_a_busy_log_by_one_sweep_at_most() {
+    let (_machine, _entered) = Machine::enter();
+    let node = Node::start(SETTINGS);
+    node.produce(300);
+    let recovery_points = [(); 2].map(|()| {
+        node.log
+            .location()
+            .log_dir
+            .upkeep
+            .bursts
+            .on_appended(1 << 50);
+        node.log.sweep(NOW_MS).expect("swept");
+        node.log.recovery_point()
+    });
+    assert_eq!(recovery_points, [0, 300]);
+}
+
+#[test]
 fn all_of_it_can_be_turned_off() {
     let (machine, _entered) = Machine::enter();
     let node = Node::start(UpkeepSettings {

@@ -93,13 +93,16 @@ impl Log {
     /// been appended: it will be read, and acknowledged to a producer that tries again.
     pub(super) fn flush_recovered_if_due(&self, now_ms: i64) -> Result<(), StorageError> {
         let unflushed = self.unflushed_offsets();
-        if unflushed >= self.config.load().flush_messages {
-            return self.flush();
-        }
         let mut writer = self.writer.lock();
         writer.unflushed_records = unflushed;
         writer.unflushed_since_ms = (unflushed > 0).then_some(now_ms);
-        Ok(())
+        if unflushed < self.config.load().flush_messages {
+            return Ok(());
+        }
+        // If the flush fails and the log stays online, nobody may acknowledge these batches before another one.
+        self.owe_flush_below(self.log_end_offset());
+        drop(writer);
+        self.flush()
     }
 
     /// Records without their topic's id could be taken for those of a later topic with the same name.

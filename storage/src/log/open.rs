@@ -149,7 +149,7 @@ impl OpenLog {
         } else {
             Ok(())
         };
-        if let Err(error) = flushed.and_then(|()| log.flush_recovered_if_due(now_ms)) {
+        if let Err(error) = flushed.and(log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }
         Ok(log)

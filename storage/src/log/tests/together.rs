@@ -1,5 +1,8 @@
 //! Several batches with one write, and the syncs of `flush.messages`.
 
+use std::fs::{File, OpenOptions};
+use std::io;
+
 use highwater_host::testing::Syncs;
 
 use super::*;
@@ -99,6 +102,28 @@ fn an_owed_flush_syncs_only_the_batches_unless_the_segment_is_new() {
     assert_eq!(segments.len(), 2);
     assert!(segments.iter().all(|segment| synced.contains(segment)));
     assert!(synced.contains(&fixture.dir()));
+}
+
+#[test]
+fn a_flush_that_fails_at_the_start_stays_owed() {
+    struct OutOfDescriptors;
+    impl highwater_host::Host for OutOfDescriptors {
+        fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
+            match path.is_dir() {
+                true => Err(rustix::io::Errno::MFILE.into()),
+                false => options.open(path),
+            }
+        }
+    }
+    let (fixture, log) = flushing_log();
+    append_all(&log, &[batch(1, 2)], 1);
+    drop(log);
+    let entered = highwater_host::enter(Arc::new(OutOfDescriptors));
+    let log = fixture.open_after_crash(0);
+    assert_eq!((log.synced_offset(), log.is_flush_owed()), (0, true));
+    drop(entered);
+    log.flush_owed().unwrap();
+    assert_eq!((log.synced_offset(), log.is_flush_owed()), (3, false));
 }
 
 #[test]

@@ -325,7 +325,9 @@ impl Copies {
                 copy.is_some_and(|copy| !files::are_present(&copy.log_dirs) && !copy.log.is_empty())
                     && !image.has_online_directory(id, before)
             } else {
-                epoch.is_none_or(|epoch| self.exposure.has_ended(node, epoch))
+                // A registration can be committed after its run has ended, which `has_ended` cannot know.
+                copy.is_some_and(|copy| copy.is_closed)
+                    || epoch.is_none_or(|epoch| self.exposure.has_ended(node, epoch))
                     || old.map(|old| old.epoch) != epoch
                     || !image.has_online_directory(id, state)
                     || self.was_hindered(node)

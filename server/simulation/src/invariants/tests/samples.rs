@@ -101,6 +101,7 @@ pub(super) fn image(offset: i64, partition_epoch: i32, isr: &[i32]) -> Arc<Clust
         replicas: vec![1, 2],
         isr: isr.to_vec(),
         leader: 1,
+        leader_epoch: 0,
         partition_epoch,
         ..PartitionRecord::default()
     };

@@ -15,8 +15,8 @@ const LENGTH_BYTES: usize = 4;
 const MIN_BUFFER_BYTES: usize = 4 * 1024;
 /// Reads of frames smaller than this are batched: one read takes as many frames as the buffer holds.
 pub(crate) const MAX_BATCH_BYTES: usize = 64 * 1024;
-/// What is read past the end of a large frame: enough for a small frame or the header of the next large one. It is the
-/// most that has to be moved when the buffer is used again.
+/// What is read past the end of a large frame: enough for a small frame or the header of the next large one. Unless
+/// the read was wide, it is the most that has to be moved when the buffer is used again.
 const READ_AHEAD_BYTES: usize = 4 * 1024;
 /// A read that completes a large Produce may take about this much, if more frames of its size fit. They then share one
 /// write to the log and one to the socket, and are still in the processor's cache when they are checked.
@@ -177,7 +177,7 @@ impl FrameReader {
         self.may_read_wide = is_allowed;
     }
 
-    /// The length of the frame in front, if that is too large to share a read with others.
+    /// The length of the frame in front, if that is so large that only a wide read shares it with others.
     pub(crate) fn large_frame_bytes(&self) -> Option<usize> {
         let bytes = self.front_frame_bytes().ok()??;
         (bytes > MAX_BATCH_BYTES).then_some(bytes)

@@ -149,6 +149,7 @@ impl OpenLog {
         } else {
             Ok(())
         };
+        // The second runs also when the first has failed: it records the flush that `flush.messages` owes.
         if let Err(error) = flushed.and(log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }

@@ -26,6 +26,8 @@ use crate::node::Broker;
 const FIXED_HEADER_BYTES: usize = 8;
 /// A Produce or Fetch up to this size is not weighed. It cannot be heavy, and says by itself what it keeps when parked.
 const MAX_UNWEIGHED_BYTES: usize = 16 * 1024;
+/// A larger Produce that weighs no more than this is treated as a small one.
+const MAX_LIGHT_WEIGHT: usize = 16 * 1024;
 
 /// What is called with the body of a request that has passed the checks of its header.
 type Handler<'a> =
@@ -240,7 +242,7 @@ impl RequestHandler for Broker {
         }
         let weight = request_shape::weight(frame, limit);
         // Records weigh nothing, so a large Produce for a few partitions is no heavier than a small one.
-        match is_of(ApiKey::Produce) && weight <= MAX_UNWEIGHED_BYTES.min(limit) {
+        match is_of(ApiKey::Produce) && weight <= MAX_LIGHT_WEIGHT.min(limit) {
             true => 0,
             false => weight,
         }

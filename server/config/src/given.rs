@@ -90,6 +90,21 @@ impl Sources {
         self.properties.push(Property::new(key, value));
     }
 
+    /// Adds a line to the value that a key has so far.
+    pub fn add_line(&mut self, key: &str, line: &str) {
+        let last = self.properties.iter().rfind(|property| property.key == key);
+        let before = last.map_or("", |property| &property.written);
+        self.set(key, &format!("{before}\n{line}"));
+    }
+
+    /// All entries as they were written. The last one of a key counts.
+    pub fn written(&self) -> Vec<(String, String)> {
+        let entries = self.properties.iter();
+        entries
+            .map(|it| (it.key.clone(), it.written.clone()))
+            .collect()
+    }
+
     pub(crate) fn resolve(&self) -> Result<Given, ConfigError> {
         let variable = |name: &str| self.environment.get(name).cloned();
         Given::new(self.properties.clone(), self.java.clone(), &variable)

@@ -20,6 +20,7 @@ mod error;
 mod given;
 mod group_settings;
 mod http;
+mod initial_topics;
 mod java_options;
 mod key;
 pub mod keys;
@@ -56,6 +57,8 @@ pub use error::ConfigError;
 pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey, validate_group_settings};
 pub use http::{HttpAddress, HttpSecurityConfig};
+#[doc(hidden)]
+pub use initial_topics::InitialTopic;
 #[doc(hidden)]
 pub use java_options::{check_java_options, java_defaults};
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};

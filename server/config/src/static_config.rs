@@ -244,7 +244,7 @@ impl StaticConfig {
                 ));
             }
         }
-        Ok(())
+        self.initial_topics().map(drop)
     }
 
     /// What should be said about these entries at start: about keys, sorted, then about values.

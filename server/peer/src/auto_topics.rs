@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_config::DynamicConfig;
+use highwater_config::{DynamicConfig, InitialTopic};
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
 use highwater_wire::kafka_names::error_text;
@@ -163,8 +163,18 @@ impl AutoTopicCreation {
     }
 
     /// A topic as it is made without being described: Kafka's internal ones by their own settings, others by the
-    /// defaults of this broker.
+    /// defaults of this broker. An entry of `create.topics` comes first, since a client may ask before the start has created it.
     async fn described(&self, name: &str) -> CreatableTopic {
+        // A configuration with a bad entry is never accepted.
+        let mut entries = self
+            .config
+            .static_config()
+            .initial_topics()
+            .into_iter()
+            .flatten();
+        if let Some(entry) = entries.find(|entry| entry.name == name) {
+            return creatable(&entry);
+        }
         let config = self.config.current();
         let topic = CreatableTopic::default().with_name(TopicName(name.to_owned().into()));
         let Some(internal) = InternalTopic::named(name) else {
@@ -199,6 +209,21 @@ impl AutoTopicCreation {
             .with_timeout_ms(TIMEOUT_MS);
         Ok(self.channel.call(&request).await?.topics)
     }
+}
+
+/// An entry of `create.topics` as a request has it.
+#[doc(hidden)]
+pub fn creatable(topic: &InitialTopic) -> CreatableTopic {
+    let configs = topic.settings.iter().map(|(key, value)| {
+        CreatableTopicConfig::default()
+            .with_name(key.clone().into())
+            .with_value(Some(value.clone().into()))
+    });
+    CreatableTopic::default()
+        .with_name(TopicName(topic.name.clone().into()))
+        .with_num_partitions(topic.partitions)
+        .with_replication_factor(topic.replicas)
+        .with_configs(configs.collect())
 }
 
 /// Why a topic is not there; `None` when it is.

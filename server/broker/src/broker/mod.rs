@@ -1,6 +1,7 @@
 //! Starts the parts of a node in order and stops them in reverse.
 
 mod background;
+mod initial_topics;
 mod leadership_log;
 mod membership;
 mod metadata_source;
@@ -9,6 +10,8 @@ mod start;
 mod start_error;
 mod wiring;
 
+#[doc(hidden)]
+pub use initial_topics::{NotCreated, create_topics};
 pub use pages::BrokerPages;
 pub use start::{BoundListeners, RunningBroker};
 pub use start_error::StartError;

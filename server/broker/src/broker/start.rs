@@ -12,7 +12,9 @@ use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
 use highwater_metadata::InertNotices;
-use highwater_network::{BindError, Listener, ListenerKind, NetworkMetrics, SocketServer};
+use highwater_network::{
+    BindError, Listener, ListenerKind, NetworkMetrics, RequestHandler, SocketServer,
+};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
@@ -30,6 +32,7 @@ use highwater_storage::{BrokerId, LogManager, StorageError};
 use highwater_transactions::TransactionCoordinator;
 
 use super::background::Background;
+use super::initial_topics::create_at_start;
 use super::membership::Membership;
 use super::metadata_source::MetadataSource;
 use super::start_error::StartError;
@@ -56,7 +59,11 @@ const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
 pub struct BoundListeners {
     server: SocketServer,
     metrics: Arc<NetworkMetrics>,
+    serve: Box<Serve>,
 }
+
+/// Begins to accept connections on the listeners of a kind.
+type Serve = dyn Fn(&mut SocketServer, ListenerKind, &Arc<Broker>) + Send + Sync;
 
 impl BoundListeners {
     /// Binds what `listeners` names. Done before the data directories are opened, so that a start with a port in use
@@ -71,7 +78,23 @@ impl BoundListeners {
             config.network(),
             Arc::clone(&metrics),
         )?;
-        Ok(BoundListeners { server, metrics })
+        Ok(BoundListeners {
+            server,
+            metrics,
+            serve: Box::new(serve),
+        })
+    }
+
+    /// Has requests go to the handler that `wrap` puts in front of the broker.
+    #[doc(hidden)]
+    pub fn through<H: RequestHandler>(
+        mut self,
+        wrap: impl Fn(Arc<Broker>) -> H + Send + Sync + 'static,
+    ) -> Self {
+        self.serve = Box::new(move |server, kind, broker| {
+            server.start_listeners(kind, &Arc::new(wrap(Arc::clone(broker))));
+        });
+        self
     }
 }
 
@@ -129,6 +152,7 @@ impl RunningBroker {
         let BoundListeners {
             mut server,
             metrics: network_metrics,
+            serve,
         } = listeners;
         let LogDirs {
             manager,
@@ -144,6 +168,8 @@ impl RunningBroker {
         for warning in judged.map_err(refused)? {
             tracing::warn!("{warning}");
         }
+        let topics = config.static_config().initial_topics();
+        let topics = topics.map_err(refused)?;
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
@@ -224,8 +250,18 @@ impl RunningBroker {
                 running.broker.replicas.logs(),
             );
             let failed = running.metadata.until_failed();
+            let entering = async {
+                running.enter(&current, &image, registration).await?;
+                let (server, broker) = (&mut running.server, &running.broker);
+                let serve_clients = || {
+                    before_clients();
+                    serve(server, ListenerKind::Broker, broker);
+                };
+                let created = create_at_start(broker, &topics, serve_clients).await;
+                created.map_err(|refusal| StartError::MetadataSource(refusal.into()))
+            };
             let entered = tokio::select! {
-                entered = running.enter(&current, &image, registration) => entered,
+                entered = entering => entered,
                 reason = failed => Err(StartError::MetadataSource(reason)),
                 () = cancelled => Err(LifecycleEnded::Stopping.into()),
             };
@@ -234,8 +270,6 @@ impl RunningBroker {
                 running.stop().await?;
                 return Err(error);
             }
-            before_clients();
-            serve(&mut running.server, ListenerKind::Broker, &running.broker);
         }
         Ok(running)
     }
@@ -303,6 +337,15 @@ impl RunningBroker {
     /// # Errors
     /// When the logs cannot be closed; the next start recovers them.
     pub async fn stop(self) -> Result<(), StorageError> {
+        if let Some(membership) = &self.membership {
+            membership.leave(&self.broker).await;
+        }
+        self.stop_without_handover().await
+    }
+
+    /// As [`stop`](Self::stop), but asks no controller to move what this broker leads.
+    #[doc(hidden)]
+    pub async fn stop_without_handover(self) -> Result<(), StorageError> {
         let RunningBroker {
             broker,
             server,
@@ -312,9 +355,6 @@ impl RunningBroker {
             is_catching_up,
             _reloading,
         } = self;
-        if let Some(membership) = &membership {
-            membership.leave(&broker).await;
-        }
         broker.stop.set();
         broker.replicas.wake_all();
         broker.transactions.shutdown();

@@ -166,6 +166,8 @@ settings! {
     "Topics":
     active {
         "auto.create.topics.enable" as auto_create_topics_enable: Boolean = "true" => "Whether a client that asks for an unknown topic makes it.";
+        "create.topics": Text = "" => "Topics that a broker creates when it starts, unless they exist, as name[:partitions[:replicas]][:cleanup.policy][:key=value]... with commas between them. Not in Apache Kafka.";
+        "create.topics.separator": Text = "," => "What separates the entries of `create.topics`, besides blanks and line ends. Not in Apache Kafka.";
         "num.partitions" as num_partitions: Int = "1", at_least(1) => "Partitions of a topic made without a count.";
         "default.replication.factor" as default_replication_factor: Int = "1" => "Replicas of a topic made without a factor.",
             requires |factor| factor >= 1, "a whole number from 1 to 32767 is expected";

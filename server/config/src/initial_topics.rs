@@ -1,0 +1,220 @@
+//! `create.topics`: the topics that a broker creates when it starts.
+
+use std::collections::{BTreeMap, HashSet};
+use std::fmt::Display;
+
+use highwater_types::log_config::LogConfig;
+
+use crate::{ConfigError, StaticConfig};
+
+const KEY: &str = "create.topics";
+const SEPARATOR_KEY: &str = "create.topics.separator";
+const POLICY: &str = "cleanup.policy";
+const FORM: &str = "name[:partitions[:replicas]][:cleanup.policy][:key=value]... is expected";
+
+/// A topic to create. Its counts are -1 where the cluster's defaults apply.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InitialTopic {
+    /// Its name, which the controller checks.
+    pub name: String,
+    /// The number of partitions.
+    pub partitions: i32,
+    /// The replication factor.
+    pub replicas: i16,
+    /// The topic's settings.
+    pub settings: BTreeMap<String, String>,
+    /// How a message names the entry.
+    origin: String,
+}
+
+impl InitialTopic {
+    /// Says why this topic cannot be created, with the position of its entry.
+    pub fn refusal(&self, reason: impl Display) -> String {
+        format!("{}: {reason}", self.origin)
+    }
+
+    fn parse(position: usize, entry: &str) -> Result<Self, String> {
+        let mut fields = split_outside_brackets(entry, &[":"]).into_iter();
+        let mut topic = InitialTopic {
+            name: fields.next().unwrap_or_default().to_owned(),
+            partitions: -1,
+            replicas: -1,
+            settings: BTreeMap::new(),
+            origin: format!("{KEY}, entry {position} ('{entry}')"),
+        };
+        let read = (1..)
+            .zip(fields)
+            .try_for_each(|(index, field)| topic.take_field(index, field));
+        match read.and_then(|()| topic.check()) {
+            Ok(()) => Ok(topic),
+            Err(reason) => Err(topic.refusal(reason)),
+        }
+    }
+
+    fn take_field(&mut self, index: usize, field: &str) -> Result<(), String> {
+        let is_policy = |word: &str| ["compact", "delete"].contains(&word.trim());
+        match (index, field.split_once('=')) {
+            (_, Some((key, value))) => self.set(key, unbracketed(value))?,
+            _ if unbracketed(field).split(',').all(is_policy) => {
+                self.set(POLICY, unbracketed(field))?;
+            }
+            _ if field.is_empty() => {}
+            (1, _) => self.partitions = count(field, "partitions")?,
+            (2, _) => self.replicas = count(field, "replicas")?,
+            _ => return Err(format!("'{field}' is no {POLICY} and no key=value; {FORM}")),
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
+        match self.settings.insert(key.to_owned(), value.to_owned()) {
+            Some(_) => Err(format!("{key} is given twice")),
+            None => Ok(()),
+        }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.name.is_empty() {
+            return Err(format!("the name is missing; {FORM}"));
+        }
+        // It would become a topic of its own, and the entry before it would lack half of its policy.
+        if ["compact", "delete"].contains(&self.name.as_str()) && self.partitions == -1 {
+            return Err(format!(
+                "a value with a comma needs brackets, as in [compact,delete]; for a topic of this name, write {}:1",
+                self.name
+            ));
+        }
+        // Each by itself: how they go together also depends on the broker's defaults, which the controller knows.
+        self.settings.iter().try_for_each(|(name, value)| {
+            match highwater_types::log_config::topic_config_key(name) {
+                Some(key) => key.parse(value).map(drop),
+                None => {
+                    LogConfig::from_overrides(&BTreeMap::new(), [(&**name, &**value)]).map(drop)
+                }
+            }
+            .map_err(|error| error.to_string())
+        })
+    }
+}
+
+fn count<T: std::str::FromStr + From<i8> + Ord>(field: &str, what: &str) -> Result<T, String> {
+    let number = field.parse().ok().filter(|number| *number > T::from(0));
+    number.ok_or_else(|| format!("'{field}' is no number of {what}; {FORM}"))
+}
+
+fn unbracketed(text: &str) -> &str {
+    let inner = text
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
+    inner.unwrap_or(text)
+}
+
+fn split_outside_brackets<'a>(text: &'a str, separators: &[&str]) -> Vec<&'a str> {
+    let (mut parts, mut start, mut is_inside) = (Vec::new(), 0, false);
+    for (at, character) in text.char_indices() {
+        is_inside = character == '[' || (is_inside && character != ']');
+        let found = separators.iter().find(|it| text[at..].starts_with(**it));
+        if let Some(separator) = found.filter(|_| !is_inside && at >= start) {
+            parts.push(&text[start..at]);
+            start = at + separator.len();
+        }
+    }
+    parts.push(&text[start..]);
+    parts
+}
+
+impl StaticConfig {
+    /// The entries of `create.topics`.
+    ///
+    /// # Errors
+    /// When one cannot be read. The text has its position.
+    #[doc(hidden)]
+    pub fn initial_topics(&self) -> Result<Vec<InitialTopic>, ConfigError> {
+        let given = |key| self.entries().get(key).map(|text| text.trim());
+        let separator = given(SEPARATOR_KEY).filter(|text| !text.is_empty());
+        let separators = [separator.unwrap_or(","), " ", "\t", "\r", "\n"];
+        // A blank beside a colon ends no entry.
+        let fields = given(KEY).unwrap_or_default().split(':');
+        let text = Vec::from_iter(fields.map(|field| field.trim_matches([' ', '\t']))).join(":");
+        let mut entries = split_outside_brackets(&text, &separators);
+        entries.retain(|entry| !entry.is_empty());
+        let mut names = HashSet::new();
+        let topics = (1..).zip(entries).map(|(position, entry)| {
+            let topic = InitialTopic::parse(position, entry)?;
+            match names.insert(topic.name.clone()) {
+                true => Ok(topic),
+                false => Err(topic.refusal("an earlier entry has this name")),
+            }
+        });
+        topics
+            .collect::<Result<_, _>>()
+            .map_err(ConfigError::Conflict)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &str, separator: &str) -> Result<Vec<String>, String> {
+        let config = StaticConfig::from_entries([(KEY, text), (SEPARATOR_KEY, separator)]);
+        let topics = config.and_then(|config| config.initial_topics());
+        let describe = |it: InitialTopic| {
+            format!(
+                "{} {} {} {:?}",
+                it.name, it.partitions, it.replicas, it.settings
+            )
+        };
+        let topics = topics.map_err(|error| error.to_string())?;
+        Ok(topics.into_iter().map(describe).collect())
+    }
+
+    #[test]
+    fn entries_have_counts_a_policy_and_settings() {
+        let text = "a, b: 3,c :1: 2:compact,\r\nd::2:retention.ms=5:cleanup.policy=[compact,delete] e:compact,";
+        assert_eq!(
+            read(text, "").unwrap(),
+            [
+                "a -1 -1 {}",
+                "b 3 -1 {}",
+                r#"c 1 2 {"cleanup.policy": "compact"}"#,
+                r#"d -1 2 {"cleanup.policy": "compact,delete", "retention.ms": "5"}"#,
+                r#"e -1 -1 {"cleanup.policy": "compact"}"#,
+            ]
+        );
+    }
+
+    #[test]
+    fn another_separator_frees_the_comma() {
+        for (text, separator) in [
+            ("a:1:1:compact,delete;b", ";"),
+            ("a:1:1:compact,delete\nb", r"$'\n'"),
+        ] {
+            let first = r#"a 1 1 {"cleanup.policy": "compact,delete"}"#;
+            assert_eq!(read(text, separator).unwrap(), [first, "b -1 -1 {}"]);
+        }
+    }
+
+    #[test]
+    fn a_bad_entry_is_named_with_its_position() {
+        for (entry, reason) in [
+            ("b:x", "'x' is no number of partitions"),
+            ("b:0", "'0' is no number of partitions"),
+            ("b:1:40000", "'40000' is no number of replicas"),
+            ("b:1:1:compacted", "'compacted' is no cleanup.policy"),
+            ("b:retention.ms=soon", "retention.ms"),
+            ("b:retenton.ms=1", "retenton.ms"),
+            ("b:compact:cleanup.policy=delete", "given twice"),
+            (":1:1", "the name is missing"),
+            ("a:2", "an earlier entry has this name"),
+            ("delete", "needs brackets"),
+        ] {
+            let error = read(&format!("a:1:1:compact,{entry}"), "").unwrap_err();
+            let position = format!("create.topics, entry 2 ('{entry}'): ");
+            assert!(
+                error.starts_with(&position) && error.contains(reason),
+                "{error}"
+            );
+        }
+    }
+}

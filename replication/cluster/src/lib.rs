@@ -48,6 +48,8 @@ pub mod replay;
 pub mod risky_elections;
 pub mod scram;
 #[doc(hidden)]
+pub mod shrink_isr;
+#[doc(hidden)]
 pub mod stalled_leaders;
 mod to_records;
 pub mod topic_name;

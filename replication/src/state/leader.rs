@@ -178,6 +178,20 @@ impl LeaderState {
         effects
     }
 
+    /// Forgets how far a follower outside the ISR has come, as a new leader epoch does, so that the high watermark no
+    /// longer waits for it to rejoin. Returns false, and forgets nothing, while it is a member or proposed as one.
+    pub(crate) fn forget_follower(&mut self, follower: BrokerId) -> bool {
+        let is_out = !self.isr.is_maximal_member(follower);
+        for (_, progress) in self
+            .followers
+            .iter_mut()
+            .filter(|(id, _)| is_out && *id == follower)
+        {
+            *progress = ReplicaProgress::UNKNOWN;
+        }
+        is_out
+    }
+
     /// The controller answered `proposal`.
     ///
     /// That members may leave is taken up with the metadata only, not with the answer, which may

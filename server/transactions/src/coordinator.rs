@@ -163,6 +163,13 @@ impl TransactionCoordinator {
         )
     }
 
+    /// Begins to abort the ongoing transaction of an id, as its timeout does.
+    #[doc(hidden)]
+    pub fn time_out(&self, transactional_id: &str) -> Result<(), ResponseError> {
+        self.shard(transactional_id)?
+            .run(|state, now| ((), state.time_out(transactional_id, now)))
+    }
+
     /// DescribeTransactions, for one id.
     pub fn describe(&self, transactional_id: &str) -> Result<TransactionMetadata, ResponseError> {
         self.shard(transactional_id)?

@@ -45,6 +45,12 @@ pub trait Host: Send + Sync + 'static {
         system::memory_limit()
     }
 
+    /// See [`crate::node_name`].
+    #[doc(hidden)]
+    fn node_name(&self) -> Option<&str> {
+        Some("")
+    }
+
     /// Looks up the addresses of a host name. May block.
     fn resolve(&self, name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         Ok((name, port).to_socket_addrs()?.collect())
@@ -257,6 +263,13 @@ pub(crate) fn with<R>(call: impl FnOnce(&dyn Host) -> R) -> R {
 /// and the machine's memory. Reads several files, so ask once.
 pub fn memory_limit() -> Option<u64> {
     with(|host| host.memory_limit())
+}
+
+/// The name under which this thread logs, where one process runs several nodes; elsewhere it is empty. `None` if its
+/// node has been killed, so that nobody is to hear of it any more.
+#[doc(hidden)]
+pub fn node_name() -> Option<String> {
+    with(|host| host.node_name().map(str::to_owned))
 }
 
 /// Restores the previous host of the thread when dropped.

@@ -27,4 +27,6 @@ pub mod testing;
 #[doc(hidden)]
 pub mod text;
 
+#[doc(hidden)]
+pub use host::node_name;
 pub use host::{Entered, Host, enter, inherit, memory_limit};

@@ -31,6 +31,15 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 impl Log {
     /// How much is due, if enough is.
     pub(crate) fn dirty_range(&self, now_ms: i64) -> Result<Option<DirtyRange>, StorageError> {
+        self.dirty_range_above(self.config.load().min_cleanable_dirty_ratio, now_ms)
+    }
+
+    /// As [`dirty_range`](Self::dirty_range), with another `min.cleanable.dirty.ratio`.
+    pub(crate) fn dirty_range_above(
+        &self,
+        min_dirty_ratio: f64,
+        now_ms: i64,
+    ) -> Result<Option<DirtyRange>, StorageError> {
         let config = self.config.load_full();
         if !config.cleanup_policy.compact || self.check_open().is_err() {
             return Ok(None);
@@ -75,7 +84,7 @@ impl Log {
             return Ok(None);
         }
         let dirty_ratio = dirty_bytes as f64 / (clean_bytes + dirty_bytes) as f64;
-        let is_due = is_overdue || dirty_ratio > config.min_cleanable_dirty_ratio;
+        let is_due = is_overdue || dirty_ratio > min_dirty_ratio;
         Ok(is_due.then_some(DirtyRange {
             first_dirty_offset,
             first_uncleanable_offset,

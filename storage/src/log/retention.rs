@@ -70,7 +70,8 @@ impl Log {
     ///
     /// # Errors
     /// When a segment's files cannot be renamed.
-    pub(crate) fn enforce_retention(&self, now_ms: i64) -> Result<bool, StorageError> {
+    #[doc(hidden)]
+    pub fn enforce_retention(&self, now_ms: i64) -> Result<bool, StorageError> {
         self.check_open()?;
         let config = self.config.load_full();
         let delay_ms = config.file_delete_delay_ms;

@@ -35,6 +35,18 @@ impl Log {
                 > segment_ms
     }
 
+    /// Begins a new segment without waiting for an append, unless the active one is empty.
+    ///
+    /// # Errors
+    /// When the log is closed or offline, or the files cannot be created.
+    #[doc(hidden)]
+    pub fn roll_now(&self, now_ms: i64) -> Result<(), StorageError> {
+        let mut writer = highwater_host::aside::lock(&self.writer);
+        self.check_open()?;
+        self.roll(&mut writer, &self.config.load(), now_ms)
+            .map(drop)
+    }
+
     /// Ends the active segment and begins one at the log's end. After an error nothing has changed, or the log is
     /// offline.
     pub(super) fn roll(

@@ -1,7 +1,7 @@
 //! Choosing the log that needs compaction most.
 
 use super::LogManager;
-use crate::log::CompactionError;
+use crate::log::{CompactionError, Log};
 
 impl LogManager {
     /// Changes how many bytes compaction may read and write in a second
@@ -15,12 +15,35 @@ impl LogManager {
         self.cleaner_throttle.stop();
     }
 
+    /// Compacts all closed segments of `log` that may be compacted, however little of them is dirty.
+    ///
+    /// # Errors
+    /// The reason why a pass has ended early.
+    #[doc(hidden)]
+    pub fn compact_now(&self, log: &Log, now_ms: i64) -> Result<(), String> {
+        let _alone = self.compacting.lock();
+        let map_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
+        let mut last = None;
+        loop {
+            let dirty = log.dirty_range_above(0.0, now_ms);
+            let dirty = dirty.map_err(|error| error.to_string())?;
+            // A pass ends early when its map of keys is full, and then the next one has less to do.
+            let Some(dirty) = dirty.filter(|dirty| last != Some(*dirty)) else {
+                return Ok(());
+            };
+            let compacted = log.compact(&dirty, map_bytes, &self.cleaner_throttle, now_ms);
+            compacted.map_err(|error| error.to_string())?;
+            last = Some(dirty);
+        }
+    }
+
     /// Compacts the dirtiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
     /// a thread of its own.
     pub fn run_cleaner(&self, now_ms: i64) -> bool {
         if !self.settings.load().cleaner_enabled {
             return false;
         }
+        let _alone = self.compacting.lock();
         let mut dirtiest = None;
         for log in self.logs() {
             // A move would have to copy the compacted segments again.

@@ -57,6 +57,8 @@ pub struct LogManager {
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
+    /// Held for a pass of compaction: two passes over one log would write the same files.
+    compacting: Mutex<()>,
     cleaner_throttle: Throttle,
     /// One log is made, deleted or relocated at a time.
     changing: Mutex<()>,
@@ -123,6 +125,7 @@ impl LogManager {
             logs: RwLock::default(),
             offline: Mutex::default(),
             uncleanable: Mutex::default(),
+            compacting: Mutex::default(),
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
         }

@@ -168,6 +168,19 @@ impl Partition {
         });
     }
 
+    /// Stops waiting for a follower that has been taken out of the ISR while it was caught up. Returns false if this
+    /// replica does not lead, or still counts it as a member.
+    #[doc(hidden)]
+    pub fn forget_follower(self: &Arc<Self>, follower: BrokerId) -> bool {
+        let mut is_forgotten = false;
+        self.lead(|leader, _| {
+            is_forgotten = leader.forget_follower(follower);
+            LeaderEffects::default()
+        });
+        self.move_high_watermark();
+        is_forgotten
+    }
+
     /// The metadata of brokers changed: a replica that was fenced is not waited for any more.
     pub fn on_brokers_changed(self: &Arc<Self>) {
         if self.leads_followers() {

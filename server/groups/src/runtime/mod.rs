@@ -103,6 +103,13 @@ impl GroupCoordinator {
         }
     }
 
+    /// Lets the sessions of a group's members time out now. Returns how many members that has removed.
+    #[doc(hidden)]
+    pub fn expire_sessions(&self, group_id: &str) -> Result<usize, ResponseError> {
+        let shard = self.shard(group_id)?;
+        shard.run(|groups, now| groups.expire_sessions(&group_id.into(), now))
+    }
+
     /// Answers all that is parked; nothing is served from now on.
     pub fn shutdown(&self) {
         self.shards.shutdown();

@@ -2,9 +2,10 @@
 
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    AllocateProducerIdsRequest, AlterPartitionRequest, AssignReplicasToDirsRequest,
-    BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest,
-    CreateTopicsRequest, DescribeAclsRequest, EnvelopeRequest,
+    AllocateProducerIdsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
+    AssignReplicasToDirsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest,
+    ControllerRegistrationRequest, CreateTopicsRequest, DescribeAclsRequest, ElectLeadersRequest,
+    EnvelopeRequest,
 };
 use kafka_protocol::protocol::Request;
 
@@ -51,6 +52,8 @@ controller_requests! {
     "AssignReplicasToDirs" AssignReplicasToDirsRequest;
     "DescribeAcls" DescribeAclsRequest;
     "Envelope" EnvelopeRequest;
+    "AlterPartitionReassignments" AlterPartitionReassignmentsRequest;
+    "ElectLeaders" ElectLeadersRequest;
 }
 
 impl ControllerRequest for CreateTopicsRequest {

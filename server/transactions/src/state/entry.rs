@@ -159,6 +159,17 @@ impl Entry {
         Some(step.record(&self.id, None))
     }
 
+    /// Lets an ongoing transaction time out now.
+    pub(super) fn time_out(&mut self, step: &Step) {
+        if self
+            .metadata
+            .as_ref()
+            .is_some_and(|it| it.state == TransactionState::Ongoing)
+        {
+            self.abort_at_ms = Some(step.now.monotonic_ms);
+        }
+    }
+
     /// When [`advance`](Self::advance) has something to do without an event.
     pub(super) fn deadline_ms(&self) -> Option<i64> {
         match self.pending {

@@ -100,6 +100,12 @@ impl TransactionShard {
         effects(step)
     }
 
+    pub(crate) fn time_out(&mut self, id: &str, now: Now) -> Effects<Self> {
+        let mut step = self.step(now);
+        self.update(id, &mut step, |entry, step| entry.time_out(step));
+        effects(step)
+    }
+
     /// Results of [`Action::SendMarkers`]; each partition is reported once.
     pub(crate) fn on_markers_written(
         &mut self,

@@ -59,6 +59,21 @@ impl Sessions {
         }
     }
 
+    /// Puts a member where it is when the timer of a session that has run out fires.
+    pub(super) fn expire(
+        &mut self,
+        key: &(GroupId, MemberId),
+        now_ms: i64,
+        timers: &mut TimerQueue,
+    ) {
+        if let Some(deadlines) = self.0.get_mut(key) {
+            deadlines.session_ms = now_ms;
+            if let Some(timer_ms) = deadlines.timer_ms.take() {
+                timers.cancel(timer_ms, timer_key(key));
+            }
+        }
+    }
+
     #[cfg(test)]
     pub(in crate::state) fn len(&self) -> usize {
         self.0.len()

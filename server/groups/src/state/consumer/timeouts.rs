@@ -75,6 +75,27 @@ impl Change<'_> {
 }
 
 impl GroupShard {
+    /// Ends the session of every member of a consumer group now. Returns how many it had.
+    pub(in crate::state) fn expire_consumers(
+        &mut self,
+        group_id: &GroupId,
+        now: Now,
+        effects: &mut Effects,
+    ) -> usize {
+        let Some(group) = self.consumers.get(group_id) else {
+            return 0;
+        };
+        let members = Vec::from_iter(group.stored.members.keys().cloned());
+        for member in &members {
+            let key = (group_id.clone(), member.clone());
+            self.sessions
+                .expire(&key, now.monotonic_ms, &mut self.timers);
+        }
+        let count = members.len();
+        self.on_member_timers([(group_id.clone(), members)].into(), now, effects);
+        count
+    }
+
     /// Removes the members whose time is over, with one append for each group: a refusal undoes only that.
     pub(in crate::state) fn on_member_timers(
         &mut self,

@@ -12,6 +12,7 @@ pub use highwater_config as config;
 pub use highwater_controller as controller;
 pub use highwater_metadata as metadata;
 pub use highwater_peer as peer;
+pub use highwater_test_cluster::{self as test_cluster, EmbeddedCluster};
 pub use highwater_web as web;
 
 /// The commit that this was built from, or `unknown`.

@@ -8,6 +8,8 @@ mod client;
 mod consumer_groups;
 #[path = "cli/directories.rs"]
 mod directories;
+#[path = "cli/initial_topics.rs"]
+mod initial_topics;
 #[path = "cli/process.rs"]
 mod process;
 #[path = "cli/protection.rs"]

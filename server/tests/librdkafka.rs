@@ -7,6 +7,8 @@
     reason = "the suite `clients` uses more of its support code"
 )]
 
+#[path = "librdkafka/embedded_cluster.rs"]
+mod embedded_cluster;
 #[path = "../../compat-tests/tests/clients/support.rs"]
 mod support;
 #[path = "../../compat-tests/tests/clients/transact.rs"]

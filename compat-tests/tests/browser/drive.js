@@ -193,7 +193,7 @@ const scenarios = {
     await checkAccess(page, 'the playground');
     await checkContrast(page, 'the playground');
     await screenshot(page, 'playground-light');
-    await click(page, '[aria-label="kill -9 broker 1"]');
+    await click(page, '[aria-label="Kill broker 1"]');
     await until(page, 'the leader down', () => document.querySelector('[data-broker="1"]').textContent.includes('down'));
     await until(page, 'another leader', () => {
       const leader = document.querySelector('.lane.leader');
@@ -201,7 +201,7 @@ const scenarios = {
     });
     await until(page, 'both epochs in the events', () => document.getElementById('events').textContent.includes('Leader epoch: 0 → 1.'));
     await until(page, 'two in sync', isrIs, '2, 3');
-    await click(page, '[aria-label="kill -9 broker 3"]');
+    await click(page, '[aria-label="Kill broker 3"]');
     await until(page, 'one in sync', isrIs, '2');
     await click(page, '#produce-1');
     await until(page, 'the refusal', () => document.querySelector('#produced .refused')?.textContent.includes('NOT_ENOUGH_REPLICAS'));
@@ -214,7 +214,7 @@ const scenarios = {
     await screenshot(page, 'playground-refusal');
     await page.focus('[aria-label="Start broker 1"]');
     await page.keyboard.press('Enter');
-    await until(page, 'the focus where the button was', () => document.activeElement.ariaLabel === 'kill -9 broker 1');
+    await until(page, 'the focus where the button was', () => document.activeElement.ariaLabel === 'Kill broker 1');
     await click(page, '[aria-label="Start broker 3"]');
     await until(page, 'all in sync again', isrIs, '1, 2, 3');
     const button = await page.$('[aria-label="Freeze broker 3"]');
@@ -229,13 +229,13 @@ const scenarios = {
     await click(page, '#elect');
     await until(page, 'the preferred leader', leaderIs, 1);
     // Broker 3 lacks the last record when the others are gone.
-    await click(page, '[aria-label="kill -9 broker 3"]');
+    await click(page, '[aria-label="Kill broker 3"]');
     await until(page, 'two in sync once more', isrIs, '1, 2');
     await click(page, '#produce-1');
     await until(page, 'an acknowledgement by two', () => document.querySelector('#produced li').className === 'ok');
-    await click(page, '[aria-label="kill -9 broker 2"]');
+    await click(page, '[aria-label="Kill broker 2"]');
     await until(page, 'one in sync once more', isrIs, '1');
-    await click(page, '[aria-label="kill -9 broker 1"]');
+    await click(page, '[aria-label="Kill broker 1"]');
     await click(page, '[aria-label="Start broker 3"]');
     await until(page, 'nobody who leads', () => document.getElementById('summary').textContent.includes('no leader'));
     await click(page, '#unclean');

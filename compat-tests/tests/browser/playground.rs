@@ -4,10 +4,9 @@ use std::net::TcpListener;
 use std::process::Output;
 use std::time::Duration;
 
-use compat_tests::process::eventually;
 use rustix::process::Signal;
 
-use crate::support::{Playground, command, lock_ports, processes_with};
+use crate::support::{Playground, command, lock_ports};
 
 /// Time to stop three brokers and a controller.
 const STOP: Duration = Duration::from_secs(40);
@@ -111,24 +110,31 @@ fn ports_in_use_and_folders_that_are_not_empty_are_refused_in_a_sentence() {
 fn a_signal_stops_all_and_removes_the_data() {
     let mut playground = Playground::start();
     let data = playground.data().expect("a folder with the data");
-    let folder = data.to_str().unwrap();
-    assert_eq!(processes_with(folder).len(), 4);
     playground.act(r#"{"do":"freeze","broker":2}"#);
     playground.process.signal(Signal::INT).unwrap();
     let status = playground.process.wait(STOP).unwrap();
     assert!(status.success(), "{status}: {}", playground.process.log());
-    assert_eq!(processes_with(folder), [] as [i32; 0]);
     assert!(!data.exists());
 }
 
 #[test]
-fn brokers_stop_when_the_playground_is_killed_frozen_ones_too() {
-    let mut playground = Playground::start();
-    let data = playground.data().expect("a folder with the data");
-    let folder = data.to_str().unwrap().to_owned();
-    playground.act(r#"{"do":"freeze","broker":3}"#);
-    playground.process.kill().unwrap();
-    eventually(STOP, "the end of all its brokers", || {
-        processes_with(&folder).is_empty().then_some(())
-    });
+fn it_serves_the_control_api_of_a_test_cluster_to_whoever_has_the_token() {
+    let playground = Playground::start();
+    let host = format!("127.0.0.1:{}", playground.port);
+    let headers = [
+        ("Host", host.as_str()),
+        ("X-Playground-Token", &playground.token),
+    ];
+    let call =
+        |headers, name: &str, body| playground.ask("POST", &format!("/api/{name}"), headers, body);
+    let state = || playground.ask("GET", "/api/state", &headers, "");
+    let second = r#"{"broker":2}"#;
+    assert!(call(&headers[..1], "kill_broker", second).starts_with("HTTP/1.1 403 "));
+    assert!(call(&headers, "kill_broker", second).starts_with("HTTP/1.1 200 "));
+    assert!(state().contains(r#""state":"stopped""#));
+    // The page's own actions see the same cluster.
+    playground.act(r#"{"do":"start","broker":2}"#);
+    assert!(!state().contains(r#""state":"stopped""#));
+    assert!(call(&headers, "reset", "").starts_with("HTTP/1.1 200 "));
+    assert!(state().contains(r#""topic":"topic-2""#));
 }

@@ -117,19 +117,6 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     command
 }
 
-/// Processes whose command line has this in it.
-pub(crate) fn processes_with(text: &str) -> Vec<i32> {
-    let entries = std::fs::read_dir("/proc")
-        .expect("a system with /proc")
-        .flatten();
-    let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    ids.filter(|id: &i32| {
-        let line = std::fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
-        String::from_utf8_lossy(&line).contains(text)
-    })
-    .collect()
-}
-
 /// Runs a scenario of `drive.js` against the playground.
 pub(crate) fn drive(scenario: &str, playground: &Playground) -> Result<()> {
     let program = install()?.join("drive.js");

@@ -88,16 +88,25 @@ fn a_container_without_settings_is_healthy_and_sigterm_stops_it_cleanly() {
 }
 
 #[test]
-fn variables_or_flags_give_a_container_tls_and_users() {
+fn variables_or_flags_give_a_container_tls_users_and_topics() {
     let Some(docker) = docker() else { return };
     let variables = [
         "-e",
         "HIGHWATER_TLS=true",
         "-e",
+        "KAFKA_CREATE_TOPICS=users:2:1:compact",
+        "-e",
         "HIGHWATER_SASL=alice:hunter2 bob:other",
         DEBIAN,
     ];
-    let flags = [MINIMAL, "--tls", "--sasl", "alice:hunter2"];
+    let flags = [
+        MINIMAL,
+        "--tls",
+        "--sasl",
+        "alice:hunter2",
+        "--topic",
+        "users:2:1:compact",
+    ];
     for (name, arguments) in [("by-variables", &variables[..]), ("by-flags", &flags)] {
         let _container = Container::start(docker, name, arguments);
         docker.until_healthy(name);
@@ -114,6 +123,12 @@ fn variables_or_flags_give_a_container_tls_and_users() {
         );
         let created = docker.run(&Vec::from_iter(create.split(' '))).unwrap();
         assert_eq!(created, "Created topic orders.\n");
+        let describe = create.replace("--create --topic orders", "--describe --topic users");
+        let described = docker.run(&Vec::from_iter(describe.split(' '))).unwrap();
+        assert!(
+            described.contains("PartitionCount: 2") && described.contains("cleanup.policy=compact"),
+            "{described}"
+        );
     }
 }
 

@@ -4,7 +4,10 @@ use std::fmt::Write as _;
 
 /// Each heading with its commands. A command that is not named here is listed under the last heading.
 const GROUPS: [(&str, &str); 6] = [
-    ("Run brokers", "start cluster playground health certs"),
+    (
+        "Run brokers",
+        "start cluster test-cluster playground health certs",
+    ),
     (
         "Write and read records",
         "console-producer console-consumer producer-perf-test consumer-perf-test",

@@ -1,9 +1,10 @@
 //! Log lines on stderr.
 
 use std::io::{self, IsTerminal as _};
+use std::sync::Arc;
 
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::SubscriberBuilder;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
@@ -12,7 +13,7 @@ use super::log_targets::expand_library_paths;
 use super::{LogFormat, StartArguments};
 
 /// Variable with the filter when the command line has none.
-const FILTER_VARIABLE: &str = "HIGHWATER_LOG";
+pub(super) const FILTER_VARIABLE: &str = "HIGHWATER_LOG";
 /// Variable with the format when the command line has none.
 const FORMAT_VARIABLE: &str = "HIGHWATER_LOG_FORMAT";
 const DEFAULT_FILTER: &str = "info";
@@ -28,9 +29,45 @@ pub(super) fn begin(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<(), String> {
     let (filter, format) = settings(arguments, variable)?;
-    let builder: SubscriberBuilder<_, _, _, fn() -> io::Stderr> = tracing_subscriber::fmt()
+    install(filter, format, BoxMakeWriter::new(io::stderr))
+}
+
+/// Begins to log in a process that runs several nodes. `on_line` gets each line with the name of its node, which is
+/// empty for a line of no node.
+///
+/// # Errors
+/// A sentence, when the filter cannot be read.
+pub(super) fn begin_for_nodes(
+    filter: &str,
+    format: LogFormat,
+    on_line: impl Fn(&str, &str) + Send + Sync + 'static,
+) -> Result<(), String> {
+    let lines = Arc::new(NodeLines(Box::new(on_line)));
+    install(parse_filter(filter)?, format, BoxMakeWriter::new(lines))
+}
+
+type OnLine = dyn Fn(&str, &str) + Send + Sync;
+
+struct NodeLines(Box<OnLine>);
+
+impl io::Write for &NodeLines {
+    /// Each event is written in one call, by the thread that logs it.
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Some(node) = highwater_host::node_name() {
+            self.0(&node, String::from_utf8_lossy(line).trim_end());
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn install(filter: EnvFilter, format: LogFormat, writer: BoxMakeWriter) -> Result<(), String> {
+    let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr as fn() -> io::Stderr);
+        .with_writer(writer);
     let budget = LogBudget::new();
     let begun = match format {
         LogFormat::Json => builder
@@ -54,14 +91,7 @@ fn settings(
 ) -> Result<(EnvFilter, LogFormat), String> {
     let given = |name: &str| variable(name).filter(|text| !text.is_empty());
     let filter = arguments.log.clone().or_else(|| given(FILTER_VARIABLE));
-    let filter = filter.as_deref().unwrap_or(DEFAULT_FILTER);
-    let directives = match filter.contains(CONSENSUS) {
-        true => filter.to_owned(),
-        false => format!("{filter},{CONSENSUS}=off"),
-    };
-    let filter = EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
-        format!("invalid log filter '{filter}': info or highwater=debug,warn is expected ({error})")
-    })?;
+    let filter = parse_filter(filter.as_deref().unwrap_or(DEFAULT_FILTER))?;
     let format = match (arguments.log_format, given(FORMAT_VARIABLE)) {
         (Some(format), _) => format,
         (None, None) => LogFormat::Text,
@@ -69,6 +99,16 @@ fn settings(
             .map_err(|_| format!("invalid {FORMAT_VARIABLE} '{text}': text or json is expected"))?,
     };
     Ok((filter, format))
+}
+
+fn parse_filter(filter: &str) -> Result<EnvFilter, String> {
+    let directives = match filter.contains(CONSENSUS) {
+        true => filter.to_owned(),
+        false => format!("{filter},{CONSENSUS}=off"),
+    };
+    EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
+        format!("invalid log filter '{filter}': info or highwater=debug,warn is expected ({error})")
+    })
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ mod shortcuts;
 mod signals;
 mod single_dash;
 mod start;
+mod test_cluster;
 mod wrong_arguments;
 
 use std::ffi::{OsStr, OsString};
@@ -66,6 +67,8 @@ enum Command {
     Start(StartArguments),
     /// Start several brokers on this machine as one cluster, to see replication
     Cluster(cluster::ClusterArguments),
+    /// Start brokers for a test: free ports, a temporary folder, faults on demand; ends when stdin closes
+    TestCluster(test_cluster::TestClusterArguments),
     /// Ask the node that these settings start whether it works; the exit code is 0 if so
     Health(health::HealthArguments),
     /// Make a certificate authority and certificates for the nodes and clients of a cluster
@@ -143,11 +146,12 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let done = match command {
         Command::Start(arguments) => start::start(&arguments, || Ok(())),
         Command::Cluster(arguments) => cluster::cluster(&arguments),
+        Command::TestCluster(arguments) => test_cluster::test_cluster(&arguments),
         Command::Health(arguments) => health::health(&arguments),
         Command::Certs(arguments) => secure::make_certs(&arguments).map(|message| print(&message)),
         Command::RecoverMetadata(arguments) => Ok(recover_metadata::recover_metadata(&arguments)),
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
-        Command::Playground(arguments) => Ok(playground::playground(&arguments)),
+        Command::Playground(arguments) => playground::playground(&arguments),
         Command::ConfigDocs => Ok(print(&config::markdown())),
         Command::PrintSettings(settings) => settings
             .load(std::env::vars_os())

@@ -1,4 +1,4 @@
-//! `--port` and `--data-dir`, which stand for the two settings that people change most.
+//! `--port`, `--data-dir` and `--topic`, which stand for the settings that people change most.
 
 use std::path::PathBuf;
 
@@ -16,6 +16,34 @@ pub(super) struct Shortcuts {
     /// Folder for the data; wins over log.dirs [default: ./highwater-data]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+
+    #[command(flatten)]
+    topics: Topics,
+}
+
+/// The flag that adds to `create.topics`.
+#[derive(Debug, Clone, Default, Args)]
+pub(super) struct Topics {
+    /// Create this topic at the start unless it exists, as orders:3 or users:1:1:compact:segment.ms=60000
+    #[arg(
+        long = "topic",
+        value_name = "NAME[:PARTITIONS[:REPLICAS]][:KEY=VALUE]"
+    )]
+    entries: Vec<String>,
+}
+
+impl Topics {
+    pub(super) fn apply(&self, sources: &mut Sources) {
+        for entry in &self.entries {
+            sources.add_line("create.topics", entry);
+        }
+    }
+}
+
+/// The only variables that count for a command that runs several brokers. The others are meant for one broker.
+pub(super) fn topic_variables() -> impl Iterator<Item = (String, String)> {
+    let names = ["KAFKA_CREATE_TOPICS", "KAFKA_CREATE_TOPICS_SEPARATOR"].into_iter();
+    names.filter_map(|name| Some((name.to_owned(), std::env::var(name).ok()?)))
 }
 
 impl Shortcuts {
@@ -25,6 +53,7 @@ impl Shortcuts {
         sources: &mut Sources,
         overrides: &[String],
     ) -> anyhow::Result<Option<ConfigNotice>> {
+        self.topics.apply(sources);
         if let Some(port) = self.port {
             // Replacing them could put an open listener in the place of a secure one.
             for key in ["listeners", "advertised.listeners"] {

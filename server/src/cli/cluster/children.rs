@@ -7,7 +7,6 @@ use std::process::{ExitStatus, Stdio};
 
 use anyhow::Context as _;
 use highwater_host::java;
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
@@ -21,7 +20,7 @@ const READY_MARK: &str = " is ready on ";
 
 /// What happens to a node.
 #[derive(Debug)]
-pub(in crate::cli) enum NodeEvent {
+pub(super) enum NodeEvent {
     /// It has printed that it is ready.
     Ready {
         /// Which one.
@@ -40,11 +39,10 @@ pub(in crate::cli) enum NodeEvent {
 
 /// A running node. Closing its stdin stops it, so that none outlives this process, however that ends.
 #[derive(Debug)]
-pub(in crate::cli) struct Node {
+pub(super) struct Node {
     /// Id of the process.
-    pub(in crate::cli) pid: u32,
+    pub(super) pid: u32,
     stdin: Option<ChildStdin>,
-    signals: mpsc::UnboundedSender<Signal>,
 }
 
 impl Node {
@@ -53,7 +51,7 @@ impl Node {
     ///
     /// # Errors
     /// When the process cannot be started.
-    pub(in crate::cli) fn start(
+    pub(super) fn start(
         plan: &NodePlan,
         cluster_id: &str,
         log: &[&str],
@@ -69,28 +67,17 @@ impl Node {
         let stdin = child.stdin.take();
         let events = events.clone();
         let id = plan.id;
-        let (signals, mut received) = mpsc::unbounded_channel();
         tokio::spawn(async move {
-            let status = follow(id, &mut child, &mut received, on_log, &events).await;
+            let status = follow(id, &mut child, on_log, &events).await;
             // Nobody listens any more when this process ends.
             let _ = events.send(NodeEvent::Exited { id, status }).await;
         });
-        Ok(Node {
-            pid,
-            stdin,
-            signals,
-        })
+        Ok(Node { pid, stdin })
     }
 
     /// Asks the node to stop.
-    pub(in crate::cli) fn stop(&mut self) {
+    pub(super) fn stop(&mut self) {
         self.stdin = None;
-    }
-
-    /// Sends the process a signal, unless it has ended.
-    pub(in crate::cli) fn signal(&self, signal: Signal) {
-        // Whoever would take it is gone with the process.
-        let _ = self.signals.send(signal);
     }
 }
 
@@ -124,11 +111,10 @@ fn command(
     command
 }
 
-/// Passes on what the node prints, and signals to it, until it has ended.
+/// Passes on what the node prints until it has ended.
 async fn follow(
     id: u16,
     child: &mut Child,
-    signals: &mut mpsc::UnboundedReceiver<Signal>,
     on_log: impl Fn(&str),
     events: &mpsc::Sender<NodeEvent>,
 ) -> std::io::Result<ExitStatus> {
@@ -148,27 +134,8 @@ async fn follow(
             }
         }
     };
-    let ended = async {
-        loop {
-            tokio::select! {
-                status = child.wait() => return status,
-                Some(signal) = signals.recv() => send_signal(child, signal),
-            }
-        }
-    };
-    let ((), (), status) = tokio::join!(log, ready, ended);
+    let ((), (), status) = tokio::join!(log, ready, child.wait());
     status
-}
-
-/// Sends a signal to a child that was not waited for yet, so that its id is no other's.
-fn send_signal(child: &Child, signal: Signal) {
-    let pid = child.id().and_then(|pid| i32::try_from(pid).ok());
-    let Some(pid) = pid.and_then(Pid::from_raw) else {
-        return;
-    };
-    if let Err(error) = kill_process(pid, signal) {
-        tracing::warn!(%error, ?signal, "a signal cannot be sent");
-    }
 }
 
 async fn print_lines(reader: impl AsyncRead + Unpin, print: impl Fn(&str)) {

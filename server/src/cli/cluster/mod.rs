@@ -1,7 +1,7 @@
 //! `highwater cluster`: several brokers on this machine as child processes, the shortest way to see replication.
 
 pub(super) mod children;
-pub(super) mod plan;
+mod plan;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
@@ -12,13 +12,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use highwater_broker::log_dirs;
-use highwater_config::{BrokerConfig, StaticConfig, parse_properties};
+use highwater_config::{BrokerConfig, Origin, Sources, StaticConfig, parse_properties};
 use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
 use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::secure::{self, Mode, Secured, SecurityArguments};
+use super::shortcuts::{Topics, topic_variables};
 use super::signals::StopSignals;
 use super::{FAILURE, print};
 use crate::runtime;
@@ -46,11 +47,29 @@ pub(super) struct ClusterArguments {
     overrides: Vec<String>,
 
     #[command(flatten)]
+    topics: Topics,
+
+    #[command(flatten)]
     security: SecurityArguments,
 
     /// What the brokers log, as info or highwater=debug,warn
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
+}
+
+impl ClusterArguments {
+    /// With the topics, which are checked here so that not every broker complains of them.
+    fn overrides(&self) -> anyhow::Result<Vec<String>> {
+        let variables = topic_variables();
+        let mut sources = Sources::read(Origin::Process, None, variables, &self.overrides)?;
+        self.topics.apply(&mut sources);
+        let mut entries = sources.written();
+        entries.retain(|(key, _)| key.starts_with("create.topics"));
+        StaticConfig::from_entries(entries.clone())?;
+        let topics = secure::properties(&entries);
+        let lines = topics.lines().map(str::to_owned);
+        Ok(self.overrides.iter().cloned().chain(lines).collect())
+    }
 }
 
 /// Starts the cluster, serves until a signal ends it, and returns the exit code.
@@ -65,7 +84,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         brokers: arguments.brokers,
         first_port: arguments.port,
         data_dir: std::path::absolute(&arguments.data_dir)?,
-        overrides: arguments.overrides.clone(),
+        overrides: arguments.overrides()?,
     };
     let mut nodes = plan.nodes().map_err(anyhow::Error::msg)?;
     let secured = secure_nodes(arguments, &mut nodes)?;
@@ -198,7 +217,7 @@ fn check_ports(ports: impl Iterator<Item = u16>) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn write_properties(file: &Path, text: &str) -> anyhow::Result<()> {
+fn write_properties(file: &Path, text: &str) -> anyhow::Result<()> {
     std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }
 

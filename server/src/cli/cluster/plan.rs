@@ -25,19 +25,19 @@ pub(super) struct ClusterPlan {
 
 /// One node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli) struct NodePlan {
+pub(super) struct NodePlan {
     /// `node.id`, from 1.
-    pub(in crate::cli) id: u16,
+    pub(super) id: u16,
     /// Name of its folder and prefix of its log lines.
-    pub(in crate::cli) name: String,
+    pub(super) name: String,
     /// What clients connect to.
-    pub(in crate::cli) address: String,
+    pub(super) address: String,
     /// Its data folder.
-    pub(in crate::cli) log_dir: PathBuf,
+    pub(super) log_dir: PathBuf,
     /// Its properties file.
-    pub(in crate::cli) properties_file: PathBuf,
+    pub(super) properties_file: PathBuf,
     /// What the file holds.
-    pub(in crate::cli) properties: String,
+    pub(super) properties: String,
 }
 
 impl ClusterPlan {
@@ -147,7 +147,7 @@ impl ClusterPlan {
 }
 
 /// A backslash begins an escape in a properties file.
-pub(in crate::cli) fn escape(value: &str) -> String {
+fn escape(value: &str) -> String {
     value.replace('\\', "\\\\")
 }
 

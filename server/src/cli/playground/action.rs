@@ -12,7 +12,7 @@ const MAX_RATE: u32 = 200;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(super) enum Action {
-    /// SIGKILL.
+    /// Ends a broker as a crash does.
     Kill {
         /// Whom.
         broker: i32,
@@ -22,12 +22,12 @@ pub(super) enum Action {
         /// Which one.
         broker: i32,
     },
-    /// SIGSTOP.
+    /// Pauses a broker.
     Freeze {
         /// Whom.
         broker: i32,
     },
-    /// SIGCONT.
+    /// Lets a frozen broker go on.
     Thaw {
         /// Whom.
         broker: i32,

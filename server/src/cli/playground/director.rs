@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::process::Signal;
+use futures_util::future::try_join_all;
+use highwater_test_cluster::network::Links;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval, sleep};
 
@@ -53,7 +54,7 @@ impl World {
                 if self.process(broker) == Process::Down {
                     return Err(format!("broker {broker} is down already"));
                 }
-                self.say(format!("kill -9 of broker {broker}."));
+                self.say(format!("Broker {broker} is killed."));
                 self.kill(broker).await
             }
             Action::Start { broker } => {
@@ -68,18 +69,15 @@ impl World {
                 if self.process(broker) != Process::Running {
                     return Err(format!("broker {broker} does not run"));
                 }
-                self.say(format!("Broker {broker} is frozen by SIGSTOP."));
-                self.signal(broker, Signal::STOP);
-                self.set_process(broker, Process::Frozen);
-                Ok(())
+                self.say(format!("Broker {broker} is frozen."));
+                self.set_frozen(broker, true)
             }
             Action::Thaw { broker } => {
                 if self.process(broker) != Process::Frozen {
                     return Err(format!("broker {broker} is not frozen"));
                 }
-                self.say(format!("Broker {broker} goes on, by SIGCONT."));
-                self.thaw(broker);
-                Ok(())
+                self.say(format!("Broker {broker} goes on."));
+                self.set_frozen(broker, false)
             }
             Action::Cut { from, to, cut } => {
                 let what = if cut { "held" } else { "let through" };
@@ -88,7 +86,9 @@ impl World {
                     name(from),
                     name(to)
                 ));
-                self.network.change(|links| links.set_cut((from, to), cut));
+                self.cluster
+                    .network
+                    .change(|links| links.set_cut((from, to), cut));
                 Ok(())
             }
             Action::Isolate { broker } => {
@@ -103,7 +103,7 @@ impl World {
             }
             Action::Heal => {
                 self.say("All links are whole.".to_owned());
-                self.network.change(super::network::Links::heal);
+                self.cluster.network.change(Links::heal);
                 Ok(())
             }
             Action::Slow { broker, slow } => {
@@ -114,7 +114,7 @@ impl World {
                 };
                 self.say(format!("What broker {broker} fetches is {how}."));
                 let rate = slow.then_some(SLOW_BYTES_PER_SECOND);
-                self.network.change(|links| {
+                self.cluster.network.change(|links| {
                     for other in BROKERS.into_iter().filter(|other| *other != broker) {
                         links.set_slow((other, broker), rate);
                     }
@@ -171,13 +171,8 @@ impl World {
         }
     }
 
-    fn thaw(&self, broker: i32) {
-        self.set_process(broker, Process::Running);
-        self.signal(broker, Signal::CONT);
-    }
-
     fn set_cut_off(&self, broker: i32, is_cut: bool) {
-        self.network.change(|links| {
+        self.cluster.network.change(|links| {
             for other in NODES.into_iter().filter(|other| *other != broker) {
                 links.set_cut((broker, other), is_cut);
                 links.set_cut((other, broker), is_cut);
@@ -225,7 +220,7 @@ impl World {
             if prefix.is_none() {
                 state.values_made += u64::from(count);
             }
-            let is_running = |id: &i32| state.processes.get(id) == Some(&Process::Running);
+            let is_running = |id: &i32| self.process(*id) == Process::Running;
             let leader = state.view.decided().and_then(|decided| decided.leader);
             let leader = leader.or_else(|| BROKERS.into_iter().find(is_running));
             let isr = state.view.isr().len();
@@ -373,10 +368,10 @@ impl World {
         self.set_rate(0);
         // What becomes of it is no part of the story.
         let old = std::mem::take(&mut self.state.lock().topic);
-        self.network.change(super::network::Links::heal);
+        self.cluster.network.change(Links::heal);
         for broker in BROKERS {
             if self.process(broker) == Process::Frozen {
-                self.thaw(broker);
+                self.set_frozen(broker, false)?;
             }
             let started_with = self.state.lock().lag_ms.get(&broker).copied();
             let is_up = self.process(broker) != Process::Down;
@@ -385,15 +380,10 @@ impl World {
                 self.kill(broker).await?;
             }
         }
-        for broker in BROKERS {
-            if self.process(broker) == Process::Down {
-                self.spawn(broker, lag_ms)
-                    .map_err(|error| format!("{error:#}"))?;
-            }
-        }
-        for broker in BROKERS {
-            self.until_serves(broker).await?;
-        }
+        let down = BROKERS
+            .into_iter()
+            .filter(|id| self.process(*id) == Process::Down);
+        try_join_all(down.map(|broker| self.start(broker, lag_ms))).await?;
         let deadline = Instant::now() + READY_TIMEOUT;
         while admin::active_brokers(self.any_client()?).await? < BROKERS.len() {
             if Instant::now() > deadline {

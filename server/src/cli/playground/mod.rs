@@ -1,4 +1,4 @@
-//! `highwater playground`: three real brokers and a controller as child processes, and a page on which replication can be
+//! `highwater playground`: a test cluster of three real brokers and a controller, and a page on which replication can be
 //! watched, broken and repaired. Nothing is simulated: what the page shows is asked from the brokers, and read from
 //! their logs.
 
@@ -6,11 +6,9 @@ mod action;
 mod admin;
 mod consumer;
 mod director;
-mod folder;
 mod lessons;
 mod log_tail;
 mod narrator;
-mod network;
 mod observer;
 mod page;
 mod plan;
@@ -27,30 +25,26 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use highwater_broker::log_dirs;
+use highwater_test_cluster::Cluster;
+use highwater_test_cluster::folder::{self, TemporaryFolder};
 use highwater_web::WebServer;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-use self::folder::TemporaryFolder;
-use self::network::Network;
-use self::plan::{BROKERS, CONTROLLER, NODES, Plan};
+use self::plan::{BROKERS, Plan};
 use self::site::{Gate, PlaygroundSite};
-use self::view::Process;
 use self::world::{LAG_MS, World};
-use super::cluster::children::{NodeEvent, print_line};
+use super::cluster::children::print_line;
 use super::signals::StopSignals;
-use super::{failed, print};
-use crate::runtime;
+use super::{LogFormat, logging, print};
+use crate::{COMMIT, runtime};
 
 /// How long the nodes may take to stop; then they are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);
-/// How long they may take to be gone then.
-const KILL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the cluster may take to come to serve.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// The narrator reads the lines about single partitions.
+const LOG_FILTER: &str = "info,highwater_replication::runtime::partition=debug";
 /// Lines of logs that wait to be looked at.
 const LOG_LINES: usize = 1024;
 
@@ -79,18 +73,13 @@ pub(super) struct PlaygroundArguments {
 }
 
 /// Starts the playground, serves until a signal ends it, and returns the exit code.
-pub(super) fn playground(arguments: &PlaygroundArguments) -> ExitCode {
-    let done = runtime::build()
-        .map_err(anyhow::Error::from)
-        .and_then(|runtime| {
-            let done = runtime.block_on(run(arguments));
-            runtime.shutdown_background();
-            done
-        });
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failed(&error),
-    }
+pub(super) fn playground(arguments: &PlaygroundArguments) -> anyhow::Result<ExitCode> {
+    highwater_broker::release::set_commit(COMMIT);
+    runtime::raise_open_file_limit();
+    let runtime = runtime::build()?;
+    let done = runtime.block_on(run(arguments));
+    runtime.shutdown_background();
+    done.map(|()| ExitCode::SUCCESS)
 }
 
 async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
@@ -105,7 +94,7 @@ async fn run(arguments: &PlaygroundArguments) -> anyhow::Result<()> {
             let all = std::env::temp_dir();
             for left in folder::sweep(&all) {
                 let text = format!(
-                    "removed {}, which a playground that was killed left",
+                    "removed {}, which a cluster that was killed left",
                     left.display()
                 );
                 print_line("playground", &text);
@@ -139,29 +128,21 @@ async fn play(
     data_dir: PathBuf,
     signals: &mut StopSignals,
 ) -> anyhow::Result<()> {
-    let network = Network::new();
-    let mut plan = Plan {
-        first_port,
-        data_dir,
-        proxies: Vec::new(),
-    };
-    for node in NODES {
-        let proxy = network.add_proxy(node, plan.node_port(node)).await;
-        plan.proxies.push((
-            node,
-            proxy.context("cannot make the network between the nodes")?,
-        ));
-    }
-    let (node_events, mut nodes) = mpsc::channel(64);
     let (logs, mut log_lines) = mpsc::channel(LOG_LINES);
-    let world = Arc::new(World::new(
-        plan,
-        network,
-        log_dirs::new_cluster_id(),
-        arguments.logs,
-        node_events,
-        logs,
-    ));
+    let prints_logs = arguments.logs;
+    let on_line = move |node: &str, line: &str| {
+        if prints_logs {
+            print_line(if node.is_empty() { "playground" } else { node }, line);
+        }
+        if !node.is_empty() {
+            // A line that nobody has time for is left out.
+            drop(logs.try_send((node.to_owned(), line.to_owned())));
+        }
+    };
+    logging::begin_for_nodes(LOG_FILTER, LogFormat::Json, on_line).map_err(anyhow::Error::msg)?;
+    let plan = Plan { first_port };
+    let cluster = Arc::new(Cluster::new(plan.cluster(data_dir))?);
+    let world = Arc::new(World::new(plan, Arc::clone(&cluster)));
     let token = Uuid::new_v4().simple().to_string();
     let url = format!("http://127.0.0.1:{first_port}/?token={token}");
     page_socket.set_nonblocking(true)?;
@@ -171,124 +152,43 @@ async fn play(
     let of_logs = Arc::clone(&world);
     tokio::spawn(async move {
         while let Some((node, line)) = log_lines.recv().await {
-            of_logs.on_log(node, &line);
+            of_logs.on_log(&node, &line);
         }
     });
-    let mut in_order = [CONTROLLER].into_iter().chain(BROKERS);
-    let ended = match in_order.try_for_each(|node| world.spawn(node, LAG_MS)) {
-        Ok(()) => {
-            tokio::spawn(observer::observe(Arc::clone(&world)));
-            tokio::spawn(Arc::clone(&world).produce_at_rate());
-            serve(&world, &mut nodes, signals, &url, arguments.no_open).await
+    let ended = tokio::select! {
+        failed = serve(&world, &url, arguments.no_open) => failed,
+        received = signals.next() => {
+            print_line("playground", &format!("{}: stopping", received.name));
+            Ok(())
         }
-        Err(error) => Err(error),
     };
     web.stop();
-    // Also after a failed start: those that were started before it run.
-    stop(&world, &mut nodes, signals).await;
+    // What does not stop in time, or not before another signal, is killed.
+    tokio::select! {
+        _ = timeout(STOP_TIMEOUT, cluster.stop()) => {}
+        _ = signals.next_on_purpose(Instant::now()) => {}
+    }
+    cluster.close().await;
     ended
 }
 
-/// Serves until a signal comes, or the controller has ended.
-async fn serve(
-    world: &Arc<World>,
-    nodes: &mut mpsc::Receiver<NodeEvent>,
-    signals: &mut StopSignals,
-    url: &str,
-    no_open: bool,
-) -> anyhow::Result<()> {
-    let starting = Arc::clone(world);
-    let mut prepared = tokio::spawn(async move {
-        for broker in BROKERS {
-            starting.until_serves(broker).await?;
-        }
-        starting.prepare(LAG_MS, &BROKERS, 2).await
-    });
-    let mut is_prepared = false;
-    let deadline = Instant::now() + START_TIMEOUT;
-    loop {
-        tokio::select! {
-            received = signals.next() => {
-                print_line("playground", &format!("{}: stopping", received.name));
-                return Ok(());
-            }
-            Some(event) = nodes.recv() => on_node_event(world, &event)?,
-            done = &mut prepared, if !is_prepared => {
-                done?
-                    .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))
-                    .context("the cluster does not come to serve")?;
-                is_prepared = true;
-                print_ready(world, url);
-                if !no_open {
-                    open(url);
-                }
-            }
-            () = tokio::time::sleep_until(deadline), if !is_prepared => {
-                anyhow::bail!("the cluster does not come to serve; --logs tells more");
-            }
-        }
+/// Starts the cluster and serves. Ends only by an error.
+async fn serve(world: &Arc<World>, url: &str, no_open: bool) -> anyhow::Result<()> {
+    for broker in BROKERS {
+        world.set_lag(broker, LAG_MS);
     }
-}
-
-fn on_node_event(world: &World, event: &NodeEvent) -> anyhow::Result<()> {
-    match event {
-        NodeEvent::Ready { id, .. } => {
-            let id = i32::from(*id);
-            if world.process(id) == Process::Starting {
-                world.set_process(id, Process::Running);
-            }
-        }
-        NodeEvent::Exited { id, status } => {
-            world.on_exit(i32::from(*id));
-            if i32::from(*id) == CONTROLLER {
-                let how = match status {
-                    Ok(status) => status.to_string(),
-                    Err(error) => error.to_string(),
-                };
-                anyhow::bail!("the controller has ended ({how}); --logs tells more");
-            }
-        }
+    world.cluster.start().await?;
+    tokio::spawn(observer::observe(Arc::clone(world)));
+    tokio::spawn(Arc::clone(world).produce_at_rate());
+    let prepared = world.prepare(LAG_MS, &BROKERS, 2).await;
+    prepared
+        .map_err(|error| anyhow::anyhow!("{error}; --logs tells more"))
+        .context("the cluster does not come to serve")?;
+    print_ready(world, url);
+    if !no_open {
+        open(url);
     }
-    Ok(())
-}
-
-/// Stops all nodes and waits for them; those that do not stop in time, or not before another signal, are killed.
-async fn stop(world: &World, nodes: &mut mpsc::Receiver<NodeEvent>, signals: &mut StopSignals) {
-    let stopping_since = Instant::now();
-    // Links are made whole, and the controller stops last: brokers hand over what they lead.
-    world.network.change(network::Links::heal);
-    let stopping = async {
-        world.stop(|node| node != CONTROLLER);
-        until_left(world, nodes, 1).await;
-        world.stop(|node| node == CONTROLLER);
-        until_left(world, nodes, 0).await;
-    };
-    tokio::select! {
-        stopped = timeout(STOP_TIMEOUT, stopping) => {
-            if stopped.is_ok() {
-                return;
-            }
-        }
-        _ = signals.next_on_purpose(stopping_since) => {}
-    }
-    world.kill_all();
-    if timeout(KILL_TIMEOUT, until_left(world, nodes, 0))
-        .await
-        .is_err()
-    {
-        print_line("playground", "some nodes do not end");
-    }
-}
-
-/// Waits until at most so many processes are left.
-async fn until_left(world: &World, nodes: &mut mpsc::Receiver<NodeEvent>, left: usize) {
-    while world.node_count() > left {
-        match nodes.recv().await {
-            Some(NodeEvent::Exited { id, .. }) => world.on_exit(i32::from(id)),
-            Some(NodeEvent::Ready { .. }) => {}
-            None => return,
-        }
-    }
+    anyhow::bail!("{}; --logs tells more", world.cluster.until_failed().await)
 }
 
 /// The folder for the data, which is made if it is not there and has to be empty.
@@ -306,8 +206,8 @@ fn prepare_dir(dir: &Path) -> anyhow::Result<PathBuf> {
 }
 
 fn print_ready(world: &World, url: &str) {
-    let bootstrap = world.plan.bootstrap_servers();
-    let data = world.plan.data_dir.display();
+    let bootstrap = world.cluster.bootstrap_servers();
+    let data = world.cluster.plan.data_dir.display();
     let text = format!(
         "\nThe playground is ready. Open\n  {url}\n\nIts brokers: {bootstrap} (data in {data})\n\
          Ctrl-C stops all.\n\n"

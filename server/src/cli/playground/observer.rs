@@ -58,7 +58,7 @@ async fn look(world: &Arc<World>) {
 async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
     let process = world.process(id);
     let mut view = BrokerView::unknown(id, process);
-    let links = world.network.links();
+    let links = world.cluster.network.links();
     view.is_cut_off = links.is_cut_between(id, CONTROLLER);
     if process == Process::Running
         && let Some(client) = world.clients.get(&id)

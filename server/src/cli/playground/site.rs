@@ -7,17 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use highwater_web::host::requested_host;
+use highwater_test_cluster::api::{self, ControlApi};
 use highwater_web::page::{html, query_pairs};
 use highwater_web::{Body, Handler, events, text};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use hyper::header::{HeaderMap, ORIGIN};
+use hyper::header::HeaderMap;
 use hyper::{Method, Request, Response, StatusCode};
 
 use super::action::Action;
 use super::page;
-use super::world::World;
+use super::plan::BROKERS;
+use super::world::{LAG_MS, World};
 
 /// The header with the token.
 const TOKEN_HEADER: &str = "x-playground-token";
@@ -35,6 +36,28 @@ pub(super) struct PlaygroundSite {
 impl PlaygroundSite {
     pub(super) fn new(world: Arc<World>, gate: Gate) -> Self {
         PlaygroundSite { world, gate }
+    }
+
+    /// The control API of a test cluster. After a reset the page needs a new topic.
+    fn call_api(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        let world = Arc::clone(&self.world);
+        let is_reset = request.uri().path().ends_with("/reset");
+        let api = ControlApi {
+            cluster: Arc::clone(&world.cluster),
+            port: self.gate.port,
+        };
+        let answer = api.handle(request);
+        Box::pin(async move {
+            let answer = answer.await;
+            if !is_reset || !answer.status().is_success() {
+                return answer;
+            }
+            world.state.lock().lesson = None;
+            match world.prepare(LAG_MS, &BROKERS, 2).await {
+                Ok(()) => answer,
+                Err(reason) => api::refusal(StatusCode::CONFLICT, &reason, None),
+            }
+        })
     }
 
     fn watch(&self) -> Response<Body> {
@@ -56,7 +79,11 @@ impl Handler for PlaygroundSite {
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let query = request.uri().query().unwrap_or_default();
         if let Err(reason) = self.gate.check(request.headers(), query) {
-            return Box::pin(std::future::ready(text(StatusCode::FORBIDDEN, reason)));
+            let refusal = match request.uri().path().starts_with(api::PREFIX) {
+                true => api::refusal(StatusCode::FORBIDDEN, reason, None),
+                false => text(StatusCode::FORBIDDEN, format!("{reason}\n")),
+            };
+            return Box::pin(std::future::ready(refusal));
         }
         let answer = match (request.method(), request.uri().path()) {
             (&Method::GET, "/") => html(page::PLAYGROUND),
@@ -65,6 +92,7 @@ impl Handler for PlaygroundSite {
                 let world = Arc::clone(&self.world);
                 return Box::pin(control(world, request));
             }
+            (_, path) if path.starts_with(api::PREFIX) => return self.call_api(request),
             (_, "/" | "/events" | "/control") => {
                 text(StatusCode::METHOD_NOT_ALLOWED, "not with this method\n")
             }
@@ -105,16 +133,7 @@ impl Gate {
 
     /// Refuses what is not from the page that was opened with the token.
     fn check(&self, headers: &HeaderMap, query: &str) -> Result<(), &'static str> {
-        let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{}", self.port));
-        if !requested_host(headers).is_some_and(|host| hosts.iter().any(|own| host == *own)) {
-            return Err("this host is not served here\n");
-        }
-        if let Some(origin) = headers.get(ORIGIN) {
-            let origin = origin.to_str().unwrap_or_default();
-            if !hosts.iter().any(|own| origin == format!("http://{own}")) {
-                return Err("this origin is not served here\n");
-            }
-        }
+        api::check_origin(headers, self.port)?;
         let in_header = headers.get(TOKEN_HEADER);
         let given = match in_header.and_then(|token| token.to_str().ok()) {
             Some(token) => Some(token.to_owned()),
@@ -125,7 +144,7 @@ impl Gate {
         match given {
             Some(token) if is_same(token.as_bytes(), self.token.as_bytes()) => Ok(()),
             _ => Err(
-                "the address that the playground has printed has a token, which is missing here\n",
+                "the address that the playground has printed has a token, which is missing here",
             ),
         }
     }
@@ -138,7 +157,7 @@ fn is_same(one: &[u8], other: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hyper::header::{HOST, HeaderName, HeaderValue};
+    use hyper::header::{HOST, HeaderName, HeaderValue, ORIGIN};
 
     use super::*;
 

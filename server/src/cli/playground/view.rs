@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use highwater_test_cluster::network::Links;
 use highwater_web::rows::Rows;
 use serde_json::{Value, json};
 
-use super::network::Links;
 use super::plan::{BROKERS, NODES};
 
 /// What a broker's process does.

@@ -1,17 +1,16 @@
-//! The cluster of the playground and what is known of it: its processes, its network, its clients.
+//! The cluster of the playground and what is known of it: its brokers, its network, its clients.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::ensure;
 use highwater_client::Client;
+use highwater_test_cluster::{BrokerState, Cluster};
 use highwater_web::rows::Rows;
 use parking_lot::Mutex;
-use rustix::process::Signal;
 use serde_json::json;
-use tokio::sync::{Notify, Semaphore, mpsc, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admin;
@@ -19,12 +18,9 @@ use super::consumer::Consumed;
 use super::lessons::Progress;
 use super::log_tail::LogTail;
 use super::narrator::{self, Event, Kind};
-use super::network::Network;
 use super::plan::{BROKERS, CONTROLLER, Plan};
 use super::producer::{self, Produced};
 use super::view::{Process, View};
-use crate::cli::cluster::children::{Node, NodeEvent, print_line};
-use crate::cli::cluster::write_properties;
 
 /// Pages that may be open at the same time.
 const MAX_WATCHERS: usize = 6;
@@ -35,9 +31,6 @@ const MAX_PRODUCED: usize = 40;
 const ONE_MOVE: Duration = Duration::from_secs(4);
 /// The same refusal is told again after this.
 const TOLD_AGAIN: Duration = Duration::from_secs(3);
-/// How long a process may take to end by SIGKILL, and a broker to serve.
-const KILL_TIMEOUT: Duration = Duration::from_secs(10);
-const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often something that changes soon is looked at.
 const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
@@ -46,7 +39,6 @@ pub(super) const LAG_MS: u32 = 10_000;
 /// What changes.
 pub(super) struct State {
     pub(super) view: View,
-    pub(super) processes: BTreeMap<i32, Process>,
     /// `replica.lag.time.max.ms` that each broker was started with.
     pub(super) lag_ms: BTreeMap<i32, u32>,
     pub(super) topic: String,
@@ -66,18 +58,10 @@ pub(super) struct State {
     events_in_all: u64,
 }
 
-/// The processes.
-#[derive(Default)]
-struct Nodes {
-    running: BTreeMap<i32, Node>,
-    /// All of them are being stopped, so none is started any more.
-    is_stopping: bool,
-}
-
 /// All of it, shared.
 pub(super) struct World {
     pub(super) plan: Plan,
-    pub(super) network: Network,
+    pub(super) cluster: Arc<Cluster>,
     pub(super) state: Mutex<State>,
     pub(super) tails: Mutex<BTreeMap<i32, LogTail>>,
     pub(super) clients: BTreeMap<i32, Client>,
@@ -87,28 +71,15 @@ pub(super) struct World {
     pub(super) interest: Notify,
     /// Held while the cluster is made ready, which two must not do at once.
     pub(super) preparing: tokio::sync::Mutex<()>,
-    cluster_id: String,
-    prints_logs: bool,
-    nodes: Mutex<Nodes>,
-    node_events: mpsc::Sender<NodeEvent>,
-    logs: mpsc::Sender<(i32, String)>,
     began: Instant,
 }
 
 impl World {
-    pub(super) fn new(
-        plan: Plan,
-        network: Network,
-        cluster_id: String,
-        prints_logs: bool,
-        node_events: mpsc::Sender<NodeEvent>,
-        logs: mpsc::Sender<(i32, String)>,
-    ) -> Self {
+    pub(super) fn new(plan: Plan, cluster: Arc<Cluster>) -> Self {
         let clients = BROKERS.map(|id| (id, producer::client(plan.client_port(id))));
         World {
             state: Mutex::new(State {
                 view: View::empty(""),
-                processes: BROKERS.map(|id| (id, Process::Down)).into(),
                 lag_ms: BTreeMap::new(),
                 topic: String::new(),
                 topics_made: 0,
@@ -126,18 +97,13 @@ impl World {
                 events_in_all: 0,
             }),
             plan,
-            network,
+            cluster,
             tails: Mutex::default(),
             clients: clients.into(),
             rate: watch::Sender::new(0),
             watchers: Arc::new(Semaphore::new(MAX_WATCHERS)),
             interest: Notify::new(),
             preparing: tokio::sync::Mutex::default(),
-            cluster_id,
-            prints_logs,
-            nodes: Mutex::default(),
-            node_events,
-            logs,
             began: Instant::now(),
         }
     }
@@ -150,18 +116,17 @@ impl World {
     }
 
     pub(super) fn process(&self, broker: i32) -> Process {
-        let state = self.state.lock();
-        let process = state.processes.get(&broker);
-        process.copied().unwrap_or(Process::Down)
-    }
-
-    pub(super) fn set_process(&self, broker: i32, process: Process) {
-        self.state.lock().processes.insert(broker, process);
+        match self.cluster.broker_state(broker) {
+            BrokerState::Starting => Process::Starting,
+            BrokerState::Running => Process::Running,
+            BrokerState::Paused => Process::Frozen,
+            _ => Process::Down,
+        }
     }
 
     /// Folder of a broker's replica of the topic.
     pub(super) fn replica_dir(&self, broker: i32, topic: &str) -> PathBuf {
-        self.plan.log_dir(broker).join(format!("{topic}-0"))
+        self.cluster.plan.log_dir(broker).join(format!("{topic}-0"))
     }
 
     /// Adds a line.
@@ -191,14 +156,11 @@ impl World {
     }
 
     /// Takes in a line of a node's log.
-    pub(super) fn on_log(&self, node: i32, line: &str) {
-        let name = match node {
-            CONTROLLER => "The controller".to_owned(),
-            broker => format!("Broker {broker}"),
+    pub(super) fn on_log(&self, node: &str, line: &str) {
+        let name = match node.strip_prefix("broker-") {
+            Some(broker) => format!("Broker {broker}"),
+            None => "The controller".to_owned(),
         };
-        if self.prints_logs {
-            print_line(&name.to_lowercase().replace(' ', "-"), line);
-        }
         let topic = self.state.lock().topic.clone();
         if topic.is_empty() {
             return;
@@ -208,76 +170,36 @@ impl World {
         }
     }
 
-    /// Starts a node's process.
-    ///
-    /// # Errors
-    /// When it is there already, when all are being stopped, or when it cannot be started.
-    pub(super) fn spawn(&self, node: i32, lag_ms: u32) -> anyhow::Result<()> {
-        let plan = self.plan.node(node, lag_ms);
-        // Held until it is noted: nobody starts it twice, and a stop that begins meanwhile sees it.
-        let mut nodes = self.nodes.lock();
-        ensure!(!nodes.is_stopping, "the playground is stopping");
-        let is_there = nodes.running.contains_key(&node);
-        ensure!(!is_there, "{} is there already", plan.name);
-        write_properties(&plan.properties_file, &plan.properties)?;
-        let logs = self.logs.clone();
-        // A line that nobody has time for is left out.
-        let on_log = move |line: &str| drop(logs.try_send((node, line.to_owned())));
-        // The narrator reads the lines about single partitions.
-        let filter = "info,highwater_replication::runtime::partition=debug";
-        let log = ["--log", filter, "--log-format", "json"];
-        let started = Node::start(&plan, &self.cluster_id, &log, on_log, &self.node_events)?;
-        nodes.running.insert(node, started);
-        drop(nodes);
-        if node != CONTROLLER {
-            let mut state = self.state.lock();
-            state.processes.insert(node, Process::Starting);
-            state.lag_ms.insert(node, lag_ms);
-        }
-        Ok(())
-    }
-
-    /// Sends a signal to a node's process; nothing when it has ended.
-    pub(super) fn signal(&self, node: i32, signal: Signal) {
-        if let Some(node) = self.nodes.lock().running.get(&node) {
-            node.signal(signal);
-        }
-    }
-
-    /// A node's process has ended.
-    pub(super) fn on_exit(&self, node: i32) {
-        self.nodes.lock().running.remove(&node);
-        self.network.on_process_end(node);
-        if node != CONTROLLER {
-            self.set_process(node, Process::Down);
-        }
+    /// Gives a broker `replica.lag.time.max.ms`, which it reads when it starts.
+    pub(super) fn set_lag(&self, broker: i32, lag_ms: u32) {
+        self.cluster
+            .set_own_settings(broker, self.plan.own_settings(broker, lag_ms));
+        self.state.lock().lag_ms.insert(broker, lag_ms);
     }
 
     /// Kills a broker and waits until it is gone.
     pub(super) async fn kill(&self, broker: i32) -> Result<(), String> {
-        self.signal(broker, Signal::KILL);
-        let gone = self.until(KILL_TIMEOUT, || self.process(broker) == Process::Down);
-        gone.await
-            .map_err(|()| format!("broker {broker} does not end"))
+        let killed = self
+            .cluster
+            .between_resets(self.cluster.kill_broker(broker))
+            .await;
+        killed.map_err(|error| error.to_string())
     }
 
     /// Starts a broker that is down and waits until it serves.
     pub(super) async fn start(&self, broker: i32, lag_ms: u32) -> Result<(), String> {
-        self.spawn(broker, lag_ms)
-            .map_err(|error| format!("{error:#}"))?;
-        self.until_serves(broker).await
+        self.set_lag(broker, lag_ms);
+        let started = self
+            .cluster
+            .between_resets(self.cluster.boot_broker(broker))
+            .await;
+        started.map_err(|error| error.to_string())
     }
 
-    /// Waits until a broker that was started serves.
-    pub(super) async fn until_serves(&self, broker: i32) -> Result<(), String> {
-        let served = self.until(START_TIMEOUT, || self.process(broker) != Process::Starting);
-        served
-            .await
-            .map_err(|()| format!("broker {broker} does not come to serve"))?;
-        match self.process(broker) {
-            Process::Down => Err(format!("broker {broker} has ended while it started")),
-            _ => Ok(()),
-        }
+    /// Freezes a broker, or lets it go on.
+    pub(super) fn set_frozen(&self, broker: i32, is_frozen: bool) -> Result<(), String> {
+        let done = self.cluster.set_paused(broker, is_frozen);
+        done.map_err(|error| error.to_string())
     }
 
     /// Waits until something is so.
@@ -296,7 +218,7 @@ impl World {
 
     /// A broker that answers and is not cut off, to ask the cluster for something.
     pub(super) fn any_client(&self) -> Result<&Client, String> {
-        let links = self.network.links();
+        let links = self.cluster.network.links();
         let is_usable = |id: &i32| {
             self.process(*id) == Process::Running && !links.is_cut_between(*id, CONTROLLER)
         };
@@ -339,39 +261,16 @@ impl World {
         Ok(())
     }
 
-    /// Stops the brokers, the frozen ones go on first, or the controller; none is started any more. The events of their
-    /// ends come as always.
-    pub(super) fn stop(&self, which: impl Fn(i32) -> bool) {
-        let mut nodes = self.nodes.lock();
-        nodes.is_stopping = true;
-        for (_, node) in nodes.running.iter_mut().filter(|(id, _)| which(**id)) {
-            node.signal(Signal::CONT);
-            node.stop();
-        }
-    }
-
-    /// Kills what is left.
-    pub(super) fn kill_all(&self) {
-        for node in self.nodes.lock().running.values() {
-            node.signal(Signal::KILL);
-        }
-    }
-
-    /// How many processes are left.
-    pub(super) fn node_count(&self) -> usize {
-        self.nodes.lock().running.len()
-    }
-
     /// What the page shows.
     pub(super) fn rows(&self) -> Rows {
-        let links = self.network.links();
+        let links = self.cluster.network.links();
         let consoles = BROKERS.map(|id| (id, self.plan.console_port(id)));
         let state = self.state.lock();
         let mut rows = state.view.rows(&links, &consoles.into());
-        for (id, process) in &state.processes {
+        for id in BROKERS {
             // The view may be a moment older.
             if let Some(row) = rows.get_mut(&format!("broker/{id}")) {
-                row["process"] = json!(process.name());
+                row["process"] = json!(self.process(id).name());
             }
         }
         rows.insert(
@@ -382,7 +281,7 @@ impl World {
                 "min_isr": state.min_isr,
                 "unclean": state.unclean,
                 "lag_ms": state.lag_ms.values().next(),
-                "bootstrap": self.plan.bootstrap_servers(),
+                "bootstrap": self.cluster.bootstrap_servers(),
                 "version": env!("CARGO_PKG_VERSION"),
             }),
         );
@@ -419,19 +318,14 @@ mod tests {
     use super::*;
 
     fn world(data_dir: PathBuf) -> World {
-        let plan = Plan {
-            first_port: 9640,
-            data_dir,
-            proxies: Vec::new(),
-        };
-        let (node_events, _) = mpsc::channel(1);
-        let (logs, _) = mpsc::channel(1);
-        let cluster_id = "5L6g3nShT-eMCtK--X86sw".to_owned();
-        World::new(plan, Network::new(), cluster_id, false, node_events, logs)
+        let plan = Plan { first_port: 9640 };
+        let mut of_cluster = plan.cluster(data_dir);
+        of_cluster.first_port = None;
+        World::new(plan, Arc::new(Cluster::new(of_cluster).expect("ports")))
     }
 
-    #[test]
-    fn what_comes_of_a_lesson_that_was_left_is_not_for_the_next() {
+    #[tokio::test]
+    async fn what_comes_of_a_lesson_that_was_left_is_not_for_the_next() {
         let world = world(PathBuf::from("/nowhere"));
         let lesson = lessons::find("min-isr").expect("a lesson");
         world.state.lock().lesson = Some(Progress::new(2, lesson));
@@ -445,20 +339,5 @@ mod tests {
         assert_eq!(stage(&world), Some(Stage::Ready));
         world.state.lock().lesson = None;
         assert!(!world.in_lesson(2, |_| ()));
-    }
-
-    #[tokio::test]
-    async fn a_node_is_started_once_and_none_after_the_stop_has_begun() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let world = world(dir.path().to_owned());
-        // The process is this test's program, which ends at once: it knows no such arguments.
-        world.spawn(1, LAG_MS).expect("a process");
-        let error = world.spawn(1, LAG_MS).expect_err("twice").to_string();
-        assert_eq!(error, "broker-1 is there already");
-        world.on_exit(1);
-        world.stop(|_| true);
-        let error = world.spawn(1, LAG_MS).expect_err("too late").to_string();
-        assert_eq!(error, "the playground is stopping");
-        assert_eq!((world.node_count(), world.process(1)), (0, Process::Down));
     }
 }

@@ -27,8 +27,8 @@ pub(super) static LESSON: Lesson = Lesson {
             },
         },
         Step {
-            title: "kill -9 the leader",
-            text: "The process of broker 1 is gone without a word to anybody. The controller sees that its connections \
+            title: "Kill the leader",
+            text: "Broker 1 is gone without a word to anybody. The controller sees that its connections \
                    have ended and fences it (Apache Kafka waits for broker.session.timeout.ms, as is done here for a \
                    broker that is only silent), takes it out of the ISR, and elects the next in-sync replica, with a \
                    leader epoch that is one higher. Until then producers get no answer; then they find the new leader.",

@@ -39,7 +39,7 @@ pub(super) static LESSON: Lesson = Lesson {
         },
         Step {
             title: "1 in sync: refused",
-            text: "Broker 2 is killed too. The leader is alone, and still takes part: the controller is a process of its \
+            text: "Broker 2 is killed too. The leader is alone, and still takes part: the controller is a node of its \
                    own, so the ISR really shrinks to one.",
             acts: || vec![Action::Kill { broker: 2 }],
             check: |seen| {

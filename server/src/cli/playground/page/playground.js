@@ -55,7 +55,7 @@ function tool(label, id, action) {
 function tools({id, process, console, isolated, slow}) {
   const down = process === 'down';
   return h('div', {class: 'tools', role: 'group', 'aria-label': `Broker ${id}`},
-    down ? tool('Start', id, {do: 'start', broker: id}) : tool('kill -9', id, {do: 'kill', broker: id}),
+    down ? tool('Start', id, {do: 'start', broker: id}) : tool('Kill', id, {do: 'kill', broker: id}),
     down ? null : process === 'frozen' ? tool('Thaw', id, {do: 'thaw', broker: id}) : tool('Freeze', id, {do: 'freeze', broker: id}),
     isolated ? tool('Reconnect', id, {do: 'reconnect', broker: id}) : down ? null : tool('Cut off', id, {do: 'isolate', broker: id}),
     down ? null : tool(slow ? 'Quicken' : 'Slow', id, {do: 'slow', broker: id, slow: !slow}),

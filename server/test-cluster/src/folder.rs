@@ -1,6 +1,6 @@
-//! The temporary folder of a playground, and those that killed ones left behind.
+//! The temporary folder of a cluster, and those that killed ones left behind.
 //!
-//! A playground holds the lock of a file in its folder as long as it runs; the operating system lets go of it however the
+//! A cluster holds the lock of a file in its folder as long as it runs; the operating system lets go of it however the
 //! process ends. Nodes hold locks in their data directories, so that the folder of nodes that still stop is left alone.
 
 use std::fs::{self, File};
@@ -12,22 +12,25 @@ use highwater_storage::log_manager::is_in_use;
 use tempfile::TempDir;
 
 /// What the name of every such folder begins with.
-const PREFIX: &str = "highwater-playground-";
-/// The file that a running playground has locked. It has this name only while it is locked.
-const LOCK_FILE: &str = "playground.lock";
+const PREFIX: &str = "highwater-cluster-";
+/// The file that a running cluster has locked. It has this name only while it is locked.
+const LOCK_FILE: &str = "cluster.lock";
 
-/// The folder of this playground.
+/// The folder of this cluster.
 #[derive(Debug)]
-pub(super) struct TemporaryFolder {
+pub struct TemporaryFolder {
     folder: TempDir,
     _lock: File,
 }
 
 impl TemporaryFolder {
     /// Makes one in `parent`, for this user alone.
-    pub(super) fn make(parent: &Path) -> io::Result<Self> {
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn make(parent: &Path) -> io::Result<Self> {
         let folder = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent)?;
-        let before = folder.path().join("playground.lock.new");
+        let before = folder.path().join("cluster.lock.new");
         let lock = File::create(&before)?;
         lock.try_lock()?;
         fs::rename(&before, folder.path().join(LOCK_FILE))?;
@@ -38,19 +41,19 @@ impl TemporaryFolder {
     }
 
     /// Where it is.
-    pub(super) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.folder.path()
     }
 
     /// Removes it with all that is in it.
-    pub(super) fn remove(self) -> io::Result<()> {
+    pub fn remove(self) -> io::Result<()> {
         self.folder.close()
     }
 }
 
-/// Removes the folders in `parent` whose playground is gone, and gives them. What is not surely one of this user's is left,
+/// Removes the folders in `parent` whose cluster is gone, and gives them. What is not surely one of this user's is left,
 /// and so is one that cannot be removed: there may always be another time.
-pub(super) fn sweep(parent: &Path) -> Vec<PathBuf> {
+pub fn sweep(parent: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(parent) else {
         return Vec::new();
     };
@@ -70,7 +73,7 @@ pub(super) fn sweep(parent: &Path) -> Vec<PathBuf> {
             },
             Ok(None) => {}
             Err(error) => {
-                tracing::debug!(%error, path = %path.display(), "no folder of a playground");
+                tracing::debug!(%error, path = %path.display(), "no folder of a cluster");
             }
         }
     }
@@ -102,13 +105,13 @@ fn is_left_behind(path: &Path) -> io::Result<Option<File>> {
 mod tests {
     use super::*;
 
-    /// As when the playground was killed: nothing of it runs, and nothing was removed.
+    /// As when the cluster was killed: nothing of it runs, and nothing was removed.
     fn killed(folder: TemporaryFolder) -> PathBuf {
         folder.folder.keep()
     }
 
     #[test]
-    fn only_the_folder_of_a_playground_that_is_gone_is_removed() {
+    fn only_the_folder_of_a_cluster_that_is_gone_is_removed() {
         let parent = tempfile::tempdir().expect("a folder");
         let running = TemporaryFolder::make(parent.path()).expect("made");
         let gone = killed(TemporaryFolder::make(parent.path()).expect("made"));

@@ -1,0 +1,144 @@
+//! `highwater test-cluster`: brokers for one test, in a temporary folder, with a control API for faults.
+
+use std::io::Write as _;
+use std::net::Ipv4Addr;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::Args;
+use highwater_config::{Origin, Sources};
+use highwater_test_cluster::Cluster;
+use highwater_test_cluster::api::{ControlApi, PREFIX};
+use highwater_test_cluster::folder::{self, TemporaryFolder};
+use highwater_test_cluster::plan::{MAX_BROKERS, Plan, Settings};
+use highwater_web::WebServer;
+use rustix::process::{Pid, getppid};
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use super::shortcuts::{Topics, topic_variables};
+use super::signals::StopSignals;
+use super::{LogFormat, logging, print};
+use crate::{COMMIT, runtime};
+
+/// Linux's signal for the end of a parent also comes when only the thread that started this process ends, so the
+/// parent is looked for at this interval.
+const PARENT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How the test cluster is started.
+#[derive(Debug, Clone, Args)]
+pub(super) struct TestClusterArguments {
+    /// How many brokers
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=i64::from(MAX_BROKERS)))]
+    brokers: i32,
+
+    #[command(flatten)]
+    topics: Topics,
+
+    /// Set a configuration key of every node
+    #[arg(long = "override", value_name = "KEY=VALUE")]
+    overrides: Vec<String>,
+
+    /// What is logged on stderr, as info or highwater=debug,warn [env: HIGHWATER_LOG] [default: warn]
+    #[arg(long, value_name = "FILTER")]
+    log: Option<String>,
+
+    /// Go on when stdin ends, as it does at once in the background of a script
+    #[arg(long)]
+    ignore_stdin: bool,
+}
+
+impl TestClusterArguments {
+    fn settings(&self) -> anyhow::Result<Settings> {
+        let mut sources = Sources::read(Origin::Process, None, topic_variables(), &self.overrides)?;
+        self.topics.apply(&mut sources);
+        Ok(sources.written())
+    }
+}
+
+/// Starts the cluster, and serves until stdin closes, the parent ends, or a signal comes.
+pub(super) fn test_cluster(arguments: &TestClusterArguments) -> anyhow::Result<ExitCode> {
+    let parent = getppid();
+    let filter = arguments
+        .log
+        .clone()
+        .or_else(|| std::env::var(logging::FILTER_VARIABLE).ok());
+    let filter = filter.filter(|text| !text.is_empty());
+    logging::begin_for_nodes(
+        filter.as_deref().unwrap_or("warn"),
+        LogFormat::Text,
+        |node, line| {
+            let name = if node.is_empty() { "cluster" } else { node };
+            // Nobody is left to tell it to when stderr is gone.
+            let _ = std::io::stderr().write_all(format!("{name} | {line}\n").as_bytes());
+        },
+    )
+    .map_err(anyhow::Error::msg)?;
+    highwater_broker::release::set_commit(COMMIT);
+    runtime::raise_open_file_limit();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let served = runtime.block_on(run(arguments, parent));
+    // It would wait for the thread that reads stdin.
+    runtime.shutdown_background();
+    served.map(|()| ExitCode::SUCCESS)
+}
+
+async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::Result<()> {
+    let mut signals = StopSignals::listen()?;
+    if !arguments.ignore_stdin {
+        signals.watch_stdin();
+    }
+    let settings = arguments.settings()?;
+    let temporary = std::env::temp_dir();
+    let folder = TemporaryFolder::make(&temporary)
+        .with_context(|| format!("cannot make a folder in {}", temporary.display()))?;
+    let data_dir = folder.path().to_owned();
+    let cluster = Arc::new(Cluster::new(Plan {
+        brokers: arguments.brokers,
+        data_dir,
+        first_port: None,
+        settings,
+    })?);
+    let served = tokio::select! {
+        failed = serve(&cluster) => failed,
+        _ = signals.next() => Ok(()),
+        () = end_of(parent) => Ok(()),
+    };
+    cluster.close().await;
+    served.and(
+        folder
+            .remove()
+            .context("cannot remove the cluster's folder"),
+    )
+}
+
+/// Ends only by an error.
+async fn serve(cluster: &Arc<Cluster>) -> anyhow::Result<()> {
+    let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let address = socket.local_addr()?;
+    cluster.start().await?;
+    let api = ControlApi {
+        cluster: Arc::clone(cluster),
+        port: address.port(),
+    };
+    let _web = WebServer::on_socket(socket, Arc::new(api))?;
+    let ready = json!({
+        "bootstrap_servers": cluster.bootstrap_servers(),
+        "control_url": format!("http://{address}{PREFIX}"),
+        "cluster_id": cluster.cluster_id,
+        "data_dir": cluster.plan.data_dir,
+    });
+    print(&format!("{ready}\n"));
+    tokio::task::spawn_blocking(|| folder::sweep(&std::env::temp_dir()));
+    anyhow::bail!(cluster.until_failed().await)
+}
+
+async fn end_of(parent: Option<Pid>) {
+    while getppid() == parent {
+        tokio::time::sleep(PARENT_INTERVAL).await;
+    }
+}

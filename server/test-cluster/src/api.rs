@@ -1,0 +1,320 @@
+//! The control API: the calls of a cluster by HTTP, as `openapi.json` describes them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use highwater_web::host::requested_host;
+use highwater_web::{Body, Handler, response};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Incoming;
+use hyper::header::{HeaderMap, ORIGIN};
+use hyper::{Method, Request, Response, StatusCode};
+use serde::Deserialize as _;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value, json};
+
+use crate::calls::Upkeep;
+use crate::error::{CallError, Result};
+use crate::requests::Fault;
+use crate::{Cluster, Coordinated, Peer, Requests, When};
+
+/// What the paths of all calls begin with.
+pub const PREFIX: &str = "/api";
+const DESCRIPTION: &str = include_str!("../openapi.json");
+const JSON: &str = "application/json";
+const MAX_BODY_BYTES: usize = 128 * 1024;
+
+/// Serves the control API of a cluster.
+#[derive(Clone)]
+pub struct ControlApi {
+    /// Whose.
+    pub cluster: Arc<Cluster>,
+    /// The port of 127.0.0.1 that it is served on.
+    pub port: u16,
+}
+
+impl Handler for ControlApi {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        let api = self.clone();
+        Box::pin(async move { api.answer(request).await })
+    }
+}
+
+/// Refuses a request that a web page of another origin has sent, also under a name of its own that leads here.
+///
+/// # Errors
+/// The reason.
+pub fn check_origin(headers: &HeaderMap, port: u16) -> std::result::Result<(), &'static str> {
+    let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}"));
+    if !requested_host(headers).is_some_and(|host| hosts.iter().any(|own| host == *own)) {
+        return Err("this host is not served here");
+    }
+    let is_own = |origin: &hyper::header::HeaderValue| {
+        hosts.iter().any(|own| *origin == format!("http://{own}"))
+    };
+    match headers.get_all(ORIGIN).iter().all(is_own) {
+        true => Ok(()),
+        false => Err("this origin is not served here"),
+    }
+}
+
+impl ControlApi {
+    async fn answer(self, request: Request<Incoming>) -> Response<Body> {
+        if let Err(reason) = check_origin(request.headers(), self.port) {
+            return refusal(StatusCode::FORBIDDEN, reason, None);
+        }
+        let path = request.uri().path().strip_prefix(PREFIX);
+        let name = path
+            .and_then(|path| path.strip_prefix('/'))
+            .unwrap_or_default()
+            .to_owned();
+        let is_query = ["state", "requests", "openapi.json"].contains(&&*name);
+        if !is_query && !DESCRIPTION.contains(&format!("\"operationId\": \"{name}\"")) {
+            let reason = format!("there is no such call; {PREFIX}/openapi.json lists all");
+            return refusal(StatusCode::NOT_FOUND, &reason, None);
+        }
+        let method = if is_query { Method::GET } else { Method::POST };
+        if request.method() != method {
+            return refusal(
+                StatusCode::METHOD_NOT_ALLOWED,
+                &format!("this call takes {method}"),
+                None,
+            );
+        }
+        let outcome = match &*name {
+            "openapi.json" => return response(StatusCode::OK, JSON, DESCRIPTION),
+            "state" => {
+                self.cluster
+                    .between_resets(async { self.cluster.state().map(|state| json!(state)) })
+                    .await
+            }
+            "requests" => Ok(json!({ "requests": self.cluster.faults.logged() })),
+            _ => self.read_and_call(name, request.into_body()).await,
+        };
+        let error = match outcome {
+            Ok(answer) => return response(StatusCode::OK, JSON, answer.to_string() + "\n"),
+            Err(error) => error,
+        };
+        let (status, field) = match &error {
+            CallError::Invalid { field, .. } => (StatusCode::BAD_REQUEST, Some(&**field)),
+            CallError::Conflict(_) => (StatusCode::CONFLICT, None),
+            CallError::TimedOut(_) => (StatusCode::GATEWAY_TIMEOUT, None),
+        };
+        refusal(status, &error.to_string(), field)
+    }
+
+    async fn read_and_call(self, name: String, body: Incoming) -> Result<Value> {
+        let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
+        let body = body
+            .map_err(|error| CallError::invalid("body", error))?
+            .to_bytes();
+        let text = body
+            .strip_prefix("\u{feff}".as_bytes())
+            .unwrap_or(&body)
+            .trim_ascii();
+        let fields = match text {
+            [] => Map::new(),
+            text => serde_json::from_slice(text).map_err(|error| {
+                CallError::invalid("body", format!("a JSON object is expected: {error}"))
+            })?,
+        };
+        tracing::info!(arguments = %json!(fields), "{name}");
+        // A task of its own, so that a caller who hangs up leaves no call half done.
+        let called = tokio::spawn(async move {
+            let (cluster, fields) = (&self.cluster, Fields(fields));
+            if name == "reset" {
+                fields.end()?;
+                return cluster.reset().await.map(|()| json!({}));
+            }
+            cluster.between_resets(call(cluster, &name, fields)).await
+        });
+        called.await.map_err(CallError::conflict)?
+    }
+}
+
+/// The answer to a call that is refused.
+pub fn refusal(status: StatusCode, error: &str, field: Option<&str>) -> Response<Body> {
+    response(
+        status,
+        JSON,
+        json!({ "error": error, "field": field }).to_string() + "\n",
+    )
+}
+
+/// The arguments of a call that are not taken yet.
+struct Fields(Map<String, Value>);
+
+impl Fields {
+    /// An `Option` may be absent.
+    fn take<T: DeserializeOwned>(&mut self, name: &str) -> Result<T> {
+        let value = self.0.remove(name).unwrap_or_default();
+        T::deserialize(&value).map_err(|error| match value {
+            Value::Null => CallError::invalid(name, "this field is missing"),
+            _ => CallError::invalid(name, error),
+        })
+    }
+
+    /// As `take`, for a call's last argument. A misspelt field is refused here, before the call has any effect.
+    fn last<T: DeserializeOwned>(mut self, name: &str) -> Result<T> {
+        let value = self.take(name)?;
+        self.end().map(|()| value)
+    }
+
+    fn end(self) -> Result {
+        let unknown = |name: &String| Err(CallError::invalid(name, "this call has no such field"));
+        self.0.keys().next().map_or(Ok(()), unknown)
+    }
+
+    fn peer(&mut self) -> Result<Peer> {
+        let peer: Value = self.take("peer")?;
+        match (peer.as_str(), i32::deserialize(&peer)) {
+            (Some("clients"), _) => Ok(Peer::Clients),
+            (Some("brokers"), _) => Ok(Peer::Brokers),
+            (Some("controller"), _) => Ok(Peer::Controller),
+            (_, Ok(id)) => Ok(Peer::Broker(id)),
+            _ => Err(CallError::invalid(
+                "peer",
+                "clients, brokers, controller or a broker's id is expected",
+            )),
+        }
+    }
+
+    fn request_fault(mut self, name: &str) -> Result<(Requests, Fault)> {
+        let requests = Requests {
+            api: self.take("api")?,
+            topic: self.take("topic")?,
+            partition: self.take("partition")?,
+            client_id: self.take("client_id")?,
+            broker: self.take("broker")?,
+            count: self.take::<Option<_>>("count")?.unwrap_or(1),
+        };
+        let fault = match name {
+            "fail_requests" => match self.take("error")? {
+                Value::String(name) => Fault::fail(&name)?,
+                other => Fault::fail(&other.to_string())?,
+            },
+            "delay_requests" => Fault::Delay(Duration::from_millis(self.take("ms")?), self.when()?),
+            _ => Fault::Disconnect(self.when()?),
+        };
+        self.end().map(|()| (requests, fault))
+    }
+
+    fn when(&mut self) -> Result<When> {
+        match self.take::<Option<String>>("when")?.as_deref() {
+            None | Some("before") => Ok(When::Before),
+            Some("after") => Ok(When::After),
+            Some(_) => Err(CallError::invalid("when", "before or after is expected")),
+        }
+    }
+}
+
+fn coordinated<'a>(
+    group: &'a Option<String>,
+    transactional_id: &'a Option<String>,
+) -> Result<Coordinated<'a>> {
+    match (group, transactional_id) {
+        (Some(id), None) => Ok(Coordinated::Group(id)),
+        (None, Some(id)) => Ok(Coordinated::TransactionalId(id)),
+        _ => Err(CallError::invalid(
+            "group",
+            "either this field or transactional_id is expected",
+        )),
+    }
+}
+
+async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value> {
+    match name {
+        "stop_broker" => cluster.stop_broker(fields.last("broker")?).await?,
+        "kill_broker" => cluster.kill_broker(fields.last("broker")?).await?,
+        "start_broker" => cluster.start_broker(fields.last("broker")?).await?,
+        "pause_broker" => cluster.set_paused(fields.last("broker")?, true)?,
+        "resume_broker" => cluster.resume_broker(fields.last("broker")?).await?,
+        "cut_link" => {
+            let peer = fields.peer()?;
+            cluster.cut_link(fields.last("broker")?, peer)?;
+        }
+        "delay_link" => {
+            let (broker, peer) = (fields.take("broker")?, fields.peer()?);
+            cluster.delay_link(broker, peer, Duration::from_millis(fields.last("ms")?))?;
+        }
+        "heal_links" => fields.end().map(|()| cluster.heal_links())?.await?,
+        "move_leader" => {
+            let (topic, partition): (String, _) =
+                (fields.take("topic")?, fields.take("partition")?);
+            let leader = cluster
+                .move_leader(&topic, partition, fields.last("broker")?)
+                .await?;
+            return Ok(json!({ "broker": leader }));
+        }
+        "find_coordinator" => {
+            let (group, id) = (fields.take("group")?, fields.last("transactional_id")?);
+            return Ok(json!({ "broker": cluster.find_coordinator(coordinated(&group, &id)?)? }));
+        }
+        "move_coordinator" => {
+            let (group, id, to) = (
+                fields.take("group")?,
+                fields.take("transactional_id")?,
+                fields.last("broker")?,
+            );
+            return Ok(
+                json!({ "broker": cluster.move_coordinator(coordinated(&group, &id)?, to).await? }),
+            );
+        }
+        "hold_follower" | "release_follower" => {
+            let (topic, partition): (String, _) =
+                (fields.take("topic")?, fields.take("partition")?);
+            match (name, fields.last("broker")?) {
+                ("hold_follower", id) => cluster.hold_follower(&topic, partition, id).await?,
+                (_, id) => cluster.release_follower(&topic, partition, id).await?,
+            }
+        }
+        "fail_requests" | "delay_requests" | "disconnect_requests" => {
+            let (requests, fault) = fields.request_fault(name)?;
+            cluster.add_request_fault(requests, fault)?;
+        }
+        "clear_request_faults" => fields.end().map(|()| cluster.faults.clear_rules())?,
+        "roll" | "compact" | "apply_retention" => {
+            let upkeep = match name {
+                "roll" => Upkeep::Roll,
+                "compact" => Upkeep::Compact,
+                _ => Upkeep::ApplyRetention,
+            };
+            let topic: String = fields.take("topic")?;
+            cluster
+                .run_upkeep(upkeep, &topic, fields.last("partition")?)
+                .await?;
+        }
+        "expire_sessions" => {
+            let members = cluster
+                .expire_sessions(&fields.last::<String>("group")?)
+                .await?;
+            return Ok(json!({ "members": members }));
+        }
+        "expire_transaction" => {
+            cluster
+                .expire_transaction(&fields.last::<String>("transactional_id")?)
+                .await?
+        }
+        "create_topic" => {
+            let (topic, partitions, replicas): (String, _, _) = (
+                fields.take("topic")?,
+                fields.take("partitions")?,
+                fields.take("replicas")?,
+            );
+            let settings: Option<BTreeMap<String, String>> = fields.last("settings")?;
+            cluster
+                .create_topic(
+                    &topic,
+                    partitions,
+                    replicas,
+                    settings.into_iter().flatten().collect(),
+                )
+                .await?;
+        }
+        "clear_requests" => fields.end().map(|()| cluster.faults.clear_log())?,
+        _ => return Err(CallError::invalid("path", "there is no such call")),
+    }
+    Ok(json!({}))
+}

@@ -1,0 +1,165 @@
+//! Faults of brokers and of their links.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_storage::BrokerId;
+
+use crate::cluster::{Cluster, in_time};
+use crate::error::{CallError, Result};
+use crate::network::{CLIENTS, Direction, Links};
+use crate::node::Node;
+use crate::plan::CONTROLLER;
+use crate::requests::check_delay;
+use crate::state::BrokerState;
+
+/// The other end of a broker's link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Peer {
+    /// All clients.
+    Clients,
+    /// All other brokers.
+    Brokers,
+    /// One other broker.
+    Broker(i32),
+    /// The controller.
+    Controller,
+}
+
+impl Cluster {
+    fn broker_in(&self, id: i32, allowed: &[BrokerState]) -> Result<Arc<Node>> {
+        self.check_broker("broker", id)?;
+        let node = self.node(id).filter(|node| allowed.contains(&node.state()));
+        node.ok_or_else(|| {
+            let state = format!("{:?}", self.broker_state(id)).to_lowercase();
+            CallError::conflict(format!("broker {id} is {state}"))
+        })
+    }
+
+    fn living_broker(&self, id: i32) -> Result<Arc<Node>> {
+        self.broker_in(
+            id,
+            &[
+                BrokerState::Starting,
+                BrokerState::Running,
+                BrokerState::Paused,
+            ],
+        )
+    }
+
+    pub(crate) async fn stop_broker(&self, id: i32) -> Result {
+        let node = self.living_broker(id)?;
+        node.stop();
+        self.until_gone(id, &node).await
+    }
+
+    /// Ends a broker as a crash does.
+    ///
+    /// # Errors
+    /// When it is down already.
+    pub async fn kill_broker(&self, id: i32) -> Result {
+        let node = self.living_broker(id)?;
+        node.kill();
+        self.until_gone(id, &node).await
+    }
+
+    async fn until_gone(&self, id: i32, node: &Node) -> Result {
+        if let Some(cause) = in_time("the broker has not ended", node.until_ended()).await? {
+            return Err(CallError::conflict(format!(
+                "broker {id} has ended by an error: {cause}"
+            )));
+        }
+        // The controller notices that as it would among real machines.
+        if self.network.links().is_obstructed(id, CONTROLLER) {
+            return Ok(());
+        }
+        let is_back = || self.broker_state(id) != BrokerState::Stopped;
+        let lacking = "the controller has not fenced the broker";
+        self.until_decided(lacking, |image| !image.is_active(BrokerId(id)) || is_back())
+            .await
+    }
+
+    /// Starts a broker that is down, and waits only until it serves.
+    ///
+    /// # Errors
+    /// When it is not down, or does not start.
+    pub async fn boot_broker(&self, id: i32) -> Result {
+        self.broker_in(id, &[BrokerState::Stopped])?;
+        self.until_unlocked(id).await?;
+        in_time(
+            "the broker does not serve",
+            self.launch(id)?.until_serving(),
+        )
+        .await?
+    }
+
+    pub(crate) async fn start_broker(&self, id: i32) -> Result {
+        if self.network.links().is_cut_between(id, CONTROLLER) {
+            let reason =
+                format!("broker {id} cannot start while its link to the controller is cut");
+            return Err(CallError::Conflict(reason));
+        }
+        self.boot_broker(id).await?;
+        self.until_recovered().await
+    }
+
+    /// Freezes a broker, or lets it go on.
+    ///
+    /// # Errors
+    /// When it is down, or is so already.
+    pub fn set_paused(&self, id: i32, is_paused: bool) -> Result {
+        let before = if is_paused {
+            BrokerState::Running
+        } else {
+            BrokerState::Paused
+        };
+        self.broker_in(id, &[before])?.machine.set_paused(is_paused);
+        Ok(())
+    }
+
+    pub(crate) async fn resume_broker(&self, id: i32) -> Result {
+        self.set_paused(id, false)?;
+        self.until_recovered().await
+    }
+
+    pub(crate) fn cut_link(&self, id: i32, peer: Peer) -> Result {
+        self.change_link(id, peer, |links, direction| links.set_cut(direction, true))
+    }
+
+    pub(crate) fn delay_link(&self, id: i32, peer: Peer, delay: Duration) -> Result {
+        check_delay(delay)?;
+        self.change_link(id, peer, |links, direction| {
+            links.set_delay(direction, delay)
+        })
+    }
+
+    pub(crate) async fn heal_links(&self) -> Result {
+        self.network.change(Links::heal);
+        self.until_recovered().await
+    }
+
+    fn change_link(&self, id: i32, peer: Peer, change: impl Fn(&mut Links, Direction)) -> Result {
+        self.check_broker("broker", id)?;
+        let mut others = match peer {
+            Peer::Clients => vec![CLIENTS],
+            Peer::Controller => vec![CONTROLLER],
+            Peer::Brokers => self.broker_ids().collect(),
+            Peer::Broker(other) => self.check_broker("peer", other).map(|()| vec![other])?,
+        };
+        others.retain(|other| *other != id);
+        if others.is_empty() {
+            return Err(CallError::invalid(
+                "peer",
+                format!("it names no broker but {id} itself"),
+            ));
+        }
+        self.network.change(|links| {
+            for other in others {
+                change(links, (id, other));
+                change(links, (other, id));
+            }
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,193 @@
+//! What brokers do when its time has come, done now.
+
+use highwater_broker::broker::Broker;
+use highwater_host::clock::now_ms;
+use highwater_host::task::spawn_blocking;
+use highwater_replication::cluster::PartitionImage;
+use highwater_storage::{BrokerId, Log, TopicPartition};
+use highwater_transactions::TransactionState;
+use kafka_protocol::ResponseError;
+
+use super::partitions::leader_of;
+use super::{Coordinated, partition_of, topic_of};
+use crate::cluster::{Cluster, in_time, until};
+use crate::error::{CallError, Result};
+
+/// Work on a log. Each begins with a roll, since the others leave the active segment alone.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Upkeep {
+    Roll,
+    Compact,
+    ApplyRetention,
+}
+
+impl Upkeep {
+    fn run(self, broker: &Broker, log: &Log) -> Result {
+        let policy = log.config().cleanup_policy;
+        let lacking = match self {
+            Self::Compact if !policy.compact => Some("compact"),
+            Self::ApplyRetention if !policy.delete => Some("delete"),
+            _ => None,
+        };
+        if let Some(lacking) = lacking {
+            return Err(CallError::invalid(
+                "topic",
+                format!("its cleanup.policy does not include {lacking}"),
+            ));
+        }
+        log.roll_now(now_ms()).map_err(CallError::conflict)?;
+        match self {
+            Self::Roll => Ok(()),
+            Self::Compact => broker
+                .replicas
+                .logs()
+                .compact_now(log, now_ms())
+                .map_err(CallError::Conflict),
+            Self::ApplyRetention => log
+                .enforce_retention(now_ms())
+                .map(drop)
+                .map_err(CallError::conflict),
+        }
+    }
+}
+
+impl Cluster {
+    pub(crate) async fn run_upkeep(
+        &self,
+        upkeep: Upkeep,
+        topic: &str,
+        index: Option<i32>,
+    ) -> Result {
+        // A topic's settings may just have been changed.
+        self.until_known().await?;
+        let image = self.image()?;
+        let count = topic_of(&image, topic)?.partitions.len() as i32;
+        for index in index.map_or(0..=count - 1, |index| index..=index) {
+            let partition = partition_of(&image, topic, index)?;
+            let name = TopicPartition::new(topic, index);
+            self.until_committed_everywhere(&name, partition).await?;
+            for node in partition
+                .replicas
+                .iter()
+                .filter_map(|id| self.serving(id.0).ok())
+            {
+                let Some(log) = node.broker.replicas.logs().get(&name) else {
+                    continue;
+                };
+                let done = node.run(|broker| async move {
+                    spawn_blocking(move || upkeep.run(&broker, &log)).await
+                });
+                in_time("the work on the log is not done", done)
+                    .await??
+                    .map_err(CallError::conflict)??;
+            }
+        }
+        Ok(())
+    }
+
+    /// Upkeep stops at a replica's high watermark, so it waits until that has reached the leader's present log end.
+    /// Where a fault keeps it from that, the leader's high watermark has to do.
+    async fn until_committed_everywhere(
+        &self,
+        name: &TopicPartition,
+        partition: &PartitionImage,
+    ) -> Result {
+        let leader = leader_of(partition, &name.topic, name.partition)?;
+        self.serving(leader)?;
+        let log = |id: i32| self.serving(id).ok()?.broker.replicas.logs().get(name);
+        let is_following = |id: &BrokerId| {
+            self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, leader)
+        };
+        let committed = log(leader).map_or(0, |log| {
+            let needed = partition
+                .replicas
+                .len()
+                .min(log.config().min_insync_replicas as usize);
+            match partition.isr.len() >= needed && partition.isr.iter().all(is_following) {
+                true => log.log_end_offset(),
+                false => log.high_watermark(),
+            }
+        });
+        let has_caught_up = |id: &BrokerId| {
+            let image = self.image();
+            let is_in_sync = image.is_ok_and(|image| {
+                image
+                    .partition(&name.topic, name.partition)
+                    .is_some_and(|it| it.isr.contains(id))
+            });
+            !is_in_sync
+                || !is_following(id)
+                || log(id.0).is_none_or(|log| log.high_watermark() >= committed)
+        };
+        until("not all replicas have committed the records", || {
+            partition.isr.iter().all(has_caught_up)
+        })
+        .await
+    }
+
+    pub(crate) async fn expire_sessions(&self, group: &str) -> Result<usize> {
+        let node = self.loaded_coordinator(Coordinated::Group(group)).await?;
+        let groups = &node.broker.groups;
+        let is_known = groups
+            .list()
+            .is_ok_and(|all| all.iter().any(|it| *it.group_id == *group));
+        let id = group.to_owned();
+        let expired = node.run(|broker| async move { broker.groups.expire_sessions(&id) });
+        match in_time("the coordinator has not answered", expired)
+            .await??
+            .map_err(CallError::conflict)?
+        {
+            0 if !is_known => Err(CallError::invalid(
+                "group",
+                format!("there is no group '{group}'"),
+            )),
+            members => Ok(members),
+        }
+    }
+
+    pub(crate) async fn expire_transaction(&self, id: &str) -> Result {
+        let coordinated = Coordinated::TransactionalId(id);
+        let node = self.loaded_coordinator(coordinated).await?;
+        let open = node
+            .broker
+            .transactions
+            .describe(id)
+            .map_err(|error| match error {
+                ResponseError::TransactionalIdNotFound => CallError::invalid(
+                    "transactional_id",
+                    format!("there is no transactional id '{id}'"),
+                ),
+                error => CallError::conflict(error),
+            })?;
+        if open.state != TransactionState::Ongoing {
+            return Err(CallError::conflict(format!(
+                "'{id}' has no open transaction: it is {}",
+                open.state.as_str()
+            )));
+        }
+        let own = id.to_owned();
+        let begun = node.run(|broker| async move { broker.transactions.time_out(&own) });
+        in_time("the coordinator has not answered", begun)
+            .await??
+            .map_err(CallError::conflict)?;
+        let is_being_ended = |state| {
+            matches!(
+                state,
+                TransactionState::PrepareAbort | TransactionState::PrepareCommit
+            )
+        };
+        let has_ended = || {
+            let node = self
+                .find_coordinator(coordinated)
+                .and_then(|id| self.serving(id));
+            let now = node
+                .ok()
+                .and_then(|node| node.broker.transactions.describe(id).ok());
+            now.is_some_and(|now| {
+                !is_being_ended(now.state)
+                    && (now.producer, now.state) != (open.producer, open.state)
+            })
+        };
+        until("the transaction's markers are not all written", has_ended).await
+    }
+}

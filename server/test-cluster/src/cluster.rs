@@ -1,0 +1,445 @@
+//! The nodes of a cluster, its start and its end, and waiting until it has settled.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use futures_util::future::{join_all, try_join_all};
+use highwater_broker::broker::{NotCreated, create_topics};
+use highwater_broker::log_dirs;
+use highwater_config::{ConfigNotice, InitialTopic};
+use highwater_controller::Decision;
+use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::records::ProducerIdsRecord;
+use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+use highwater_storage::BrokerId;
+use highwater_storage::log_manager::is_in_use;
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::{RwLock, watch};
+use tokio::time::{sleep, timeout};
+
+use crate::error::{CallError, Result};
+use crate::machine::Machine;
+use crate::network::{Links, Network};
+use crate::node::{Node, Serving};
+use crate::plan::{CONTROLLER, MAX_BROKERS, Plan, Settings, node_name};
+use crate::port::Port;
+use crate::requests::Faults;
+use crate::state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo};
+
+/// How long the effect of a call may take. Less than the HTTP server gives a connection.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(25);
+/// How often a call looks whether its effect holds. What it waits for is spread over several nodes.
+pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Brokers and their controller. Dropping it kills them.
+pub struct Cluster {
+    /// What it was made from.
+    pub plan: Plan,
+    /// Its links.
+    pub network: Network,
+    /// It stays through a reset.
+    pub cluster_id: String,
+    pub(crate) faults: Arc<Faults>,
+    /// In the order of [`Plan::first_port`].
+    ports: Vec<Arc<Port>>,
+    topics: Vec<InitialTopic>,
+    nodes: Mutex<Nodes>,
+    /// Calls share it, and a reset has it alone.
+    resetting: RwLock<()>,
+    /// Tells the calls in progress that a reset waits for them.
+    resets: watch::Sender<()>,
+}
+
+#[derive(Default)]
+struct Nodes {
+    /// The latest run of each.
+    runs: BTreeMap<i32, Arc<Node>>,
+    own_settings: BTreeMap<i32, Settings>,
+    /// No node is started any more.
+    is_closed: bool,
+}
+
+impl Cluster {
+    /// Takes the ports and checks the settings. Must run inside the runtime that is to carry the network.
+    ///
+    /// # Errors
+    /// When a port is in use, or a setting is invalid.
+    pub fn new(mut plan: Plan) -> anyhow::Result<Self> {
+        ensure!(
+            (1..=MAX_BROKERS).contains(&plan.brokers),
+            "a test cluster has 1 to {MAX_BROKERS} brokers"
+        );
+        let owners = (1..=plan.brokers)
+            .chain(1..=plan.brokers)
+            .chain([CONTROLLER]);
+        let ports = (0..).zip(owners).map(|(index, node)| {
+            let number = plan.first_port.map_or(0, |first| first + index);
+            let port = Port::reserve(node, number).map(Arc::new);
+            port.with_context(|| format!("port {number} of {} cannot be used", node_name(node)))
+        });
+        let ports: Vec<_> = ports.collect::<anyhow::Result<_>>()?;
+        let config = plan.config(1, &numbers(&ports), &Settings::new())?;
+        for notice in config.static_config().notices() {
+            match notice {
+                ConfigNotice::NoCounterpart { .. } => tracing::info!("{notice}"),
+                _ => tracing::warn!("{notice}"),
+            }
+        }
+        // The cluster creates them once all brokers are there. A broker would also bring them back at each restart.
+        plan.settings.retain(|(key, _)| key != "create.topics");
+        Ok(Cluster {
+            plan,
+            network: Network::new(Handle::current()),
+            cluster_id: log_dirs::new_cluster_id(),
+            faults: Arc::default(),
+            ports,
+            topics: config.static_config().initial_topics()?,
+            nodes: Mutex::default(),
+            resetting: RwLock::default(),
+            resets: watch::Sender::default(),
+        })
+    }
+
+    /// Starts all nodes and creates the topics, the internal ones too.
+    ///
+    /// # Errors
+    /// When a node does not start, or a topic is refused.
+    pub async fn start(&self) -> Result {
+        self.start_from(0).await
+    }
+
+    /// A producer may outlive a reset. If a new one got its id, each one's records would pass for duplicates of the other's.
+    async fn start_from(&self, next_producer_id: i64) -> Result {
+        // A broker that found no controller would back off.
+        self.launch(CONTROLLER)?.until_serving().await?;
+        if next_producer_id > 0 {
+            let record = ProducerIdsRecord {
+                broker_id: -1,
+                broker_epoch: -1,
+                next_producer_id,
+            };
+            let decide = |_: &_, _| Decision {
+                records: vec![record.into()],
+                response: (),
+            };
+            let submitted = self.controller()?.broker.controller.submit(decide);
+            submitted.await.map_err(CallError::conflict)?;
+        }
+        let brokers: Vec<_> = self
+            .broker_ids()
+            .map(|id| self.launch(id))
+            .collect::<Result<_>>()?;
+        try_join_all(brokers.iter().map(|node| node.until_serving())).await?;
+        let topics = self.topics.clone();
+        let created = self.controller()?.run(|controller| async move {
+            // First, since they may name an internal one.
+            if let Err(NotCreated::Refused(text) | NotCreated::TooFewBrokers(text)) =
+                create_topics(&controller, &topics).await
+            {
+                return Err(CallError::Conflict(text));
+            }
+            let internal = [GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC];
+            let created = try_join_all(internal.map(|name| controller.auto_topics.ensure(name)));
+            created.await.map_err(CallError::conflict)
+        });
+        created.await??;
+        self.until_known().await?;
+        let are_loaded = || {
+            self.reachable().iter().all(|node| {
+                node.broker.groups.list().is_ok()
+                    && node.broker.transactions.for_each(&mut |_, _| {}).is_ok()
+            })
+        };
+        until("the coordinators have not loaded", are_loaded).await
+    }
+
+    /// Kills all nodes for good, and waits until they have ended.
+    pub async fn close(&self) {
+        self.nodes.lock().is_closed = true;
+        self.kill_all().await;
+    }
+
+    /// Stops all nodes in order, the controller last.
+    pub async fn stop(&self) {
+        self.nodes.lock().is_closed = true;
+        self.network.change(Links::heal);
+        for ids in [Vec::from_iter(self.broker_ids()), vec![CONTROLLER]] {
+            let nodes = Vec::from_iter(ids.into_iter().filter_map(|id| self.node(id)));
+            nodes.iter().for_each(|node| node.stop());
+            join_all(nodes.iter().map(|node| node.until_ended())).await;
+        }
+    }
+
+    async fn kill_all(&self) {
+        let nodes = Vec::from_iter(self.nodes.lock().runs.values().cloned());
+        nodes.iter().for_each(|node| node.kill());
+        join_all(nodes.iter().map(|node| node.until_ended())).await;
+    }
+
+    /// Runs a call other than a reset: after one that is in progress, and only until the next.
+    ///
+    /// # Errors
+    /// Those of the call, and a conflict if a reset has ended it.
+    pub async fn between_resets<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
+        let mut resets = self.resets.subscribe();
+        let _shared = self.resetting.read().await;
+        tokio::select! {
+            biased;
+            outcome = call => outcome,
+            _ = resets.changed() => Err(CallError::conflict("the cluster was reset meanwhile")),
+        }
+    }
+
+    pub(crate) async fn reset(&self) -> Result {
+        self.resets.send_replace(());
+        let _alone = self.resetting.write().await;
+        // The brokers go first, so that no further producer id is given out.
+        for node in self.broker_ids().filter_map(|id| self.node(id)) {
+            node.kill();
+        }
+        let next_producer_id = self.image()?.next_producer_id();
+        self.kill_all().await;
+        self.network.change(Links::heal);
+        self.faults.reset();
+        for id in self.broker_ids().chain([CONTROLLER]) {
+            let dir = self.plan.log_dir(id);
+            match std::fs::remove_dir_all(&dir) {
+                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                    return Err(CallError::conflict(format!(
+                        "cannot remove {}: {error}",
+                        dir.display()
+                    )));
+                }
+                _ => {}
+            }
+        }
+        self.start_from(next_producer_id).await
+    }
+
+    /// Waits until the controller fails, without which the cluster is of no use, and says why.
+    pub async fn until_failed(&self) -> String {
+        loop {
+            // Only a reset replaces the controller.
+            let controller = {
+                let _settled = self.resetting.read().await;
+                self.node(CONTROLLER)
+                    .filter(|node| !node.machine.is_killed())
+            };
+            let Some(controller) = controller else {
+                return "the controller does not run".to_owned();
+            };
+            if let Some(cause) = controller.until_ended().await {
+                return format!("the controller has ended: {cause}");
+            }
+        }
+    }
+
+    /// Gives a broker settings of its own from its next start on.
+    pub fn set_own_settings(&self, broker: i32, settings: Settings) {
+        self.nodes.lock().own_settings.insert(broker, settings);
+    }
+
+    /// Begins a run of a node that is down.
+    pub(crate) fn launch(&self, id: i32) -> Result<Arc<Node>> {
+        let mut nodes = self.nodes.lock();
+        if nodes.is_closed {
+            return Err(CallError::conflict("the cluster is stopping"));
+        }
+        if nodes
+            .runs
+            .get(&id)
+            .is_some_and(|node| node.state() != BrokerState::Stopped)
+        {
+            return Err(CallError::conflict(format!(
+                "broker {id} has not been stopped or killed"
+            )));
+        }
+        let own = nodes.own_settings.entry(id).or_default();
+        let config = self
+            .plan
+            .config(id, &numbers(&self.ports), own)
+            .map_err(CallError::conflict)?;
+        let machine = Machine::new(id, self.network.clone(), self.ports.clone());
+        let node = Node::start(
+            machine,
+            config,
+            self.cluster_id.clone(),
+            Arc::clone(&self.faults),
+        );
+        let node = Arc::new(node.map_err(CallError::conflict)?);
+        nodes.runs.insert(id, Arc::clone(&node));
+        Ok(node)
+    }
+
+    /// Waits until the last run of a node has let go of its folder. Another call may still be looking at its parts.
+    pub(crate) async fn until_unlocked(&self, id: i32) -> Result {
+        let is_free = || !is_in_use(&self.plan.log_dir(id)).unwrap_or(false);
+        until("the broker's folder is still in use", is_free).await
+    }
+
+    pub(crate) fn broker_ids(&self) -> std::ops::RangeInclusive<i32> {
+        1..=self.plan.brokers
+    }
+
+    pub(crate) fn node(&self, id: i32) -> Option<Arc<Node>> {
+        self.nodes.lock().runs.get(&id).cloned()
+    }
+
+    pub(crate) fn serving(&self, id: i32) -> Result<Serving> {
+        let serving = self.node(id).and_then(|node| node.serving());
+        serving.ok_or_else(|| CallError::conflict(format!("{} is not running", node_name(id))))
+    }
+
+    pub(crate) fn controller(&self) -> Result<Serving> {
+        self.serving(CONTROLLER)
+    }
+
+    /// The controller's metadata.
+    pub(crate) fn image(&self) -> Result<Arc<ClusterImage>> {
+        Ok(self.controller()?.broker.image())
+    }
+
+    /// The brokers that run and can hear of changes.
+    pub(crate) fn reachable(&self) -> Vec<Serving> {
+        let links = self.network.links();
+        let ids = self
+            .broker_ids()
+            .filter(|id| !links.is_obstructed(*id, CONTROLLER));
+        ids.filter_map(|id| self.serving(id).ok()).collect()
+    }
+
+    /// Waits until the reachable brokers have acted on all that the controller has decided so far.
+    pub(crate) async fn until_known(&self) -> Result {
+        let offset = self.image()?.offset();
+        let is_known = || {
+            self.reachable()
+                .iter()
+                .all(|node| node.broker.image().offset() >= offset)
+        };
+        until("not all brokers have the latest metadata", is_known).await
+    }
+
+    /// Waits until the controller's metadata is so, and the brokers have it.
+    pub(crate) async fn until_decided(
+        &self,
+        lacking: &str,
+        is_so: impl Fn(&ClusterImage) -> bool,
+    ) -> Result {
+        until(lacking, || self.image().is_ok_and(|image| is_so(&image))).await?;
+        self.until_known().await
+    }
+
+    /// Waits until just the stopped brokers are fenced and each replica is in sync, as far as the faults allow.
+    pub(crate) async fn until_recovered(&self) -> Result {
+        let is_recovered = |image: &ClusterImage| {
+            let (links, up) = (self.network.links(), self.reachable());
+            let is_up = |id: BrokerId| up.iter().any(|node| node.id == id.0);
+            let mut partitions = self.partitions(image).into_iter();
+            let is_unnoticed = |id: i32| {
+                self.broker_state(id) == BrokerState::Stopped
+                    && image.is_active(BrokerId(id))
+                    && !links.is_obstructed(id, CONTROLLER)
+            };
+            !self.broker_ids().any(is_unnoticed)
+                && up.iter().all(|node| {
+                    image.is_active(BrokerId(node.id))
+                        && !node.broker.replicas.context().is_session_expired()
+                })
+                && partitions.all(|partition| {
+                    let Some(leader) = partition.leader.filter(|id| is_up(BrokerId(*id))) else {
+                        return true;
+                    };
+                    let is_kept_out = |id: &i32| {
+                        !is_up(BrokerId(*id))
+                            || partition.held.contains(id)
+                            || links.is_obstructed(*id, leader)
+                    };
+                    partition
+                        .replicas
+                        .iter()
+                        .all(|id| partition.isr.contains(id) || is_kept_out(id))
+                })
+        };
+        self.until_decided("not all replicas are back in sync", is_recovered)
+            .await
+    }
+
+    /// Whether a broker serves.
+    pub fn broker_state(&self, id: i32) -> BrokerState {
+        self.node(id)
+            .map_or(BrokerState::Stopped, |node| node.state())
+    }
+
+    /// The value for a client's `bootstrap.servers`.
+    pub fn bootstrap_servers(&self) -> String {
+        Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
+    }
+
+    fn brokers(&self) -> impl Iterator<Item = BrokerInfo> {
+        self.broker_ids()
+            .zip(&self.ports)
+            .map(|(id, port)| BrokerInfo {
+                id,
+                address: port.address.to_string(),
+                state: self.broker_state(id),
+            })
+    }
+
+    fn partitions(&self, image: &ClusterImage) -> Vec<PartitionInfo> {
+        let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
+        let partitions = image.topics().flat_map(|topic| {
+            (0..)
+                .zip(&topic.partitions)
+                .map(move |(index, partition)| PartitionInfo {
+                    topic: topic.name.to_string(),
+                    partition: index,
+                    leader: partition.leader.map(|id| id.0),
+                    leader_epoch: partition.leader_epoch.0,
+                    replicas: ids(&partition.replicas),
+                    isr: ids(&partition.isr),
+                    held: self.faults.held(topic.id, index),
+                })
+        });
+        partitions.collect()
+    }
+
+    pub(crate) fn state(&self) -> Result<ClusterState> {
+        Ok(ClusterState {
+            brokers: self.brokers().collect(),
+            partitions: self.partitions(&*self.image()?),
+            request_faults: self.faults.remaining(),
+        })
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.nodes
+            .get_mut()
+            .runs
+            .values()
+            .for_each(|node| node.kill());
+    }
+}
+
+fn numbers(ports: &[Arc<Port>]) -> Vec<u16> {
+    ports.iter().map(|port| port.address.port()).collect()
+}
+
+/// Waits until something is so. `lacking` says what is the case until then.
+pub(crate) async fn until(lacking: &str, is_so: impl Fn() -> bool) -> Result {
+    let looking = async {
+        while !is_so() {
+            sleep(LOOK_INTERVAL).await;
+        }
+    };
+    in_time(lacking, looking).await
+}
+
+pub(crate) async fn in_time<T>(lacking: &str, work: impl Future<Output = T>) -> Result<T> {
+    let late = |_| CallError::TimedOut(format!("{lacking} after {} s", PATIENCE.as_secs()));
+    timeout(PATIENCE, work).await.map_err(late)
+}

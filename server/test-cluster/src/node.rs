@@ -1,0 +1,233 @@
+//! One run of a node, on threads of its own.
+
+use std::sync::{Arc, Weak};
+
+use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker};
+use highwater_broker::log_dirs;
+use highwater_config::DynamicConfig;
+use highwater_host::task;
+use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::watch;
+
+use crate::error::{CallError, Result};
+use crate::machine::Machine;
+use crate::plan::node_name;
+use crate::requests::{Faults, Interceptor};
+use crate::state::BrokerState;
+
+/// As for a broker that has the process to itself.
+const STACK_BYTES: usize = 1024 * 1024;
+const MAX_BLOCKING_THREADS: usize = 32;
+
+#[derive(Clone)]
+enum Phase {
+    Starting,
+    /// Weak, so that the end of the node closes its files.
+    Serving(Weak<Broker>, Handle),
+    /// With the cause, unless it was asked to end.
+    Ended(Option<String>),
+}
+
+pub(crate) struct Node {
+    id: i32,
+    pub(crate) machine: Arc<Machine>,
+    phase: watch::Receiver<Phase>,
+    /// The node also ends when this is dropped.
+    end: watch::Sender<bool>,
+}
+
+/// A node that serves.
+pub(crate) struct Serving {
+    pub(crate) id: i32,
+    pub(crate) broker: Arc<Broker>,
+    runtime: Handle,
+}
+
+impl Serving {
+    /// Runs a future on the node's runtime, so that it has the node's machine.
+    pub(crate) async fn run<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        self,
+        work: impl FnOnce(Arc<Broker>) -> F,
+    ) -> Result<T> {
+        let Serving {
+            id,
+            broker,
+            runtime,
+        } = self;
+        let done = runtime.spawn(work(broker)).await;
+        done.map_err(|_| CallError::conflict(format!("{} has ended meanwhile", node_name(id))))
+    }
+}
+
+impl Node {
+    pub(crate) fn start(
+        machine: Machine,
+        config: DynamicConfig,
+        cluster_id: String,
+        faults: Arc<Faults>,
+    ) -> std::io::Result<Self> {
+        let (id, machine) = (config.current().node_id, Arc::new(machine));
+        let (tell, phase) = watch::channel(Phase::Starting);
+        let (end, asked_to_end) = watch::channel(false);
+        let run = Run {
+            machine: Arc::clone(&machine),
+            config: Arc::new(config),
+            cluster_id,
+            faults,
+            tell,
+            asked_to_end,
+        };
+        std::thread::Builder::new()
+            .name(node_name(id))
+            .spawn(move || run.on_this_thread())?;
+        Ok(Node {
+            id,
+            machine,
+            phase,
+            end,
+        })
+    }
+
+    pub(crate) fn state(&self) -> BrokerState {
+        match *self.phase.borrow() {
+            _ if self.phase.has_changed().is_err() => BrokerState::Stopped,
+            Phase::Ended(_) => BrokerState::Stopped,
+            _ if self.machine.is_paused() => BrokerState::Paused,
+            Phase::Starting => BrokerState::Starting,
+            Phase::Serving(..) => BrokerState::Running,
+        }
+    }
+
+    /// `None` unless it serves, is not paused, and is not about to end.
+    pub(crate) fn serving(&self) -> Option<Serving> {
+        let Phase::Serving(broker, runtime) = self.phase.borrow().clone() else {
+            return None;
+        };
+        let broker = broker
+            .upgrade()
+            .filter(|_| !self.machine.is_paused() && !*self.end.borrow())?;
+        Some(Serving {
+            id: self.id,
+            broker,
+            runtime,
+        })
+    }
+
+    /// Begins an orderly stop.
+    pub(crate) fn stop(&self) {
+        self.machine.set_paused(false);
+        self.end.send_replace(true);
+    }
+
+    pub(crate) fn kill(&self) {
+        self.machine.kill();
+        self.end.send_replace(true);
+    }
+
+    pub(crate) async fn until_serving(&self) -> Result {
+        match self.until(|phase| !matches!(phase, Phase::Starting)).await {
+            Phase::Ended(cause) => {
+                let cause = cause.unwrap_or_else(|| "it was stopped while it started".to_owned());
+                Err(CallError::conflict(format!(
+                    "{}: {cause}",
+                    node_name(self.id)
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until its threads have ended, and returns why if it has failed.
+    pub(crate) async fn until_ended(&self) -> Option<String> {
+        match self.until(|phase| matches!(phase, Phase::Ended(_))).await {
+            Phase::Ended(cause) => cause,
+            _ => None,
+        }
+    }
+
+    async fn until(&self, is_so: impl FnMut(&Phase) -> bool) -> Phase {
+        let mut phase = self.phase.clone();
+        let reached = phase.wait_for(is_so).await.map(|phase| phase.clone());
+        reached.unwrap_or_else(|_| Phase::Ended(Some("it has panicked".to_owned())))
+    }
+}
+
+/// The node as its own thread sees it.
+struct Run {
+    machine: Arc<Machine>,
+    config: Arc<DynamicConfig>,
+    cluster_id: String,
+    faults: Arc<Faults>,
+    tell: watch::Sender<Phase>,
+    asked_to_end: watch::Receiver<bool>,
+}
+
+impl Run {
+    fn on_this_thread(self) {
+        let _entered = highwater_host::enter(self.machine.clone());
+        let mut builder = Builder::new_multi_thread();
+        builder
+            .worker_threads(1)
+            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .thread_name(node_name(self.config.current().node_id))
+            .thread_stack_size(STACK_BYTES);
+        let runtime = task::build_runtime(&mut builder).map_err(anyhow::Error::from);
+        let outcome = runtime.and_then(|runtime| runtime.block_on(Box::pin(self.serve())));
+        // Whatever a killed node has tried since has failed, as it should.
+        let failure = outcome.err().filter(|_| !self.machine.is_killed());
+        let cause = failure.map(|error| error.to_string());
+        if let Some(cause) = &cause
+            && matches!(*self.tell.borrow(), Phase::Serving(..))
+        {
+            tracing::error!(cause, "the node has ended");
+        }
+        self.tell.send_replace(Phase::Ended(cause));
+    }
+
+    async fn until_asked_to_end(&self) {
+        // An error means that the cluster is gone, which asks for the same.
+        let _ = self
+            .asked_to_end
+            .clone()
+            .wait_for(|is_asked| *is_asked)
+            .await;
+    }
+
+    async fn serve(&self) -> anyhow::Result<()> {
+        let (current, faults) = (self.config.current(), Arc::clone(&self.faults));
+        let listeners = BoundListeners::bind(&current)?
+            .through(move |broker| Interceptor::new(broker, Arc::clone(&faults)));
+        let web = WebSockets::bind(&current.http_listeners)?;
+        let security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
+        let dirs = log_dirs::open(
+            current.log_manager(),
+            current.node_id,
+            Some(&self.cluster_id),
+        )?;
+        let config = Arc::clone(&self.config);
+        let running =
+            RunningBroker::start_unless(listeners, dirs, config, self.until_asked_to_end()).await?;
+        let pages = BrokerPages::new(Arc::clone(running.broker()));
+        let served = async {
+            let web = WebServer::start_secured(web, BrokerSite::new(Arc::new(pages)), security)?;
+            self.tell.send_replace(Phase::Serving(
+                Arc::downgrade(running.broker()),
+                Handle::current(),
+            ));
+            let outcome = tokio::select! {
+                () = self.until_asked_to_end() => Ok(()),
+                reason = running.until_failed() => Err(anyhow::anyhow!("{reason}")),
+            };
+            web.stop();
+            outcome
+        };
+        let served = served.await;
+        // Also a killed node goes through its stop, which ends its threads. The machine sees to it that nothing else comes of it.
+        let stopped = match self.machine.is_killed() {
+            true => running.stop_without_handover().await,
+            false => running.stop().await,
+        };
+        served.and(stopped.map_err(Into::into))
+    }
+}

@@ -1,0 +1,135 @@
+//! What a cluster consists of, and the settings of each node.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use highwater_config::{DynamicConfig, StaticConfig};
+
+/// The controller is a node of its own, so that it is there whatever happens to the brokers.
+pub const CONTROLLER: i32 = 3001;
+/// The most brokers of a cluster.
+pub const MAX_BROKERS: i32 = 5;
+/// The listeners of a broker.
+pub(crate) const FOR_CLIENTS: &str = "CLIENTS";
+pub(crate) const FOR_BROKERS: &str = "BROKERS";
+
+/// Where these differ from a broker's defaults, docs/test-cluster.md says so.
+const DEFAULTS: [(&str, &str); 8] = [
+    (
+        "listener.security.protocol.map",
+        "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    ),
+    ("offsets.topic.num.partitions", "1"),
+    ("transaction.state.log.num.partitions", "1"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    // A leader stays where a test has put it.
+    ("auto.leader.rebalance.enable", "false"),
+    ("broker.heartbeat.interval.ms", "400"),
+    ("replica.fetch.backoff.ms", "50"),
+    ("replica.fetch.wait.max.ms", "200"),
+];
+
+/// Keys that the cluster does not set, but that would undo those that it sets.
+const RIVALS: [&str; 6] = [
+    "advertised.listeners",
+    "broker.id",
+    "controller.quorum.bootstrap.servers",
+    "log.dir",
+    "metadata.log.dir",
+    "security.inter.broker.protocol",
+];
+
+/// Settings under Kafka's keys. The last one of a key counts.
+pub type Settings = Vec<(String, String)>;
+
+/// What a cluster is made from.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// How many; their ids count from 1.
+    pub brokers: i32,
+    /// An empty folder.
+    pub data_dir: PathBuf,
+    /// The first of `2 * brokers + 1` ports: for the clients of each broker, between the brokers, and of the
+    /// controller. Without it, free ones are taken.
+    pub first_port: Option<u16>,
+    /// Of all nodes.
+    pub settings: Settings,
+}
+
+impl Plan {
+    /// The folder of a node's data.
+    pub fn log_dir(&self, node: i32) -> PathBuf {
+        self.data_dir.join(node_name(node))
+    }
+
+    /// The configuration of a node. `ports` are those of all listeners, and `own` its settings beyond the plan's.
+    pub(crate) fn config(
+        &self,
+        node: i32,
+        ports: &[u16],
+        own: &Settings,
+    ) -> anyhow::Result<DynamicConfig> {
+        let address = |index: i32| format!("127.0.0.1:{}", ports[index as usize]);
+        let controller = address(2 * self.brokers);
+        let (role, listeners) = match node {
+            CONTROLLER => ("controller", format!("CONTROLLER://{controller}")),
+            _ => {
+                let (outer, inner) = (address(node - 1), address(self.brokers + node - 1));
+                (
+                    "broker",
+                    format!("{FOR_CLIENTS}://{outer},{FOR_BROKERS}://{inner}"),
+                )
+            }
+        };
+        let log_dir = self.log_dir(node).into_os_string().into_string();
+        let log_dir = log_dir.ok().filter(|text| !text.contains(','));
+        let Some(log_dir) = log_dir else {
+            anyhow::bail!(
+                "the name of {} must be UTF-8, without a comma",
+                self.data_dir.display()
+            );
+        };
+        let fixed = [
+            ("process.roles", role.to_owned()),
+            ("node.id", node.to_string()),
+            ("listeners", listeners),
+            ("inter.broker.listener.name", FOR_BROKERS.to_owned()),
+            ("controller.listener.names", "CONTROLLER".to_owned()),
+            (
+                "controller.quorum.voters",
+                format!("{CONTROLLER}@{controller}"),
+            ),
+            ("log.dirs", log_dir),
+            // In a session, a Fetch leaves out the partitions that have not changed, and no fault could find them.
+            ("max.incremental.fetch.session.cache.slots", "0".to_owned()),
+        ];
+        for (key, _) in &self.settings {
+            let is_fixed = RIVALS.contains(&&**key) || fixed.iter().any(|(it, _)| it == key);
+            ensure!(
+                !is_fixed,
+                "{key} cannot be set: the test cluster chooses it"
+            );
+        }
+        let replicas = self.brokers.min(3).to_string();
+        let factors = ["default", "offsets.topic", "transaction.state.log"]
+            .map(|prefix| (format!("{prefix}.replication.factor"), replicas.clone()));
+        let mut entries = Settings::from(DEFAULTS.map(|(key, value)| (key.into(), value.into())));
+        entries.extend(factors);
+        entries.extend(self.settings.iter().chain(own).cloned());
+        entries.extend(fixed.map(|(key, value)| (key.to_owned(), value)));
+        if node == CONTROLLER {
+            entries.retain(|(key, _)| key != "http.listeners");
+        }
+        let config = DynamicConfig::new(StaticConfig::from_entries(entries)?)?;
+        config.static_config().check_protection(&config.current())?;
+        Ok(config)
+    }
+}
+
+/// The name of a node's folder and of its log lines.
+pub fn node_name(node: i32) -> String {
+    match node {
+        CONTROLLER => "controller".to_owned(),
+        broker => format!("broker-{broker}"),
+    }
+}

@@ -1,0 +1,107 @@
+//! A port of the cluster, which stays its own while the node behind it is down.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use highwater_host::net::{BoundSocket, ListeningSocket, Stream};
+use parking_lot::Mutex;
+use socket2::{Domain, Socket, Type};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+
+use crate::network::{CLIENTS, Network};
+
+/// A port of 127.0.0.1.
+#[derive(Debug)]
+pub(crate) struct Port {
+    pub(crate) node: i32,
+    pub(crate) address: SocketAddr,
+    /// Never listens, so connections are refused unless the node does. It keeps the system from giving the port away.
+    _reservation: Socket,
+    /// Takes the connections of other nodes while the node listens. They stay in memory, where their source is known.
+    inbox: Mutex<Option<mpsc::UnboundedSender<Stream>>>,
+}
+
+impl Port {
+    /// Takes port `number`, or with 0 a free one.
+    pub(crate) fn reserve(node: i32, number: u16) -> io::Result<Self> {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        socket.set_reuse_address(number != 0)?;
+        socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, number)).into())?;
+        // Only now: a port that another program listens on is not to be shared with it.
+        share(&socket)?;
+        let address = socket.local_addr()?.as_socket();
+        Ok(Port {
+            node,
+            address: address.ok_or(io::ErrorKind::AddrNotAvailable)?,
+            _reservation: socket,
+            inbox: Mutex::default(),
+        })
+    }
+
+    /// Opens a connection from the node `source`.
+    pub(crate) fn connect(&self, source: i32, network: &Network) -> io::Result<Stream> {
+        let inbox = self.inbox.lock().clone().filter(|inbox| !inbox.is_closed());
+        let inbox = inbox.ok_or(io::ErrorKind::ConnectionRefused)?;
+        let (near, far) = network.pair(source, self.node);
+        inbox
+            .send(far)
+            .map_err(|_| io::ErrorKind::ConnectionRefused)?;
+        Ok(near)
+    }
+}
+
+/// Lets the reservation and a listener have one port. Linux needs the first option for that, and the BSDs the second.
+fn share(socket: &Socket) -> io::Result<()> {
+    socket.set_reuse_address(true)?;
+    socket.set_reuse_port(cfg!(not(target_os = "linux")))
+}
+
+/// A port as its node has bound it.
+#[derive(Debug)]
+pub(crate) struct Bound(pub(crate) Arc<Port>, pub(crate) Network);
+
+impl BoundSocket for Bound {
+    fn listen(self: Box<Self>, backlog: i32) -> io::Result<Box<dyn ListeningSocket>> {
+        let Bound(port, network) = *self;
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        share(&socket)?;
+        socket.set_nonblocking(true)?;
+        socket.bind(&port.address.into())?;
+        socket.listen(backlog)?;
+        let (inbox, of_nodes) = mpsc::unbounded_channel();
+        *port.inbox.lock() = Some(inbox);
+        Ok(Box::new(Listening {
+            of_clients: TcpListener::from_std(socket.into())?,
+            of_nodes,
+            port,
+            network,
+        }))
+    }
+}
+
+struct Listening {
+    of_clients: TcpListener,
+    of_nodes: mpsc::UnboundedReceiver<Stream>,
+    port: Arc<Port>,
+    network: Network,
+}
+
+impl ListeningSocket for Listening {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(self.port.address)
+    }
+
+    fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<(Stream, SocketAddr)>> {
+        if let Poll::Ready(Some(stream)) = self.of_nodes.poll_recv(cx) {
+            return Poll::Ready(Ok((stream, (Ipv4Addr::LOCALHOST, 0).into())));
+        }
+        let (client, peer) = ready!(self.of_clients.poll_accept(cx))?;
+        let stream = self
+            .network
+            .attach(client.into_std()?, (CLIENTS, self.port.node))?;
+        Poll::Ready(Ok((stream, peer)))
+    }
+}

@@ -1,0 +1,183 @@
+//! A request as the interceptor reads it, and how it is answered when it is to fail.
+
+use bytes::{Buf as _, Bytes};
+use highwater_broker::api::api;
+use highwater_network::{ListenerKind, RequestContext};
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::TopicId;
+use highwater_wire::primitives::Reader;
+use highwater_wire::request_shape::take_client_id;
+use highwater_wire::{ResponseBody, ResponseWriter};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ApiKey;
+use kafka_protocol::protocol::StrBytes;
+
+use super::message::{Encoding, Struct, Value};
+use super::refusal::{Refusal, Target, has_errors_by_topic};
+use super::schema::{Kind, Role, Schema};
+
+const MAX_LOGGED_TEXT_BYTES: usize = 255;
+const MAX_LOGGED_TOPICS: usize = 16;
+
+/// What is needed to read and write the messages of one exchange.
+#[derive(Clone, Copy)]
+pub(super) struct Exchange {
+    key: ApiKey,
+    pub(super) name: &'static str,
+    schema: &'static Schema,
+    encoding: Encoding,
+    correlation_id: i32,
+}
+
+pub(super) struct Request {
+    pub(super) exchange: Exchange,
+    header: Bytes,
+    pub(super) client_id: Option<StrBytes>,
+    pub(super) body: Struct,
+}
+
+/// A request that fails, or of which a part does.
+pub(super) struct Failure {
+    pub(super) refused: Struct,
+    /// What the broker is still to carry out.
+    pub(super) rest: Option<Struct>,
+}
+
+impl Exchange {
+    pub(super) fn encode(self, response: &Struct) -> ResponseBody {
+        let header_version = self.key.response_header_version(self.encoding.version);
+        let mut writer = ResponseWriter::new(self.correlation_id, header_version, 0);
+        self.encoding.encode(response, writer.buffer());
+        writer.finish()
+    }
+
+    pub(super) fn decode(self, response: &ResponseBody) -> Option<Struct> {
+        let frame = Bytes::from(response.to_vec());
+        // After the length and the correlation id.
+        let mut reader = Reader::new(frame.get(8..)?);
+        if self.key.response_header_version(self.encoding.version) > 0 {
+            reader.skip_tagged_fields().ok()?;
+        }
+        self.encoding
+            .decode(&self.schema.response, &frame.slice_ref(reader.remaining()))
+            .ok()
+    }
+}
+
+impl Request {
+    /// `None` for what the broker is going to refuse.
+    pub(super) fn read(frame: &Bytes) -> Option<Self> {
+        let mut rest = frame.clone();
+        let (key, version) = (rest.try_get_i16().ok()?, rest.try_get_i16().ok()?);
+        let correlation_id = rest.try_get_i32().ok()?;
+        let served = api(ListenerKind::Broker, key)
+            .filter(|it| (it.min_version..=it.max_version).contains(&version))?;
+        let schema = Schema::of(key)?;
+        let encoding = Encoding {
+            version,
+            is_flexible: version >= schema.flexible_from,
+        };
+        let client_id = take_client_id(&mut rest, encoding.is_flexible).ok()?;
+        // The broker's own check comes first, because it bounds what a request may take in memory.
+        (served.decode)(version, rest.clone()).ok()?;
+        let body = encoding.decode(&schema.request, &rest).ok()?;
+        let exchange = Exchange {
+            key: ApiKey::try_from(key).ok()?,
+            name: served.name,
+            schema,
+            encoding,
+            correlation_id,
+        };
+        Some(Request {
+            exchange,
+            header: frame.slice(..frame.len() - rest.len()),
+            // A slice would keep the whole frame alive.
+            client_id: client_id.map(|id| id.to_string().into()),
+            body,
+        })
+    }
+
+    /// Does what a handler owes its connection, for a request that may reach none.
+    pub(super) fn leave_header_in(&self, ctx: &mut RequestContext) {
+        ctx.api_key = self.exchange.key as i16;
+        ctx.api_version = self.exchange.encoding.version;
+        ctx.correlation_id = self.exchange.correlation_id;
+        ctx.client_id.clone_from(&self.client_id);
+    }
+
+    pub(super) fn with_body(&self, body: &Struct) -> Bytes {
+        let mut frame = self.header.to_vec();
+        self.exchange.encoding.encode(body, &mut frame);
+        frame.into()
+    }
+
+    /// `None` if the request is not about `target`, or its response has no place for the error.
+    pub(super) fn fail(&self, target: Option<&Target<'_>>, code: i16) -> Option<Failure> {
+        let Exchange {
+            key,
+            schema,
+            encoding,
+            ..
+        } = self.exchange;
+        let part = target.map_or_else(
+            || Some(self.body.clone()),
+            |target| target.part_of(&self.body),
+        )?;
+        let target = target.filter(|_| has_errors_by_topic(&schema.response));
+        // The code at the top of these two responses is only for errors of the session and of the bootstrap.
+        let is_of_top = [
+            ResponseError::FetchSessionIdNotFound,
+            ResponseError::InvalidFetchSessionEpoch,
+            ResponseError::RebootstrapRequired,
+        ];
+        let is_of_top = is_of_top.iter().any(|error| error.code() == code);
+        let is_of_whole =
+            target.is_none() && (is_of_top || !matches!(key, ApiKey::Fetch | ApiKey::Metadata));
+        let refusal = Refusal {
+            encoding,
+            code,
+            is_of_whole,
+        };
+        let refused = refusal.answer(
+            &schema.response,
+            if target.is_some() { &part } else { &self.body },
+        );
+        refused.first_error()?;
+        let mut rest = target.and_then(|target| target.rest_of(&self.body));
+        // Clients ignore metadata without brokers. In version 0, no topics would mean all.
+        if key == ApiKey::Metadata && !is_of_whole && encoding.version > 0 && rest.is_none() {
+            rest.insert(self.body.clone())
+                .set("Topics", Value::Array(Vec::new()));
+        }
+        if let Some(rest) = rest.as_mut().filter(|_| key == ApiKey::Fetch) {
+            // A fetch with an error is answered at once.
+            rest.set("MaxWaitMs", Value::number(0, 4));
+        }
+        Some(Failure { refused, rest })
+    }
+
+    pub(super) fn has_response(&self) -> bool {
+        self.exchange.key != ApiKey::Produce
+            || !self.body.get("Acks").is_some_and(|acks| acks.is(&[0, 0]))
+    }
+
+    pub(super) fn topics(&self, image: &ClusterImage) -> Vec<String> {
+        let mut topics = Vec::new();
+        self.body.for_each(Role::Topic, &mut |field, bytes| {
+            let name = match (field.kind, uuid::Uuid::from_slice(bytes)) {
+                (Kind::Uuid, Ok(id)) => image
+                    .topic_by_id(TopicId(id))
+                    .map(|topic| topic.name.to_string()),
+                _ => Some(shortened(bytes)),
+            };
+            if topics.len() < MAX_LOGGED_TOPICS {
+                topics.extend(name.filter(|name| !name.is_empty() && !topics.contains(name)));
+            }
+        });
+        topics
+    }
+}
+
+pub(super) fn shortened(text: &[u8]) -> String {
+    String::from_utf8_lossy(&text[..text.len().min(MAX_LOGGED_TEXT_BYTES)]).into_owned()
+}

@@ -1,0 +1,310 @@
+//! `EmbeddedCluster`: the effect of each method on librdkafka.
+
+use std::net::TcpStream;
+use std::time::Duration;
+
+use compat_tests::raw::Connection;
+use highwater::EmbeddedCluster;
+use highwater::test_cluster::{
+    BrokerState, CallError, Coordinated, FaultKind, PartitionInfo, Peer, Requests, When,
+};
+use kafka_protocol::messages::InitProducerIdRequest;
+
+use super::*;
+
+fn cluster(topics: &str) -> EmbeddedCluster {
+    EmbeddedCluster::start_with(3, &[("create.topics", topics)]).unwrap()
+}
+
+fn first_of(cluster: &EmbeddedCluster, topic: &str) -> PartitionInfo {
+    let mut partitions = cluster.state().unwrap().partitions.into_iter();
+    partitions.find(|it| it.topic == topic).unwrap()
+}
+
+/// Writes one record, and returns its offset.
+fn write(cluster: &EmbeddedCluster, topic: &str) -> i64 {
+    produce_at(
+        CLIENT,
+        &cluster.bootstrap_servers(),
+        Batch::new(topic, 0, 1),
+    )
+    .0
+}
+
+fn files(cluster: &EmbeddedCluster, path: &str) -> usize {
+    let entries = std::fs::read_dir(cluster.data_dir().join(path)).unwrap();
+    entries
+        .filter(|it| it.as_ref().unwrap().path().extension() == Some("log".as_ref()))
+        .count()
+}
+
+#[test]
+fn records_survive_each_way_in_which_their_leader_goes() {
+    let cluster = cluster("t");
+    assert_eq!(write(&cluster, "t"), 0);
+    for (offset, is_orderly) in [(1, false), (2, true), (3, false)] {
+        let leader = first_of(&cluster, "t").leader.unwrap();
+        match is_orderly {
+            true => cluster.stop_broker(leader).unwrap(),
+            false => cluster.kill_broker(leader).unwrap(),
+        }
+        let marker = format!("broker-{leader}/.kafka_cleanshutdown");
+        assert_eq!(cluster.data_dir().join(marker).exists(), is_orderly);
+        let broker = cluster.state().unwrap().brokers.remove(leader as usize - 1);
+        assert_eq!(broker.state, BrokerState::Stopped);
+        assert!(TcpStream::connect(&broker.address).is_err());
+        assert!(!first_of(&cluster, "t").isr.contains(&leader));
+        cluster.start_broker(leader).unwrap();
+        assert_eq!(first_of(&cluster, "t").isr.len(), 3);
+        assert_eq!(write(&cluster, "t"), offset);
+    }
+    (1..=3).for_each(|id| cluster.kill_broker(id).unwrap());
+    (1..=3).for_each(|id| cluster.start_broker(id).unwrap());
+    assert_eq!(write(&cluster, "t"), 4);
+}
+
+#[test]
+fn a_silent_leader_is_replaced_and_comes_back() {
+    let settings = [
+        ("create.topics", "t"),
+        ("broker.session.timeout.ms", "3000"),
+    ];
+    let cluster = EmbeddedCluster::start_with(3, &settings).unwrap();
+    for (offset, is_paused) in [(0, true), (1, false)] {
+        let leader = first_of(&cluster, "t").leader.unwrap();
+        match is_paused {
+            true => cluster.pause_broker(leader).unwrap(),
+            false => cluster.cut_link(leader, Peer::Controller).unwrap(),
+        }
+        eventually(LIMIT, "another leader", || {
+            first_of(&cluster, "t").leader.filter(|id| *id != leader)
+        });
+        match is_paused {
+            true => cluster.resume_broker(leader).unwrap(),
+            false => cluster.heal_links().unwrap(),
+        }
+        assert_eq!(first_of(&cluster, "t").isr.len(), 3);
+        cluster
+            .delay_link(leader, Peer::Brokers, Duration::from_millis(5))
+            .unwrap();
+        assert_eq!(write(&cluster, "t"), offset);
+    }
+}
+
+#[test]
+fn leaders_move_and_held_followers_stay_out() {
+    // The leader would otherwise give up on the held follower by itself.
+    let settings = [
+        ("create.topics", "t:1:3,lone:1:1"),
+        ("replica.lag.time.max.ms", "3600000"),
+    ];
+    let cluster = EmbeddedCluster::start_with(3, &settings).unwrap();
+    for (offset, to) in [(0, 1), (1, 2), (2, 3)] {
+        assert_eq!(cluster.move_leader("lone", 0, Some(to)), Ok(to));
+        assert_eq!(first_of(&cluster, "lone").replicas, [to]);
+        assert_eq!(write(&cluster, "lone"), offset);
+    }
+    cluster.move_leader("t", 0, Some(1)).unwrap();
+    cluster.hold_follower("t", 0, 3).unwrap();
+    assert_eq!(write(&cluster, "t"), 0);
+    assert!(matches!(
+        cluster.move_leader("t", 0, Some(3)),
+        Err(CallError::Conflict(_))
+    ));
+    assert_eq!(cluster.move_leader("t", 0, None), Ok(2));
+    cluster.kill_broker(3).unwrap();
+    cluster.start_broker(3).unwrap();
+    assert_eq!(write(&cluster, "t"), 1);
+    let held = first_of(&cluster, "t");
+    assert_eq!((held.isr.len(), held.held), (2, vec![3]));
+    cluster.release_follower("t", 0, 3).unwrap();
+    assert_eq!(first_of(&cluster, "t").isr.len(), 3);
+}
+
+#[test]
+fn requests_meet_their_faults_in_order_and_are_logged() {
+    let cluster = cluster("t");
+    let produce = || Requests::of("Produce").topic("t").partition(0);
+    cluster
+        .fail_requests(produce().client_id("nobody"), "INVALID_RECORD")
+        .unwrap();
+    cluster
+        .fail_requests(produce().count(2), "NOT_ENOUGH_REPLICAS")
+        .unwrap();
+    cluster
+        .disconnect_requests(produce(), When::Before)
+        .unwrap();
+    cluster
+        .delay_requests(produce(), Duration::from_millis(5), When::After)
+        .unwrap();
+    assert_eq!(write(&cluster, "t"), 0);
+    let produces = cluster
+        .requests()
+        .into_iter()
+        .filter(|it| it.api == "Produce");
+    let refused = (
+        Some(FaultKind::Fail),
+        Some("NOT_ENOUGH_REPLICAS".to_owned()),
+    );
+    assert_eq!(
+        Vec::from_iter(produces.map(|it| (it.fault, it.error))),
+        [
+            refused.clone(),
+            refused,
+            (Some(FaultKind::Disconnect), None),
+            (Some(FaultKind::Delay), None)
+        ]
+    );
+    assert_eq!(cluster.state().unwrap().request_faults.len(), 1);
+    cluster.clear_request_faults();
+    cluster.clear_requests();
+    assert_eq!(
+        (cluster.state().unwrap().request_faults, cluster.requests()),
+        (vec![], vec![])
+    );
+    let error = cluster
+        .fail_requests(Requests::of("JoinGroup").topic("t"), "1")
+        .unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "topic: JoinGroup requests name no topics"
+    );
+}
+
+#[test]
+fn a_transaction_expires_at_its_new_coordinator() {
+    let cluster = cluster("t");
+    let mut program = Program::of(CLIENT, &cluster.bootstrap_servers());
+    let producer = program.producer("payments");
+    program.write(&producer, &["t"], "expired");
+    let id = Coordinated::TransactionalId("payments");
+    let before = cluster.find_coordinator(id).unwrap();
+    assert_ne!(cluster.move_coordinator(id, None).unwrap(), before);
+    cluster.expire_transaction("payments").unwrap();
+    program.fenced(&["commit", &producer]);
+    let producer = program.producer("payments");
+    program.commit(&producer, &["t"], "committed");
+    let reader = program.reader("t", COMMITTED);
+    assert_eq!(program.step(&["poll", &reader]), "committed");
+    assert!(matches!(
+        cluster.expire_sessions("none"),
+        Err(CallError::Invalid { .. })
+    ));
+}
+
+#[tokio::test]
+async fn upkeep_and_a_reset_work_inside_a_runtime_and_no_folder_is_left() {
+    let cluster = cluster("t");
+    cluster
+        .create_topic("brief", None, None, &[("retention.bytes", "0")])
+        .unwrap();
+    assert_eq!((write(&cluster, "t"), write(&cluster, "brief")), (0, 0));
+    cluster.roll("t", None).unwrap();
+    cluster.apply_retention("brief", Some(0)).unwrap();
+    for id in 1..=3 {
+        assert_eq!(files(&cluster, &format!("broker-{id}/t-0")), 2);
+        let first = format!("broker-{id}/brief-0/00000000000000000000.log");
+        assert!(!cluster.data_dir().join(first).exists());
+    }
+    assert!(matches!(
+        cluster.compact("t", None),
+        Err(CallError::Invalid { .. })
+    ));
+    let before = cluster.bootstrap_servers();
+    cluster.pause_broker(2).unwrap();
+    cluster.reset().unwrap();
+    assert_eq!(
+        (cluster.bootstrap_servers(), write(&cluster, "t")),
+        (before, 0)
+    );
+    assert!(cluster.roll("brief", None).is_err());
+    let folder = cluster.data_dir().to_owned();
+    drop(cluster);
+    assert!(!folder.exists());
+}
+
+#[test]
+fn a_producer_that_outlives_a_reset_shares_its_id_with_no_new_one() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    let server = cluster.bootstrap_servers().parse().unwrap();
+    let next_id = || {
+        let request = InitProducerIdRequest::default().with_transactional_id(None);
+        Connection::open(server)
+            .unwrap()
+            .call(4, &request)
+            .unwrap()
+            .producer_id
+    };
+    let first = next_id();
+    cluster.reset().unwrap();
+    let second = next_id();
+    cluster.reset().unwrap();
+    cluster.reset().unwrap();
+    assert!(first < second && second < next_id());
+}
+
+#[test]
+fn a_reset_is_whole_whatever_is_called_beside_it() {
+    let cluster = cluster("t");
+    std::thread::scope(|scope| {
+        let resets = scope.spawn(|| (0..3).try_for_each(|_| cluster.reset()));
+        while !resets.is_finished() {
+            for outcome in [cluster.kill_broker(2), cluster.start_broker(2)] {
+                assert!(
+                    matches!(outcome, Ok(()) | Err(CallError::Conflict(_))),
+                    "{outcome:?}"
+                );
+            }
+        }
+        resets.join().unwrap().unwrap();
+    });
+    assert_eq!(write(&cluster, "t"), 0);
+    assert_eq!(first_of(&cluster, "t").replicas.len(), 3);
+}
+
+#[test]
+fn no_call_waits_for_what_another_fault_prevents() {
+    let cluster = cluster("t:1:2");
+    let replicas = first_of(&cluster, "t").replicas;
+    let (leader, follower) = (replicas[0], replicas[1]);
+    cluster.kill_broker(follower).unwrap();
+    assert!(matches!(
+        cluster.move_leader("t", 0, None),
+        Err(CallError::Conflict(_))
+    ));
+    cluster.start_broker(follower).unwrap();
+    cluster
+        .delay_link(
+            6 - leader - follower,
+            Peer::Controller,
+            Duration::from_secs(600),
+        )
+        .unwrap();
+    cluster.create_topic("u", None, Some(1), &[]).unwrap();
+    cluster.cut_link(leader, Peer::Controller).unwrap();
+    cluster.kill_broker(leader).unwrap();
+    cluster.heal_links().unwrap();
+    assert_eq!(first_of(&cluster, "t").leader, Some(follower));
+}
+
+#[test]
+fn a_delayed_request_goes_on_when_its_fault_is_cleared() {
+    let cluster = cluster("t");
+    let hour = Duration::from_secs(3600);
+    cluster
+        .delay_requests(Requests::of("Produce"), hour, When::Before)
+        .unwrap();
+    std::thread::scope(|scope| {
+        let written = scope.spawn(|| write(&cluster, "t"));
+        eventually(LIMIT, "the request", || {
+            cluster.requests().into_iter().find(|it| it.fault.is_some())
+        });
+        cluster.clear_request_faults();
+        assert_eq!(written.join().unwrap(), 0);
+    });
+    let produces = cluster
+        .requests()
+        .into_iter()
+        .filter(|it| it.api == "Produce");
+    assert_eq!(produces.count(), 1);
+}

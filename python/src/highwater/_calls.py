@@ -1,0 +1,228 @@
+"""One method for each operation of server/test-cluster/openapi.json, with its name and its parameters."""
+
+from __future__ import annotations
+
+import dataclasses
+from abc import ABC, abstractmethod
+from typing import Any, TypeVar
+
+from ._types import Broker, PartitionState, Peer, Request, RequestFault, Settings, State, When, as_text
+
+_Result = TypeVar("_Result", Broker, PartitionState, Request, RequestFault)
+
+
+def _parse(kind: type[_Result], objects: list[dict[str, Any]]) -> list[_Result]:
+    """Leaves out unknown fields, which a newer binary from HIGHWATER_BIN may send."""
+    names = [field.name for field in dataclasses.fields(kind)]
+    return [kind(**{name: fields[name] for name in names}) for fields in objects]
+
+
+class Calls(ABC):
+    """The calls of the control API."""
+
+    @abstractmethod
+    def _request(self, method: str, call: str, body: dict[str, object] | None) -> Any:
+        """Makes one HTTP request, and returns the JSON of its answer."""
+
+    def _post(self, call: str, **fields: object) -> Any:
+        return self._request("POST", call, {name: value for name, value in fields.items() if value is not None})
+
+    # Brokers and links
+
+    def stop_broker(self, broker: int) -> None:
+        """Stops a broker in order. Returns when other replicas lead its partitions and its port refuses connections."""
+        self._post("stop_broker", broker=broker)
+
+    def kill_broker(self, broker: int) -> None:
+        """Ends a broker as a crash does: it sends and writes nothing more.
+
+        Returns when the other brokers know of the new leaders, unless its link to the controller is cut.
+        """
+        self._post("kill_broker", broker=broker)
+
+    def start_broker(self, broker: int) -> None:
+        """Starts a stopped or killed broker on its port and its data.
+
+        Returns when it serves and is back in every ISR that no other fault keeps it out of.
+        """
+        self._post("start_broker", broker=broker)
+
+    def pause_broker(self, broker: int) -> None:
+        """Freezes a broker. Its connections stay open, and the controller fences it after broker.session.timeout.ms."""
+        self._post("pause_broker", broker=broker)
+
+    def resume_broker(self, broker: int) -> None:
+        """Lets a paused broker go on. Returns as `start_broker` does."""
+        self._post("resume_broker", broker=broker)
+
+    def cut_link(self, broker: int, peer: Peer) -> None:
+        """Holds all bytes between a broker and a peer, both ways, as a network that drops packets does."""
+        self._post("cut_link", broker=broker, peer=peer)
+
+    def delay_link(self, broker: int, peer: Peer, ms: int) -> None:
+        """Delays all bytes between a broker and a peer by `ms` each way. 0 ends the delay."""
+        self._post("delay_link", broker=broker, peer=peer, ms=ms)
+
+    def heal_links(self) -> None:
+        """Ends every cut and delay of a link. Returns when the brokers are back in every ISR that they can join."""
+        self._post("heal_links")
+
+    # Partitions and groups
+
+    def create_topic(
+        self,
+        topic: str,
+        *,
+        partitions: int | None = None,
+        replicas: int | None = None,
+        settings: Settings | None = None,
+    ) -> None:
+        """Creates a topic, by default with num.partitions and default.replication.factor."""
+        self._post(
+            "create_topic", topic=topic, partitions=partitions, replicas=replicas, settings=as_text(settings or {})
+        )
+
+    def move_leader(self, topic: str, partition: int, *, broker: int | None = None) -> int:
+        """Makes `broker`, or else any other suitable one, the leader and the preferred leader. Returns its id.
+
+        A broker that has no replica of the partition gets the one of the present leader.
+        """
+        return int(self._post("move_leader", topic=topic, partition=partition, broker=broker)["broker"])
+
+    def find_coordinator(self, *, group: str | None = None, transactional_id: str | None = None) -> int:
+        """Returns the id of the broker that coordinates either a group or a transactional id."""
+        return int(self._post("find_coordinator", group=group, transactional_id=transactional_id)["broker"])
+
+    def move_coordinator(
+        self, *, group: str | None = None, transactional_id: str | None = None, broker: int | None = None
+    ) -> int:
+        """Moves the coordinator of either a group or a transactional id, and of all that share its partition.
+
+        The new coordinator is `broker`, or else any other suitable one. Returns its id when it has loaded its state.
+        """
+        answer = self._post("move_coordinator", group=group, transactional_id=transactional_id, broker=broker)
+        return int(answer["broker"])
+
+    def hold_follower(self, topic: str, partition: int, broker: int) -> None:
+        """Keeps a follower from fetching a partition. Returns when it has left the ISR."""
+        self._post("hold_follower", topic=topic, partition=partition, broker=broker)
+
+    def release_follower(self, topic: str, partition: int, broker: int) -> None:
+        """Lets a held follower fetch again. Returns when it is back in the ISR, unless another fault keeps it out."""
+        self._post("release_follower", topic=topic, partition=partition, broker=broker)
+
+    # Requests
+
+    def fail_requests(
+        self,
+        api: str,
+        error: str | int,
+        *,
+        topic: str | None = None,
+        partition: int | None = None,
+        client_id: str | None = None,
+        broker: int | None = None,
+        count: int = 1,
+    ) -> None:
+        """Answers the next `count` matching requests of clients with an error, and does not carry them out.
+
+        Args:
+            api: Kafka's name of the API, such as Produce or OffsetCommit. Metadata matches only if it names topics.
+            error: Kafka's name of the error, such as NOT_LEADER_OR_FOLLOWER, or its code.
+            topic: Only requests that name this topic. The rest of such a request is carried out.
+            partition: Only requests that name this partition of the topic.
+            client_id: Only requests with this client id.
+            broker: Only requests to this broker.
+            count: How many requests are affected.
+        """
+        match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
+        self._post("fail_requests", **match, count=count, error=error)
+
+    def delay_requests(
+        self,
+        api: str,
+        ms: int,
+        *,
+        when: When = "before",
+        topic: str | None = None,
+        partition: int | None = None,
+        client_id: str | None = None,
+        broker: int | None = None,
+        count: int = 1,
+    ) -> None:
+        """Delays the next `count` matching requests by `ms`, and with them the later requests of their connections.
+
+        Requests match as in `fail_requests`. With `when="after"` they take effect, and their responses are delayed.
+        """
+        match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
+        self._post("delay_requests", **match, count=count, ms=ms, when=when)
+
+    def disconnect_requests(
+        self,
+        api: str,
+        *,
+        when: When = "before",
+        topic: str | None = None,
+        partition: int | None = None,
+        client_id: str | None = None,
+        broker: int | None = None,
+        count: int = 1,
+    ) -> None:
+        """Closes the connection of the next `count` matching requests, without a response.
+
+        Requests match as in `fail_requests`. With `when="after"` they take effect first.
+        """
+        match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
+        self._post("disconnect_requests", **match, count=count, when=when)
+
+    def clear_request_faults(self) -> None:
+        """Withdraws the request faults that are left, and lets the requests go on that are being delayed."""
+        self._post("clear_request_faults")
+
+    # Upkeep
+
+    def roll(self, topic: str, *, partition: int | None = None) -> None:
+        """Begins a new segment wherever the active one has records: in one partition, or by default in all."""
+        self._post("roll", topic=topic, partition=partition)
+
+    def compact(self, topic: str, *, partition: int | None = None) -> None:
+        """Rolls, and compacts whatever min.cleanable.dirty.ratio says. The cleanup.policy must include compact."""
+        self._post("compact", topic=topic, partition=partition)
+
+    def apply_retention(self, topic: str, *, partition: int | None = None) -> None:
+        """Rolls, and deletes what retention.ms and retention.bytes allow. The cleanup.policy must include delete."""
+        self._post("apply_retention", topic=topic, partition=partition)
+
+    def expire_sessions(self, group: str) -> int:
+        """Removes every member of a group as if its session had timed out. Returns how many there were."""
+        return int(self._post("expire_sessions", group=group)["members"])
+
+    def expire_transaction(self, transactional_id: str) -> None:
+        """Aborts the open transaction as if it had timed out. Returns when its markers are written."""
+        self._post("expire_transaction", transactional_id=transactional_id)
+
+    # Looking
+
+    def state(self) -> State:
+        """The brokers, the partitions as the controller knows them, and the request faults that are left."""
+        answer = self._request("GET", "state", None)
+        return State(
+            brokers=_parse(Broker, answer["brokers"]),
+            partitions=_parse(PartitionState, answer["partitions"]),
+            request_faults=_parse(RequestFault, answer["request_faults"]),
+        )
+
+    def requests(self) -> list[Request]:
+        """The last 10,000 requests of clients, oldest first."""
+        return _parse(Request, self._request("GET", "requests", None)["requests"])
+
+    def clear_requests(self) -> None:
+        """Forgets the requests that `requests` lists."""
+        self._post("clear_requests")
+
+    def reset(self) -> None:
+        """Makes the cluster what it was at its start, on the same ports: no records, groups, faults or later topics.
+
+        Topic ids and epochs begin anew, so clients are best made anew too.
+        """
+        self._post("reset")

@@ -1,0 +1,87 @@
+"""The arguments and results of the control API, named as in its OpenAPI file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal, Union
+
+Peer = Union[Literal["clients", "brokers", "controller"], int]
+"""The other end of a link: all clients, all other brokers, the controller, or the broker with this id."""
+
+When = Literal["before", "after"]
+"""Before a request takes effect, or after that and before its response."""
+
+Settings = Mapping[str, Union[str, int, float, bool]]
+"""Kafka's configuration keys with their values."""
+
+
+def as_text(settings: Settings) -> dict[str, str]:
+    """Writes the values as a properties file would have them."""
+    return {key: str(value).lower() if isinstance(value, bool) else str(value) for key, value in settings.items()}
+
+
+@dataclass(frozen=True)
+class Broker:
+    """A broker, with the host and port for its clients."""
+
+    id: int
+    address: str
+    state: Literal["starting", "running", "paused", "stopped"]
+
+
+@dataclass(frozen=True)
+class PartitionState:
+    """A partition as the controller knows it. `held` has the followers that `hold_follower` holds."""
+
+    topic: str
+    partition: int
+    leader: int | None
+    leader_epoch: int
+    replicas: list[int]
+    isr: list[int]
+    held: list[int]
+
+
+@dataclass(frozen=True)
+class RequestFault:
+    """A fault that will affect `remaining` more requests."""
+
+    api: str
+    kind: Literal["fail", "delay", "disconnect"]
+    remaining: int
+
+
+@dataclass(frozen=True)
+class State:
+    """The brokers, the partitions, and the request faults that are left."""
+
+    brokers: list[Broker]
+    partitions: list[PartitionState]
+    request_faults: list[RequestFault]
+
+    def partition(self, topic: str, partition: int) -> PartitionState:
+        """Picks one of the partitions. Raises KeyError if there is no such partition."""
+        for found in self.partitions:
+            if (found.topic, found.partition) == (topic, partition):
+                return found
+        raise KeyError(f"{topic}-{partition}")
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request of a client.
+
+    Attributes:
+        topics: The first 16 topics that it names.
+        error: Kafka's name of the first error in its response. None without an error, and while there is no response.
+        fault: The request fault that it met.
+    """
+
+    broker: int
+    api: str
+    version: int
+    client_id: str | None
+    topics: list[str]
+    error: str | None
+    fault: Literal["fail", "delay", "disconnect"] | None

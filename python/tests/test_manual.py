@@ -1,0 +1,43 @@
+"""The examples of docs/test-cluster.md and of the package's README are run as they stand."""
+
+import inspect
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from clients import PATIENCE_S
+from highwater import Cluster, find_binary
+
+PAGE = Path(__file__).parents[2] / "docs/test-cluster.md"
+README = Path(__file__).parents[1] / "README.md"
+
+
+def blocks(page, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
+
+
+@pytest.mark.parametrize(("page", "tests"), [(PAGE, 5), (README, 1)], ids=["page", "readme"])
+def test_the_python_examples_pass(pytester, page, tests):
+    pytester.makepyfile("\n\n".join(blocks(page, "python")))
+    pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)
+
+
+def test_the_curl_example_kills_a_broker(tmp_path):
+    [script] = [block for block in blocks(PAGE, "sh") if "curl" in block]
+    (tmp_path / "highwater").symlink_to(find_binary())
+    environment = {"PATH": f"{tmp_path}:{os.defpath}"}
+    run = subprocess.run(
+        ["bash", "-ec", script], cwd=tmp_path, env=environment, stdout=subprocess.PIPE, timeout=PATIENCE_S, check=True
+    )
+    state = json.loads(run.stdout[run.stdout.index(b'{"brokers"') :])
+    assert [broker["state"] for broker in state["brokers"]] == ["running", "stopped", "running"]
+
+
+def test_the_page_lists_every_call():
+    listed = re.findall(r"^\| `(\w+)\(", PAGE.read_text(), re.MULTILINE)
+    methods = [name for name, _ in inspect.getmembers(Cluster, inspect.isfunction) if not name.startswith("_")]
+    assert sorted(listed) == methods

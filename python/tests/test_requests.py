@@ -1,0 +1,173 @@
+"""Faults of requests, and the list of the last requests."""
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, OFFSET_INVALID, KafkaError, KafkaException, TopicPartition
+
+from clients import GLANCE_S, HOUR_MS, PATIENCE_S, begin_send, commit, committed, receive, send, try_send, until
+from highwater import RequestFault
+from wire import produce_to_partitions
+
+pytestmark = pytest.mark.highwater(topics=["t:2", "other"])
+
+DENIED = KafkaError.TOPIC_AUTHORIZATION_FAILED
+
+
+def outcomes(cluster, api):
+    return [(request.fault, request.error) for request in cluster.requests() if request.api == api]
+
+
+@pytest.mark.parametrize("error", ["INVALID_RECORD", KafkaError.INVALID_RECORD])
+def test_a_failed_produce_writes_nothing(cluster, clients, error):
+    producer = clients.producer()
+    cluster.fail_requests("Produce", error)
+    assert try_send(producer, "refused") == KafkaError.INVALID_RECORD
+    send(producer, "taken")
+    assert clients.read() == ["taken"]
+
+
+def test_a_producer_retries_as_often_as_it_is_refused(cluster, clients):
+    cluster.fail_requests("Produce", "NOT_ENOUGH_REPLICAS", count=3)
+    assert cluster.state().request_faults == [RequestFault(api="Produce", kind="fail", remaining=3)]
+    send(clients.producer(), "once")
+    assert outcomes(cluster, "Produce") == [("fail", "NOT_ENOUGH_REPLICAS")] * 3 + [(None, None)]
+    assert cluster.state().request_faults == []
+    assert clients.read() == ["once"]
+
+
+def test_only_the_topic_partition_and_client_that_match_fail(cluster, clients):
+    victim = clients.producer(client_id="victim")
+    cluster.fail_requests("Produce", "INVALID_RECORD", topic="t", partition=0, client_id="victim")
+    send(clients.producer(client_id="bystander"), "other client")
+    send(victim, "other topic", topic="other")
+    send(victim, "other partition", partition=1)
+    assert try_send(victim, "matches") == KafkaError.INVALID_RECORD
+
+
+@pytest.mark.highwater(brokers=2, topics=["t:2:1"])
+def test_only_the_broker_that_matches_fails(cluster, clients):
+    state = cluster.state()
+    assert state.partition("t", 0).leader != state.partition("t", 1).leader
+    producer = clients.producer()
+    cluster.fail_requests("Produce", "INVALID_RECORD", broker=state.partition("t", 1).leader)
+    send(producer, "other broker", partition=0)
+    assert try_send(producer, "matches", partition=1) == KafkaError.INVALID_RECORD
+
+
+def test_the_other_partition_of_a_failed_produce_is_written(cluster, clients):
+    cluster.fail_requests("Produce", "INVALID_RECORD", topic="t", partition=1)
+    codes = produce_to_partitions(cluster.bootstrap_servers, "t", {0: b"written", 1: b"refused"})
+    assert codes == {0: KafkaError.NO_ERROR, 1: KafkaError.INVALID_RECORD}
+    assert clients.read(partition=0) == ["written"]
+    assert clients.read(partition=1) == []
+
+
+def test_a_fetch_fails_for_one_partition_and_serves_the_other(cluster, clients):
+    producer = clients.producer()
+    send(producer, "zero", partition=0)
+    send(producer, "one", partition=1)
+    cluster.fail_requests("Fetch", "TOPIC_AUTHORIZATION_FAILED", topic="t", partition=1, count=1_000_000)
+    consumer = clients.consumer()
+    consumer.assign([TopicPartition("t", partition, 0) for partition in (0, 1)])
+    seen = set()
+    while len(seen) < 2:
+        message = consumer.poll(PATIENCE_S)
+        seen.add((message.partition(), message.error().code() if message.error() else message.value()))
+    assert seen == {(0, b"zero"), (1, DENIED)}
+
+    cluster.clear_request_faults()
+    assert cluster.state().request_faults == []
+    message = until(lambda: next((found for found in consumer.consume(1, 0.1) if not found.error()), None))
+    assert message.value() == b"one"
+
+
+def test_a_failed_offset_commit_stores_nothing(cluster, clients):
+    consumer = clients.consumer()
+    cluster.fail_requests("OffsetCommit", "OFFSET_METADATA_TOO_LARGE")
+    with pytest.raises(KafkaException) as raised:
+        commit(consumer, 5)
+    assert raised.value.args[0].code() == KafkaError.OFFSET_METADATA_TOO_LARGE
+    assert committed(consumer) == OFFSET_INVALID
+    commit(consumer, 6)
+    assert committed(consumer) == 6
+
+
+def test_metadata_fails_for_one_topic(cluster, clients):
+    admin = clients.admin()
+    cluster.fail_requests("Metadata", "TOPIC_AUTHORIZATION_FAILED", topic="t", count=1_000_000)
+    assert admin.list_topics("t", PATIENCE_S).topics["t"].error.code() == DENIED
+    assert admin.list_topics("other", PATIENCE_S).topics["other"].error is None
+    cluster.clear_request_faults()
+    assert sorted(admin.list_topics("t", PATIENCE_S).topics["t"].partitions) == [0, 1]
+
+
+def test_a_failed_end_of_a_transaction_commits_nothing(cluster, clients):
+    producer = clients.producer(transactional_id="x")
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    send(producer, "open")
+    cluster.fail_requests("EndTxn", "PRODUCER_FENCED")
+    with pytest.raises(KafkaException) as raised:
+        producer.commit_transaction(PATIENCE_S)
+    assert raised.value.args[0].code() == KafkaError._FENCED
+    assert clients.read(isolation_level="read_committed") == []
+    assert clients.read(isolation_level="read_uncommitted") == ["open"]
+
+
+@pytest.mark.parametrize(("when", "values"), [("before", []), ("after", ["delayed"])])
+def test_a_delayed_request_has_its_effect_only_if_the_delay_is_after(cluster, clients, when, values):
+    producer = clients.producer()
+    cluster.delay_requests("Produce", HOUR_MS, when=when)
+    delivery = begin_send(producer, "delayed")
+    until(lambda: not cluster.state().request_faults, producer)
+    assert producer.flush(GLANCE_S) == 1
+    until(lambda: clients.read() == values)
+
+    cluster.clear_request_faults()
+    assert until(lambda: delivery, producer) == [KafkaError.NO_ERROR]
+    assert clients.read() == ["delayed"]
+
+
+@pytest.mark.parametrize("when", ["before", "after"])
+def test_a_delay_ends_and_keeps_the_order_of_its_connection(cluster, clients, when):
+    producer = clients.producer(batch_num_messages=1)
+    cluster.delay_requests("Produce", 100, when=when)
+    begin_send(producer, "first")
+    send(producer, "second")
+    assert outcomes(cluster, "Produce") == [("delay", None), (None, None)]
+    assert clients.read() == ["first", "second"]
+
+
+@pytest.mark.parametrize(("when", "values"), [("before", ["sent"]), ("after", ["sent", "sent"])])
+def test_a_retry_after_a_disconnect_is_a_duplicate_only_if_that_was_after(cluster, clients, when, values):
+    cluster.disconnect_requests("Produce", when=when)
+    send(clients.producer(enable_idempotence=False), "sent")
+    assert outcomes(cluster, "Produce") == [("disconnect", None), (None, None)]
+    assert clients.read() == values
+
+
+def test_a_consumer_goes_on_after_disconnects(cluster, clients):
+    send(clients.producer(), "record")
+    cluster.disconnect_requests("Fetch", topic="t", count=2)
+    consumer = clients.consumer()
+    consumer.assign([TopicPartition("t", 0, OFFSET_BEGINNING)])
+    assert receive(consumer) == "record"
+    assert [fault for fault, _ in outcomes(cluster, "Fetch")][:3] == ["disconnect", "disconnect", None]
+
+
+def test_requests_are_listed_until_they_are_cleared(cluster, clients):
+    producer = clients.producer(client_id="shop")
+    send(producer, "record")
+    requests = cluster.requests()
+    assert requests[0].api == "ApiVersions"
+    [produce] = [request for request in requests if request.api == "Produce"]
+    assert (produce.broker, produce.client_id, produce.topics, produce.error) == (1, "shop", ["t"], None)
+    assert produce.version >= 3
+
+    cluster.clear_requests()
+    assert outcomes(cluster, "Produce") == []
+
+
+@pytest.mark.highwater(topics=["t:1:1:max.message.bytes=100"])
+def test_the_brokers_own_errors_are_listed(cluster, clients):
+    assert try_send(clients.producer(), "x" * 200) == KafkaError.MSG_SIZE_TOO_LARGE
+    assert outcomes(cluster, "Produce") == [(None, "MESSAGE_TOO_LARGE")]

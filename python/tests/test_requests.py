@@ -171,3 +171,40 @@ def test_requests_are_listed_until_they_are_cleared(cluster, clients):
 def test_the_brokers_own_errors_are_listed(cluster, clients):
     assert try_send(clients.producer(), "x" * 200) == KafkaError.MSG_SIZE_TOO_LARGE
     assert outcomes(cluster, "Produce") == [(None, "MESSAGE_TOO_LARGE")]
+
+
+@pytest.mark.parametrize(("idempotence", "copies"), [(False, 2), (True, 1)])
+def test_a_produce_that_fails_after_its_effect_is_stored(cluster, clients, idempotence, copies):
+    cluster.fail_requests("Produce", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", when="after")
+    send(clients.producer(enable_idempotence=idempotence), "retried")
+    assert outcomes(cluster, "Produce") == [("fail", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"), (None, None)]
+    assert clients.read() == ["retried"] * copies
+
+
+def test_each_partition_of_a_produce_that_partly_fails_afterwards_is_written_once(cluster, clients):
+    cluster.fail_requests("Produce", "REQUEST_TIMED_OUT", when="after", topic="t", partition=1)
+    codes = produce_to_partitions(cluster.bootstrap_servers, "t", {0: b"zero", 1: b"one"})
+    assert codes == {0: KafkaError.NO_ERROR, 1: KafkaError.REQUEST_TIMED_OUT}
+    assert [clients.read(partition=partition) for partition in (0, 1)] == [["zero"], ["one"]]
+
+
+def test_only_the_group_and_the_transactional_id_that_match_fail(cluster, clients):
+    cluster.fail_requests("OffsetCommit", "GROUP_AUTHORIZATION_FAILED", group="victim")
+    commit(clients.consumer(group_id="bystander"), 1)
+    with pytest.raises(KafkaException, match="GROUP_AUTHORIZATION_FAILED"):
+        commit(clients.consumer(group_id="victim"), 1)
+
+    cluster.fail_requests("InitProducerId", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", transactional_id="victim")
+    clients.producer(transactional_id="bystander").init_transactions(PATIENCE_S)
+    with pytest.raises(KafkaException, match="TRANSACTIONAL_ID_AUTHORIZATION_FAILED"):
+        clients.producer(transactional_id="victim").init_transactions(PATIENCE_S)
+
+
+def test_a_test_can_wait_until_its_fault_has_met_a_request(cluster, clients):
+    cluster.delay_requests("Produce", HOUR_MS)
+    producer = clients.producer(linger_ms=200)
+    codes = begin_send(producer, "held")
+    cluster.wait_for_request_faults()
+    assert outcomes(cluster, "Produce") == [("delay", None)]
+    cluster.clear_request_faults()
+    assert until(lambda: codes, producer) == [KafkaError.NO_ERROR]

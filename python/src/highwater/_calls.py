@@ -118,25 +118,39 @@ class Calls(ABC):
         api: str,
         error: str | int,
         *,
+        when: When = "before",
         topic: str | None = None,
         partition: int | None = None,
+        group: str | None = None,
+        transactional_id: str | None = None,
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
     ) -> None:
-        """Answers the next `count` matching requests of clients with an error, and does not carry them out.
+        """Answers the next `count` matching requests of clients with an error.
 
         Args:
             api: Kafka's name of the API, such as Produce or OffsetCommit. Metadata matches only if it names topics.
             error: Kafka's name of the error, such as NOT_LEADER_OR_FOLLOWER, or its code.
-            topic: Only requests that name this topic. The rest of such a request is carried out.
+            when: With "before" the requests are not carried out. With "after" they are, and fail all the same.
+            topic: Only requests that name this topic. The rest of such a request is served as usual.
             partition: Only requests that name this partition of the topic.
+            group: Only requests that name this group.
+            transactional_id: Only requests that name this transactional id.
             client_id: Only requests with this client id.
             broker: Only requests to this broker.
             count: How many requests are affected.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
-        self._post("fail_requests", **match, count=count, error=error)
+        self._post(
+            "fail_requests",
+            **match,
+            group=group,
+            transactional_id=transactional_id,
+            count=count,
+            error=error,
+            when=when,
+        )
 
     def delay_requests(
         self,
@@ -146,6 +160,8 @@ class Calls(ABC):
         when: When = "before",
         topic: str | None = None,
         partition: int | None = None,
+        group: str | None = None,
+        transactional_id: str | None = None,
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
@@ -155,7 +171,9 @@ class Calls(ABC):
         Requests match as in `fail_requests`. With `when="after"` they take effect, and their responses are delayed.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
-        self._post("delay_requests", **match, count=count, ms=ms, when=when)
+        self._post(
+            "delay_requests", **match, group=group, transactional_id=transactional_id, count=count, ms=ms, when=when
+        )
 
     def disconnect_requests(
         self,
@@ -164,6 +182,8 @@ class Calls(ABC):
         when: When = "before",
         topic: str | None = None,
         partition: int | None = None,
+        group: str | None = None,
+        transactional_id: str | None = None,
         client_id: str | None = None,
         broker: int | None = None,
         count: int = 1,
@@ -173,7 +193,13 @@ class Calls(ABC):
         Requests match as in `fail_requests`. With `when="after"` they take effect first.
         """
         match = {"api": api, "topic": topic, "partition": partition, "client_id": client_id, "broker": broker}
-        self._post("disconnect_requests", **match, count=count, when=when)
+        self._post(
+            "disconnect_requests", **match, group=group, transactional_id=transactional_id, count=count, when=when
+        )
+
+    def wait_for_request_faults(self) -> None:
+        """Returns when every request fault has met as many requests as it was meant for."""
+        self._post("wait_for_request_faults")
 
     def clear_request_faults(self) -> None:
         """Withdraws the request faults that are left, and lets the requests go on that are being delayed."""

@@ -186,14 +186,16 @@ impl Fields {
             api: self.take("api")?,
             topic: self.take("topic")?,
             partition: self.take("partition")?,
+            group: self.take("group")?,
+            transactional_id: self.take("transactional_id")?,
             client_id: self.take("client_id")?,
             broker: self.take("broker")?,
             count: self.take::<Option<_>>("count")?.unwrap_or(1),
         };
         let fault = match name {
             "fail_requests" => match self.take("error")? {
-                Value::String(name) => Fault::fail(&name)?,
-                other => Fault::fail(&other.to_string())?,
+                Value::String(name) => Fault::fail(&name, self.when()?)?,
+                other => Fault::fail(&other.to_string(), self.when()?)?,
             },
             "delay_requests" => Fault::Delay(Duration::from_millis(self.take("ms")?), self.when()?),
             _ => Fault::Disconnect(self.when()?),
@@ -273,6 +275,12 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
         "fail_requests" | "delay_requests" | "disconnect_requests" => {
             let (requests, fault) = fields.request_fault(name)?;
             cluster.add_request_fault(requests, fault)?;
+        }
+        "wait_for_request_faults" => {
+            fields
+                .end()
+                .map(|()| cluster.wait_for_request_faults())?
+                .await?
         }
         "clear_request_faults" => fields.end().map(|()| cluster.faults.clear_rules())?,
         "roll" | "compact" | "apply_retention" => {

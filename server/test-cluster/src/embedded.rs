@@ -179,11 +179,16 @@ impl EmbeddedCluster {
         self.call(self.cluster.release_follower(topic, partition, broker))
     }
 
-    /// Answers requests with an error in place of carrying them out. `error` is Kafka's name, such as
-    /// `NOT_LEADER_OR_FOLLOWER`, or the number of its code. With a topic, the rest of such a request is carried out.
-    pub fn fail_requests(&self, requests: Requests, error: &str) -> Result<(), CallError> {
+    /// Answers requests with an error, in place of carrying them out or after that. `error` is Kafka's name, such as
+    /// `NOT_LEADER_OR_FOLLOWER`, or the number of its code. With a topic, the rest of such a request is served as usual.
+    pub fn fail_requests(
+        &self,
+        requests: Requests,
+        error: &str,
+        when: When,
+    ) -> Result<(), CallError> {
         self.cluster
-            .add_request_fault(requests, Fault::fail(error)?)
+            .add_request_fault(requests, Fault::fail(error, when)?)
     }
 
     /// Delays requests, and with them the later requests of their connections.
@@ -201,6 +206,11 @@ impl EmbeddedCluster {
     pub fn disconnect_requests(&self, requests: Requests, when: When) -> Result<(), CallError> {
         self.cluster
             .add_request_fault(requests, Fault::Disconnect(when))
+    }
+
+    /// Waits until every request fault has met as many requests as it was meant for.
+    pub fn wait_for_request_faults(&self) -> Result<(), CallError> {
+        self.call(self.cluster.wait_for_request_faults())
     }
 
     /// Withdraws the request faults that are not used up, and lets delayed requests go on.

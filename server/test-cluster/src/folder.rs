@@ -9,7 +9,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use highwater_storage::log_manager::is_in_use;
-use tempfile::TempDir;
 
 /// What the name of every such folder begins with.
 const PREFIX: &str = "highwater-cluster-";
@@ -19,7 +18,8 @@ const LOCK_FILE: &str = "cluster.lock";
 /// The folder of this cluster.
 #[derive(Debug)]
 pub struct TemporaryFolder {
-    folder: TempDir,
+    /// Empty once it is removed.
+    path: PathBuf,
     _lock: File,
 }
 
@@ -35,20 +35,44 @@ impl TemporaryFolder {
         lock.try_lock()?;
         fs::rename(&before, folder.path().join(LOCK_FILE))?;
         Ok(TemporaryFolder {
-            folder,
+            path: folder.keep(),
             _lock: lock,
         })
     }
 
     /// Where it is.
     pub fn path(&self) -> &Path {
-        self.folder.path()
+        &self.path
     }
 
     /// Removes it with all that is in it.
-    pub fn remove(self) -> io::Result<()> {
-        self.folder.close()
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn remove(mut self) -> io::Result<()> {
+        remove_lock_last(&std::mem::take(&mut self.path))
     }
+}
+
+impl Drop for TemporaryFolder {
+    fn drop(&mut self) {
+        if !self.path.as_os_str().is_empty()
+            && let Err(error) = remove_lock_last(&self.path)
+        {
+            tracing::warn!(%error, path = %self.path.display(), "the folder stays");
+        }
+    }
+}
+
+/// If the process is killed meanwhile, the lock file still tells a later sweep what the folder is.
+fn remove_lock_last(path: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(path)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        }
+    }
+    fs::remove_dir_all(path)
 }
 
 /// Removes the folders in `parent` whose cluster is gone, and gives them. What is not surely one of this user's is left,
@@ -65,7 +89,7 @@ pub fn sweep(parent: &Path) -> Vec<PathBuf> {
     for path in named_so.map(|entry| entry.path()) {
         match is_left_behind(&path) {
             // Held until the folder is gone.
-            Ok(Some(_lock)) => match fs::remove_dir_all(&path) {
+            Ok(Some(_lock)) => match remove_lock_last(&path) {
                 Ok(()) => removed.push(path),
                 Err(error) => {
                     tracing::debug!(%error, path = %path.display(), "the folder stays");
@@ -106,8 +130,8 @@ mod tests {
     use super::*;
 
     /// As when the cluster was killed: nothing of it runs, and nothing was removed.
-    fn killed(folder: TemporaryFolder) -> PathBuf {
-        folder.folder.keep()
+    fn killed(mut folder: TemporaryFolder) -> PathBuf {
+        std::mem::take(&mut folder.path)
     }
 
     #[test]

@@ -126,10 +126,14 @@ fn requests_meet_their_faults_in_order_and_are_logged() {
     let cluster = cluster("t");
     let produce = || Requests::of("Produce").topic("t").partition(0);
     cluster
-        .fail_requests(produce().client_id("nobody"), "INVALID_RECORD")
+        .fail_requests(
+            produce().client_id("nobody"),
+            "INVALID_RECORD",
+            When::Before,
+        )
         .unwrap();
     cluster
-        .fail_requests(produce().count(2), "NOT_ENOUGH_REPLICAS")
+        .fail_requests(produce().count(2), "NOT_ENOUGH_REPLICAS", When::Before)
         .unwrap();
     cluster
         .disconnect_requests(produce(), When::Before)
@@ -163,7 +167,7 @@ fn requests_meet_their_faults_in_order_and_are_logged() {
         (vec![], vec![])
     );
     let error = cluster
-        .fail_requests(Requests::of("JoinGroup").topic("t"), "1")
+        .fail_requests(Requests::of("JoinGroup").topic("t"), "1", When::Before)
         .unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -296,9 +300,7 @@ fn a_delayed_request_goes_on_when_its_fault_is_cleared() {
         .unwrap();
     std::thread::scope(|scope| {
         let written = scope.spawn(|| write(&cluster, "t"));
-        eventually(LIMIT, "the request", || {
-            cluster.requests().into_iter().find(|it| it.fault.is_some())
-        });
+        cluster.wait_for_request_faults().unwrap();
         cluster.clear_request_faults();
         assert_eq!(written.join().unwrap(), 0);
     });

@@ -49,9 +49,10 @@ impl Cluster {
     }
 
     pub(crate) async fn stop_broker(&self, id: i32) -> Result {
-        let node = self.living_broker(id)?;
+        let (node, before) = (self.living_broker(id)?, self.image()?);
         node.stop();
-        self.until_gone(id, &node).await
+        self.until_gone(id, &node).await?;
+        self.until_taken_over(&before).await
     }
 
     /// Ends a broker as a crash does.
@@ -59,9 +60,10 @@ impl Cluster {
     /// # Errors
     /// When it is down already.
     pub async fn kill_broker(&self, id: i32) -> Result {
-        let node = self.living_broker(id)?;
+        let (node, before) = (self.living_broker(id)?, self.image()?);
         node.kill();
-        self.until_gone(id, &node).await
+        self.until_gone(id, &node).await?;
+        self.until_taken_over(&before).await
     }
 
     async fn until_gone(&self, id: i32, node: &Node) -> Result {
@@ -100,8 +102,10 @@ impl Cluster {
                 format!("broker {id} cannot start while its link to the controller is cut");
             return Err(CallError::Conflict(reason));
         }
+        let before = self.image()?;
         self.boot_broker(id).await?;
-        self.until_recovered().await
+        self.until_recovered().await?;
+        self.until_taken_over(&before).await
     }
 
     /// Freezes a broker, or lets it go on.

@@ -8,10 +8,12 @@ use std::sync::Arc;
 
 pub use brokers::Peer;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
+use highwater_storage::{BrokerId, TopicPartition};
 pub use partitions::Coordinated;
 pub(crate) use upkeep::Upkeep;
 
-use crate::Cluster;
+use self::partitions::leader_of;
+use crate::cluster::{Cluster, until};
 use crate::error::{CallError, Result};
 
 impl Cluster {
@@ -24,6 +26,68 @@ impl Cluster {
             self.plan.brokers
         );
         Err(CallError::invalid(field, reason))
+    }
+
+    /// Waits until the leaders that were elected since `before` serve all their records. A new leader begins with the
+    /// high watermark that it had as a follower, so a consumer would find the end of the partition too early.
+    async fn until_taken_over(&self, before: &ClusterImage) -> Result {
+        let image = self.image()?;
+        for topic in image.topics() {
+            for (index, partition) in (0..).zip(&topic.partitions) {
+                let is_new = before
+                    .partition(&topic.name, index)
+                    .is_some_and(|old| old.leader != partition.leader);
+                if is_new
+                    && partition
+                        .leader
+                        .is_some_and(|id| self.reachable().iter().any(|node| node.id == id.0))
+                {
+                    let name = TopicPartition::new(Arc::clone(&topic.name), index);
+                    self.until_committed_everywhere(&name, partition).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the high watermark of each replica in the ISR has reached the leader's present log end.
+    /// Where a fault keeps it from that, the leader's high watermark has to do.
+    async fn until_committed_everywhere(
+        &self,
+        name: &TopicPartition,
+        partition: &PartitionImage,
+    ) -> Result {
+        let leader = leader_of(partition, &name.topic, name.partition)?;
+        self.serving(leader)?;
+        let log = |id: i32| self.serving(id).ok()?.broker.replicas.logs().get(name);
+        let is_following = |id: &BrokerId| {
+            self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, leader)
+        };
+        let committed = log(leader).map_or(0, |log| {
+            let needed = partition
+                .replicas
+                .len()
+                .min(log.config().min_insync_replicas as usize);
+            match partition.isr.len() >= needed && partition.isr.iter().all(is_following) {
+                true => log.log_end_offset(),
+                false => log.high_watermark(),
+            }
+        });
+        let has_caught_up = |id: &BrokerId| {
+            let image = self.image();
+            let is_in_sync = image.is_ok_and(|image| {
+                image
+                    .partition(&name.topic, name.partition)
+                    .is_some_and(|it| it.isr.contains(id))
+            });
+            !is_in_sync
+                || !is_following(id)
+                || log(id.0).is_none_or(|log| log.high_watermark() >= committed)
+        };
+        until("not all replicas have committed the records", || {
+            partition.isr.iter().all(has_caught_up)
+        })
+        .await
     }
 }
 

@@ -170,6 +170,7 @@ impl Cluster {
             }
         }
         self.until_known().await?;
+        self.until_taken_over(&image).await?;
         Ok(target.0)
     }
 

@@ -3,12 +3,10 @@
 use highwater_broker::broker::Broker;
 use highwater_host::clock::now_ms;
 use highwater_host::task::spawn_blocking;
-use highwater_replication::cluster::PartitionImage;
-use highwater_storage::{BrokerId, Log, TopicPartition};
+use highwater_storage::{Log, TopicPartition};
 use highwater_transactions::TransactionState;
 use kafka_protocol::ResponseError;
 
-use super::partitions::leader_of;
 use super::{Coordinated, partition_of, topic_of};
 use crate::cluster::{Cluster, in_time, until};
 use crate::error::{CallError, Result};
@@ -65,6 +63,7 @@ impl Cluster {
         for index in index.map_or(0..=count - 1, |index| index..=index) {
             let partition = partition_of(&image, topic, index)?;
             let name = TopicPartition::new(topic, index);
+            // Upkeep stops at a replica's high watermark.
             self.until_committed_everywhere(&name, partition).await?;
             for node in partition
                 .replicas
@@ -83,46 +82,6 @@ impl Cluster {
             }
         }
         Ok(())
-    }
-
-    /// Upkeep stops at a replica's high watermark, so it waits until that has reached the leader's present log end.
-    /// Where a fault keeps it from that, the leader's high watermark has to do.
-    async fn until_committed_everywhere(
-        &self,
-        name: &TopicPartition,
-        partition: &PartitionImage,
-    ) -> Result {
-        let leader = leader_of(partition, &name.topic, name.partition)?;
-        self.serving(leader)?;
-        let log = |id: i32| self.serving(id).ok()?.broker.replicas.logs().get(name);
-        let is_following = |id: &BrokerId| {
-            self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, leader)
-        };
-        let committed = log(leader).map_or(0, |log| {
-            let needed = partition
-                .replicas
-                .len()
-                .min(log.config().min_insync_replicas as usize);
-            match partition.isr.len() >= needed && partition.isr.iter().all(is_following) {
-                true => log.log_end_offset(),
-                false => log.high_watermark(),
-            }
-        });
-        let has_caught_up = |id: &BrokerId| {
-            let image = self.image();
-            let is_in_sync = image.is_ok_and(|image| {
-                image
-                    .partition(&name.topic, name.partition)
-                    .is_some_and(|it| it.isr.contains(id))
-            });
-            !is_in_sync
-                || !is_following(id)
-                || log(id.0).is_none_or(|log| log.high_watermark() >= committed)
-        };
-        until("not all replicas have committed the records", || {
-            partition.isr.iter().all(has_caught_up)
-        })
-        .await
     }
 
     pub(crate) async fn expire_sessions(&self, group: &str) -> Result<usize> {

@@ -28,7 +28,7 @@ def versions(text: str) -> tuple[int, int]:
     return int(first), NEVER if text.endswith("+") else int(last or first)
 
 
-def role(field: Json, kind: str) -> str:
+def role(message: str, field: Json, kind: str) -> str:
     name = field["name"]
     if name.endswith("ErrorCode"):
         return "error"
@@ -36,6 +36,10 @@ def role(field: Json, kind: str) -> str:
         return "message"
     if kind == "string" and (field.get("entityType") == "topicName" or name in ("Topic", "TopicName")):
         return "topic"
+    if kind == "string" and field.get("entityType") in ("groupId", "transactionalId"):
+        return "group" if field["entityType"] == "groupId" else "transaction"
+    if message == "FindCoordinatorRequest" and kind == "string":
+        return "key"
     if kind == "uuid" and name == "TopicId":
         return "topic"
     return "partition" if kind == "int32" and name in PARTITIONS else "other"
@@ -47,19 +51,20 @@ def default(field: Json) -> int:
     return int(text, 0) if re.fullmatch(r"-?(0x)?[0-9a-f]+", text) else int(text.lower() == "true")
 
 
-def fields(declared: list[Json], structs: dict[str, list[Json]]) -> list[Any]:
+def fields(message: str, declared: list[Json], structs: dict[str, list[Json]]) -> list[Any]:
     found = []
     for field in declared:
         if "tag" in field:
             continue
         element = field["type"].removeprefix("[]")
         kind = KINDS.get(element, element if element in PLAIN else "struct")
-        inner = fields(field.get("fields") or structs[element], structs) if kind == "struct" else []
+        inner = fields(message, field.get("fields") or structs[element], structs) if kind == "struct" else []
         nullable_from = versions(field.get("nullableVersions", "none"))[0]
         number = default(field) if kind.startswith("int") else 0
         is_array = element != field["type"]
         present = versions(field["versions"])
-        found.append([field["name"], kind, is_array, present, nullable_from, role(field, kind), number, inner])
+        meaning = role(message, field, kind)
+        found.append([field["name"], kind, is_array, present, nullable_from, meaning, number, inner])
     return found
 
 
@@ -71,7 +76,8 @@ def main() -> None:
         return message
 
     def of(message: Json) -> list[Any]:
-        return fields(message["fields"], {it["name"]: it["fields"] for it in message.get("commonStructs", [])})
+        structs = {it["name"]: it["fields"] for it in message.get("commonStructs", [])}
+        return fields(message["name"], message["fields"], structs)
 
     lines = {}
     for name in jar.namelist():

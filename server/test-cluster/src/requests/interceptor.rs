@@ -15,6 +15,7 @@ use tokio::time::timeout;
 
 use super::refusal::{Target, merge};
 use super::request::{Exchange, Failure, Request, shortened};
+use super::schema::Role;
 use super::{Fault, Faults, LoggedRequest, Requests, When};
 use crate::plan::{FOR_BROKERS, FOR_CLIENTS};
 
@@ -28,7 +29,7 @@ pub(crate) struct Interceptor {
 
 /// A fault that has met its request.
 enum Met {
-    Failure(Failure),
+    Failure(Failure, When),
     Delay(Duration, When),
     Disconnect(When),
 }
@@ -42,7 +43,12 @@ impl Interceptor {
         self.broker.controller.broker_id().0
     }
 
-    fn of_client(&self, ctx: &mut RequestContext, frame: Bytes, request: Request) -> Dispatched {
+    fn of_client(
+        self: &Arc<Self>,
+        ctx: &mut RequestContext,
+        frame: Bytes,
+        request: Request,
+    ) -> Dispatched {
         request.leave_header_in(ctx);
         let (image, exchange) = (self.broker.image(), request.exchange);
         let mut cleared = self.faults.cleared.subscribe();
@@ -59,7 +65,15 @@ impl Interceptor {
         let broker = Arc::clone(&self.broker);
         let dispatched = match met.map(|(_, met)| met) {
             None => broker.handle(ctx, frame),
-            Some(Met::Failure(failure)) => self.carry_out(ctx, &request, failure),
+            Some(Met::Failure(failure, When::Before)) => self.carry_out(ctx, &request, failure),
+            Some(Met::Failure(failure, When::After)) => {
+                let dispatched = broker.handle(ctx, request.with_body(&failure.part));
+                let (this, mut ctx) = (Arc::clone(self), ctx.clone());
+                running(async move {
+                    drop(completed(dispatched).await);
+                    completed(this.carry_out(&mut ctx, &request, failure)).await
+                })
+            }
             Some(Met::Disconnect(When::Before)) => DISCONNECT.into(),
             Some(Met::Disconnect(When::After)) => {
                 let dispatched = broker.handle(ctx, frame);
@@ -104,10 +118,14 @@ impl Interceptor {
         image: &ClusterImage,
     ) -> Option<(Fault, Met)> {
         let meet = |wanted: &Requests, fault: Fault| {
+            let names =
+                |role, id: &Option<String>| id.as_ref().is_none_or(|id| request.names(role, id));
             let is_of_client = |id: &String| ctx.client_id.as_deref() == Some(id);
             if wanted.api != request.exchange.name
                 || !wanted.broker.is_none_or(|id| id == self.id())
                 || !wanted.client_id.as_ref().is_none_or(is_of_client)
+                || !names(Role::Group, &wanted.group)
+                || !names(Role::Transaction, &wanted.transactional_id)
             {
                 return None;
             }
@@ -117,7 +135,9 @@ impl Interceptor {
                 partition: wanted.partition,
             });
             match fault {
-                Fault::Fail(code) => request.fail(target.as_ref(), code).map(Met::Failure),
+                Fault::Fail(code, when) => {
+                    Some(Met::Failure(request.fail(target.as_ref(), code)?, when))
+                }
                 _ if target.is_some_and(|target| target.part_of(&request.body).is_none()) => None,
                 Fault::Delay(delay, when) => Some(Met::Delay(delay, when)),
                 Fault::Disconnect(when) => Some(Met::Disconnect(when)),
@@ -139,7 +159,7 @@ impl Interceptor {
         request: &Request,
         failure: Failure,
     ) -> Dispatched {
-        let (Failure { refused, rest }, exchange) = (failure, request.exchange);
+        let (Failure { refused, rest, .. }, exchange) = (failure, request.exchange);
         let rest = rest.map(|rest| self.broker.handle(ctx, request.with_body(&rest)));
         if !request.has_response() {
             return running(async move {

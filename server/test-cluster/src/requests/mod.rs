@@ -22,7 +22,7 @@ use serde::Serialize;
 use tokio::sync::watch;
 
 use self::schema::{Role, Schema};
-use crate::Cluster;
+use crate::cluster::{Cluster, until};
 use crate::error::{CallError, Result};
 use crate::state::RequestFaultInfo;
 
@@ -38,6 +38,8 @@ pub struct Requests {
     pub(crate) api: String,
     pub(crate) topic: Option<String>,
     pub(crate) partition: Option<i32>,
+    pub(crate) group: Option<String>,
+    pub(crate) transactional_id: Option<String>,
     pub(crate) client_id: Option<String>,
     pub(crate) broker: Option<i32>,
     pub(crate) count: u32,
@@ -50,6 +52,8 @@ impl Requests {
             api: api.to_owned(),
             topic: None,
             partition: None,
+            group: None,
+            transactional_id: None,
             client_id: None,
             broker: None,
             count: 1,
@@ -65,6 +69,18 @@ impl Requests {
     /// Only those that name this partition of the topic.
     pub fn partition(mut self, partition: i32) -> Self {
         self.partition = Some(partition);
+        self
+    }
+
+    /// Only those that name this group.
+    pub fn group(mut self, group: &str) -> Self {
+        self.group = Some(group.to_owned());
+        self
+    }
+
+    /// Only those that name this transactional id.
+    pub fn transactional_id(mut self, transactional_id: &str) -> Self {
+        self.transactional_id = Some(transactional_id.to_owned());
         self
     }
 
@@ -87,7 +103,7 @@ impl Requests {
     }
 }
 
-/// When a request is delayed or disconnected.
+/// When a fault meets its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum When {
@@ -112,27 +128,27 @@ pub enum FaultKind {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Fault {
-    Fail(i16),
+    Fail(i16, When),
     Delay(Duration, When),
     Disconnect(When),
 }
 
 impl Fault {
     /// The error has Kafka's name, such as `NOT_LEADER_OR_FOLLOWER`, or is the number of its code.
-    pub(crate) fn fail(error: &str) -> Result<Self> {
+    pub(crate) fn fail(error: &str, when: When) -> Result<Self> {
         let named =
             || (-1..=i16::from(u8::MAX)).find(|code| error_name(*code).as_deref() == Some(error));
         let code = error.parse().ok().filter(|code| *code != 0).or_else(named);
         let reason = format!(
             "'{error}' is no error of Kafka; a name such as NOT_LEADER_OR_FOLLOWER or a code is expected"
         );
-        code.map(Self::Fail)
+        code.map(|code| Self::Fail(code, when))
             .ok_or_else(|| CallError::invalid("error", reason))
     }
 
     fn kind(self) -> FaultKind {
         match self {
-            Self::Fail(_) => FaultKind::Fail,
+            Self::Fail(..) => FaultKind::Fail,
             Self::Delay(..) => FaultKind::Delay,
             Self::Disconnect(_) => FaultKind::Disconnect,
         }
@@ -249,6 +265,13 @@ pub(crate) fn check_delay(delay: Duration) -> Result {
 }
 
 impl Cluster {
+    pub(crate) async fn wait_for_request_faults(&self) -> Result {
+        until("a request fault is not used up", || {
+            self.faults.rules.lock().is_empty()
+        })
+        .await
+    }
+
     pub(crate) fn add_request_fault(&self, requests: Requests, fault: Fault) -> Result {
         let mut served = apis(ListenerKind::Broker);
         let found = served
@@ -284,6 +307,16 @@ impl Cluster {
                 "partition",
                 requests.partition.is_some_and(|index| index < 0),
                 "have no negative partitions",
+            ),
+            (
+                "group",
+                requests.group.is_some() && lacks(Role::Group) && lacks(Role::Key),
+                "name no groups",
+            ),
+            (
+                "transactional_id",
+                requests.transactional_id.is_some() && lacks(Role::Transaction) && lacks(Role::Key),
+                "name no transactional ids",
             ),
             ("count", requests.count == 0, "are counted from 1"),
         ];

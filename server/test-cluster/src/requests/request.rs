@@ -38,6 +38,9 @@ pub(super) struct Request {
 
 /// A request that fails, or of which a part does.
 pub(super) struct Failure {
+    /// What fails.
+    pub(super) part: Struct,
+    /// The response to that.
     pub(super) refused: Struct,
     /// What the broker is still to carry out.
     pub(super) rest: Option<Struct>,
@@ -138,10 +141,12 @@ impl Request {
             code,
             is_of_whole,
         };
-        let refused = refusal.answer(
-            &schema.response,
-            if target.is_some() { &part } else { &self.body },
-        );
+        let part = if target.is_some() {
+            part
+        } else {
+            self.body.clone()
+        };
+        let refused = refusal.answer(&schema.response, &part);
         refused.first_error()?;
         let mut rest = target.and_then(|target| target.rest_of(&self.body));
         // Clients ignore metadata without brokers. In version 0, no topics would mean all.
@@ -153,7 +158,21 @@ impl Request {
             // A fetch with an error is answered at once.
             rest.set("MaxWaitMs", Value::number(0, 4));
         }
-        Some(Failure { refused, rest })
+        Some(Failure {
+            part,
+            refused,
+            rest,
+        })
+    }
+
+    /// Whether it names this group or transactional id.
+    pub(super) fn names(&self, role: Role, id: &str) -> bool {
+        let mut is_named = false;
+        for role in [role, Role::Key] {
+            self.body
+                .for_each(role, &mut |_, bytes| is_named |= bytes == id.as_bytes());
+        }
+        is_named
     }
 
     pub(super) fn has_response(&self) -> bool {

@@ -52,6 +52,11 @@ pub(super) enum Role {
     Topic,
     /// A partition's index.
     Partition,
+    Group,
+    /// A transactional id.
+    Transaction,
+    /// A group id or a transactional id, in FindCoordinator.
+    Key,
     Error,
     /// The text beside an error code.
     Message,

@@ -122,7 +122,7 @@ impl Interceptor {
                 |role, id: &Option<String>| id.as_ref().is_none_or(|id| request.names(role, id));
             let is_of_client = |id: &String| ctx.client_id.as_deref() == Some(id);
             if wanted.api != request.exchange.name
-                || !wanted.broker.is_none_or(|id| id == self.id())
+                || wanted.broker.is_some_and(|id| id != self.id())
                 || !wanted.client_id.as_ref().is_none_or(is_of_client)
                 || !names(Role::Group, &wanted.group)
                 || !names(Role::Transaction, &wanted.transactional_id)

@@ -4,6 +4,8 @@
 mod arguments;
 #[path = "support/client.rs"]
 mod client;
+#[path = "cli/console.rs"]
+mod console;
 #[path = "cli/consumer_groups.rs"]
 mod consumer_groups;
 #[path = "cli/directories.rs"]

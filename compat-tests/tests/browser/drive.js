@@ -1,131 +1,8 @@
-// Drives headless Chromium: `node drive.js SCENARIO URL CONSOLE_URL SCREENSHOTS`, the last may be empty.
-// Prints a line for each thing that was seen, and ends with 1 and what is wrong when something is.
+// The playground and its consoles: `node drive.js SCENARIO URL CONSOLE_URL`.
 'use strict';
-const {execFileSync} = require('node:child_process');
-const fs = require('node:fs');
-const path = require('node:path');
-const puppeteer = require('puppeteer-core');
+const {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, until} = require('./browser');
 
-const [scenario, url, consoleUrl, screenshots] = process.argv.slice(2);
-const PATIENCE = 60_000;
-const MAX_SCREENSHOT_BYTES = 150_000;
-const DESKTOP = {width: 1280, height: 940};
-const PHONE = {width: 360, height: 760, isMobile: true, hasTouch: true};
-
-const seen = text => console.log(`seen: ${text}`);
-
-function check(isSo, what) {
-  if (!isSo) throw new Error(what);
-}
-
-/** A page that fails the test when it logs an error, throws one, or asks for something from elsewhere. */
-async function open(browser, address, view = DESKTOP, scheme = 'light') {
-  const page = await browser.newPage();
-  page.problems = [];
-  page.on('console', message => ['error', 'warn'].includes(message.type()) && page.problems.push(message.text()));
-  page.on('pageerror', error => page.problems.push(String(error)));
-  page.on('request', request => {
-    const {protocol, host} = new URL(request.url());
-    if (protocol !== 'data:' && host !== new URL(address).host) page.problems.push(`a request to ${request.url()}`);
-  });
-  page.setDefaultTimeout(PATIENCE);
-  await page.emulateMediaFeatures([
-    {name: 'prefers-color-scheme', value: scheme}, {name: 'prefers-reduced-motion', value: 'reduce'},
-  ]);
-  await page.setViewport(view);
-  await page.goto(address, {waitUntil: 'domcontentloaded'});
-  await page.waitForFunction(() => document.getElementById('state').textContent.includes('live'));
-  return page;
-}
-
-async function close(page) {
-  check(page.problems.length === 0, `the page has problems: ${page.problems.join('; ')}`);
-  await page.close();
-}
-
-/** Waits for a condition in the page; the text says what did not come. */
-async function until(page, what, condition, ...args) {
-  try {
-    await page.waitForFunction(condition, {polling: 100}, ...args);
-  } catch (error) {
-    const text = await page.evaluate(() => document.body.innerText);
-    throw new Error(`${what} did not come: ${error.message}\n${text}`);
-  }
-  seen(what);
-}
-
-const click = (page, selector) => page.$eval(selector, element => element.click());
-
-/** Everything that can be used has a name, and the page fits its width. */
-async function checkAccess(page, where) {
-  const nameless = [];
-  const walk = node => {
-    const usable = ['button', 'link', 'textbox', 'searchbox', 'combobox', 'checkbox', 'columnheader', 'rowheader'];
-    if (usable.includes(node.role) && !(node.name || '').trim()) nameless.push(node.role);
-    for (const child of node.children || []) walk(child);
-  };
-  walk(await page.accessibility.snapshot({interestingOnly: false}));
-  check(nameless.length === 0, `${where}: without a name: ${nameless.join(', ')}`);
-  const facts = await page.evaluate(() => ({
-    language: document.documentElement.lang,
-    title: document.title,
-    headings: document.querySelectorAll('h1').length,
-    scroll: document.documentElement.scrollWidth,
-    width: document.documentElement.clientWidth,
-    live: document.querySelectorAll('[aria-live], [role=status], [role=log], [role=alert]').length,
-    unscoped: document.querySelectorAll('th:not([scope])').length,
-  }));
-  check(facts.language === 'en' && facts.title && facts.headings === 1, `${where}: language, title or heading is missing`);
-  check(facts.live > 0, `${where}: nothing is announced`);
-  check(facts.unscoped === 0, `${where}: a table header without a scope`);
-  check(facts.scroll <= facts.width, `${where}: ${facts.scroll} pixels wide in a window of ${facts.width}`);
-  seen(`${where} can be used by name and fits`);
-}
-
-/** Text stands out from what is behind it as WCAG AA asks for. */
-async function checkContrast(page, where) {
-  const weak = await page.evaluate(() => {
-    const parse = colour => {
-      const canvas = document.createElement('canvas').getContext('2d', {willReadFrequently: true});
-      canvas.fillStyle = colour;
-      canvas.fillRect(0, 0, 1, 1);
-      const [r, g, b, a] = canvas.getImageData(0, 0, 1, 1).data;
-      return {rgb: [r, g, b], alpha: a / 255};
-    };
-    const light = rgb => rgb.map(v => v / 255).map(v => v <= 0.03928 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)
-      .reduce((sum, v, at) => sum + v * [0.2126, 0.7152, 0.0722][at], 0);
-    const behind = element => {
-      for (let at = element; at; at = at.parentElement) {
-        const colour = parse(getComputedStyle(at).backgroundColor);
-        if (colour.alpha > 0.99) return colour.rgb;
-      }
-      return [255, 255, 255];
-    };
-    const found = new Set();
-    for (const element of document.querySelectorAll('body *')) {
-      const own = [...element.childNodes].some(node => node.nodeType === 3 && node.textContent.trim());
-      if (!own || !element.checkVisibility() || element.closest(':disabled, .hidden, script, style')) continue;
-      const [a, b] = [light(parse(getComputedStyle(element).color).rgb), light(behind(element))];
-      const contrast = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
-      if (contrast < 4.5) found.add(`${element.tagName} ${element.className} "${element.textContent.slice(0, 20)}" ${contrast.toFixed(1)}`);
-    }
-    return [...found];
-  });
-  check(weak.length === 0, `${where}: hard to read: ${weak.join('; ')}`);
-  seen(`${where} can be read`);
-}
-
-async function screenshot(page, name) {
-  if (!screenshots) return;
-  fs.mkdirSync(screenshots, {recursive: true});
-  const file = path.join(screenshots, `${name}.png`);
-  await page.screenshot({path: file});
-  // 256 colours are enough for these pages; only who makes screenshots needs this program.
-  execFileSync('pngquant', ['--force', '--speed', '1', '--output', file, '256', file]);
-  const {size} = fs.statSync(file);
-  check(size < MAX_SCREENSHOT_BYTES, `${file} has ${size} bytes`);
-  seen(`${name}.png, ${size} bytes`);
-}
+const [scenario, url, consoleUrl] = process.argv.slice(2);
 
 async function control(page, action) {
   const answer = await page.evaluate(async body => {
@@ -139,7 +16,7 @@ const isrIs = isr => [...document.querySelectorAll('#summary .badge')].some(badg
 const leaderIs = broker => document.querySelector(`.lane.leader[data-broker="${broker}"]`) !== null;
 
 const scenarios = {
-  /** The console shows three brokers and a topic, live, in each form. */
+  /** The console shows three brokers and a topic, live, and by default no record. */
   async console(browser) {
     const playground = await open(browser, url);
     await control(playground, {do: 'produce', count: 5});
@@ -163,22 +40,12 @@ const scenarios = {
     await until(page, 'no topic of another name', () => !document.getElementById('no-partitions').hidden);
     await page.$eval('#topic', element => { element.value = ''; element.dispatchEvent(new Event('input')); });
     await until(page, 'all topics again', () => document.querySelectorAll('#partitions tr').length === 1);
-    await checkAccess(page, 'the console');
-    await checkContrast(page, 'the console');
-    await screenshot(page, 'console-light');
+    check(await page.$('#create') === null, 'a change is offered by default');
+    await click(page, '#topics a');
+    await until(page, 'the partitions of the topic', () => document.querySelectorAll('.replica').length === 3);
+    await click(page, 'a[href*="tab=records"]');
+    await until(page, 'why there are no records', () => document.querySelector('.closed')?.textContent.includes('http.console.access=read'));
     await close(page);
-    const dark = await open(browser, consoleUrl, DESKTOP, 'dark');
-    await until(dark, 'the topic in the dark', () => document.querySelectorAll('.replica').length === 3);
-    await checkContrast(dark, 'the dark console');
-    await screenshot(dark, 'console-dark');
-    await dark.keyboard.press('Tab');
-    check(await dark.evaluate(() => document.activeElement.className === 'skip'), 'the first key does not lead past the header');
-    await close(dark);
-    const phone = await open(browser, consoleUrl, PHONE);
-    await until(phone, 'the topic on a phone', () => document.querySelectorAll('.replica').length === 3);
-    await checkAccess(phone, 'the console on a phone');
-    await screenshot(phone, 'console-phone');
-    await close(phone);
     await close(playground);
   },
 
@@ -284,20 +151,4 @@ const scenarios = {
   },
 };
 
-async function main() {
-  const browser = await puppeteer.launch({
-    executablePath: process.env.CHROMIUM || '/usr/bin/chromium',
-    // As root, and in containers, Chromium has neither its sandbox nor much shared memory; it opens our pages only.
-    args: ['--no-sandbox', '--disable-dev-shm-usage', '--disable-gpu', '--hide-scrollbars', '--disable-lcd-text'],
-  });
-  try {
-    await scenarios[scenario](browser);
-  } finally {
-    await browser.close();
-  }
-}
-
-main().then(() => console.log('done'), error => {
-  console.error(error.stack || String(error));
-  process.exit(1);
-});
+run(scenarios[scenario]);

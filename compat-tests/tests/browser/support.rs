@@ -119,33 +119,44 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
 
 /// Runs a scenario of `drive.js` against the playground.
 pub(crate) fn drive(scenario: &str, playground: &Playground) -> Result<()> {
-    let program = install()?.join("drive.js");
+    node(
+        "drive.js",
+        &[scenario, &playground.url, &playground.console(1)],
+    )
+    .with_context(|| format!("the playground:\n{}", playground.process.log()))
+}
+
+/// Runs one of the scripts that drive a browser.
+pub(crate) fn node(script: &str, arguments: &[&str]) -> Result<()> {
     let screenshots = std::env::var_os(SCREENSHOTS)
         .filter(|folder| !folder.is_empty())
         .map(|folder| workspace_root().join(folder))
         .unwrap_or_default();
     let output = Command::new("node")
-        .arg(program)
-        .args([scenario, &playground.url, &playground.console(1)])
-        .arg(screenshots)
+        .arg(sources().join(script))
+        .args(arguments)
+        .env("NODE_PATH", install()?.join("node_modules"))
+        .env("SCREENSHOTS", screenshots)
         .stdin(Stdio::null())
         .output()
         .context("cannot run node: is it installed?")?;
     if !output.status.success() {
         bail!(
-            "{scenario}:\n{}\n{}\nthe playground:\n{}",
+            "{script} {arguments:?}:\n{}\n{}",
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr),
-            playground.process.log()
         );
     }
     Ok(())
 }
 
-/// `drive.js` with puppeteer-core, in the cache.
+fn sources() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser")
+}
+
+/// puppeteer-core, in the cache.
 fn install() -> Result<PathBuf> {
-    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser");
-    let files = ["drive.js", "package.json", "package-lock.json"].map(|file| sources.join(file));
+    let files = ["package.json", "package-lock.json"].map(|file| sources().join(file));
     let contents = files
         .iter()
         .map(std::fs::read)

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 27] = [
+    const READ_BY_HAND: [&str; 31] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -49,7 +49,11 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "controller.listener.names",
         "controller.quorum.bootstrap.servers",
         "controller.quorum.voters",
+        "create.topics",
+        "create.topics.separator",
         "http.bearer.token.file",
+        "http.console.access",
+        "http.console.principal",
         "http.listeners",
         "http.password",
         "http.ssl.key.password",

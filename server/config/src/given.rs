@@ -161,6 +161,12 @@ impl Given {
         loose_lines(&self.0)
     }
 
+    /// `text` without what a config provider gave for `key`.
+    pub(crate) fn hide_resolved(&self, key: &str, text: &str) -> String {
+        let property = self.0.iter().find(|property| property.key == key);
+        property.map_or_else(|| text.to_owned(), |property| property.hide_resolved(text))
+    }
+
     /// Adds file, line and likely cause to an error, and takes out what a config provider gave.
     pub(crate) fn explain(&self, mut error: ConfigError) -> ConfigError {
         let is_invalid = matches!(error, ConfigError::InvalidValue { .. });

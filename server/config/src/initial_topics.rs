@@ -148,7 +148,7 @@ impl StaticConfig {
         });
         topics
             .collect::<Result<_, _>>()
-            .map_err(ConfigError::Conflict)
+            .map_err(|text| ConfigError::Conflict(self.hide_resolved(KEY, &text)))
     }
 }
 

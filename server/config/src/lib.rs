@@ -10,6 +10,7 @@
 mod authorizer;
 mod bitnami_variables;
 mod broker_config;
+mod console;
 mod consumer_groups;
 mod container;
 mod description;
@@ -45,6 +46,8 @@ mod value;
 
 pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use broker_config::BrokerConfig;
+#[doc(hidden)]
+pub use console::ConsoleAccess;
 #[doc(hidden)]
 pub use container::other_container_file;
 pub use container::{container_defaults, container_file};

@@ -147,6 +147,7 @@ impl StaticConfig {
             config,
         };
         protection.judge(&mut findings);
+        self.judge_console(config, &mut findings);
         findings.refusals.extend(self.given.unresolved_secrets());
         findings
             .refusals
@@ -209,6 +210,11 @@ impl StaticConfig {
     /// See [`Given::explain`].
     pub(crate) fn explain(&self, error: ConfigError) -> ConfigError {
         self.given.explain(error)
+    }
+
+    /// `text` without what a config provider gave for `key`.
+    pub(crate) fn hide_resolved(&self, key: &str, text: &str) -> String {
+        self.given.hide_resolved(key, text)
     }
 
     /// Of `node.id` and `broker.id`, the one that is not given is the other, as in Kafka.

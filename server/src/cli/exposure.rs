@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use highwater_config::BrokerConfig;
+use highwater_config::{BrokerConfig, ConsoleAccess};
 
 fn is_local(address: &SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
@@ -53,6 +53,22 @@ pub(super) fn of_http(config: &BrokerConfig, index: usize, address: &SocketAddr)
     Some(format!(
         "the HTTP port {address} carries the names of topics and groups {advice}, or bind it to 127.0.0.1"
     ))
+}
+
+/// A warning if strangers can use a console that shows records.
+pub(super) fn of_console(
+    config: &BrokerConfig,
+    access: ConsoleAccess,
+    address: &SocketAddr,
+) -> Option<String> {
+    let what = match access {
+        ConsoleAccess::Overview => return None,
+        ConsoleAccess::Read => "read records",
+        ConsoleAccess::Write => "read and write records and delete topics",
+    };
+    (!is_local(address) && !config.http_security.needs_login()).then(|| {
+        format!("everybody who reaches {address} can {what} in the console; set http.password, or bind it to 127.0.0.1")
+    })
 }
 
 #[cfg(test)]

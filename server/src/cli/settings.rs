@@ -83,8 +83,11 @@ impl SettingsArguments {
         };
         let mut sources =
             Sources::read(origin, file.as_deref(), variables.clone(), &self.overrides)?;
-        let notice = self.shortcuts.apply(&mut sources, &self.overrides)?;
+        let notice = self
+            .shortcuts
+            .apply(&mut sources, &self.overrides, self.container)?;
         Ok(Settings {
+            has_console_flag: self.shortcuts.console.is_some(),
             sources,
             notices: Vec::from_iter(notice),
             overrides: self.overrides.clone(),
@@ -102,6 +105,7 @@ pub(super) struct Settings {
     pub(super) sources: Sources,
     /// What is to be said about the arguments, besides what the configuration says about the entries.
     pub(super) notices: Vec<ConfigNotice>,
+    has_console_flag: bool,
     overrides: Vec<String>,
     /// Those that may set keys.
     variables: Vec<(String, String)>,
@@ -111,10 +115,14 @@ impl Settings {
     /// The configuration that the entries give. Where a variable is to blame for an error, the text names it.
     pub(super) fn config(&self) -> anyhow::Result<DynamicConfig> {
         let config = self.sources.config().and_then(DynamicConfig::new);
-        config.map_err(|error| match self.variable_to_blame(&error) {
+        let config = config.map_err(|error| match self.variable_to_blame(&error) {
             Some(variable) => anyhow::Error::new(error).context(variable),
             None => error.into(),
-        })
+        })?;
+        if self.has_console_flag {
+            super::shortcuts::check_console(&config.current())?;
+        }
+        Ok(config)
     }
 
     /// The variable that gave the key of this error.

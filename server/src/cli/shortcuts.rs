@@ -1,10 +1,11 @@
-//! `--port`, `--data-dir` and `--topic`, which stand for the settings that people change most.
+//! `--port`, `--data-dir`, `--topic` and `--console`, which stand for the settings that people change most.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use highwater_config::{ConfigNotice, Sources};
+use highwater_config::{BrokerConfig, ConfigNotice, HttpAddress, Sources};
 
 /// The flags.
 #[derive(Debug, Clone, Default, Args)]
@@ -19,6 +20,54 @@ pub(super) struct Shortcuts {
 
     #[command(flatten)]
     topics: Topics,
+
+    /// Serve the console on 127.0.0.1, and let it show records and make changes [default port: 9644]
+    #[arg(long, value_name = "PORT", require_equals = true)]
+    pub(super) console: Option<Option<u16>>,
+}
+
+/// The port of `--console` if it names none.
+pub(super) const CONSOLE_PORT: u16 = 9644;
+
+/// Sets the keys that `--console` stands for. A lower `http.console.access` is kept.
+fn allow_console(
+    sources: &mut Sources,
+    port: Option<u16>,
+    is_container: bool,
+) -> anyhow::Result<()> {
+    ensure!(
+        !is_container,
+        "--console is for 127.0.0.1, which a container cannot publish: set KAFKA_HTTP_CONSOLE_ACCESS=write instead"
+    );
+    if sources.has("http.listeners") {
+        ensure!(
+            port.is_none(),
+            "--console names a port, but http.listeners is set: change the port there"
+        );
+    } else {
+        let port = port.unwrap_or(CONSOLE_PORT);
+        sources.set("http.listeners", &format!("127.0.0.1:{port}"));
+    }
+    if !sources.has("http.console.access") {
+        sources.set("http.console.access", "write");
+    }
+    Ok(())
+}
+
+/// `--console` opens nothing to other machines.
+pub(super) fn check_console(config: &BrokerConfig) -> anyhow::Result<()> {
+    let is_loopback = |address: &HttpAddress| {
+        address.host == "localhost"
+            || address
+                .host
+                .parse()
+                .is_ok_and(|ip: IpAddr| ip.is_loopback())
+    };
+    ensure!(
+        !config.http_listeners.is_empty() && config.http_listeners.iter().all(is_loopback),
+        "--console needs http.listeners to be on 127.0.0.1; for another address, set http.console.access instead"
+    );
+    Ok(())
 }
 
 /// The flag that adds to `create.topics`.
@@ -52,8 +101,12 @@ impl Shortcuts {
         &self,
         sources: &mut Sources,
         overrides: &[String],
+        is_container: bool,
     ) -> anyhow::Result<Option<ConfigNotice>> {
         self.topics.apply(sources);
+        if let Some(port) = self.console {
+            allow_console(sources, port, is_container)?;
+        }
         if let Some(port) = self.port {
             // Replacing them could put an open listener in the place of a secure one.
             for key in ["listeners", "advertised.listeners"] {

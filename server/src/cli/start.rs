@@ -238,8 +238,10 @@ fn log_exposure(
             "this data folder has run with --tls, and now every listener is open: --tls and --sasl are needed at each start"
         );
     }
+    let access = running.broker().config.static_config().console_access();
     for (index, address) in web.addresses().iter().enumerate() {
-        if let Some(warning) = exposure::of_http(config, index, address) {
+        let of_console = exposure::of_console(config, access, address);
+        if let Some(warning) = of_console.or_else(|| exposure::of_http(config, index, address)) {
             tracing::warn!("{warning}");
         }
     }

@@ -118,7 +118,7 @@ impl Plan {
         entries.extend(self.settings.iter().chain(own).cloned());
         entries.extend(fixed.map(|(key, value)| (key.to_owned(), value)));
         if node == CONTROLLER {
-            entries.retain(|(key, _)| key != "http.listeners");
+            entries.retain(|(key, _)| !key.starts_with("http."));
         }
         let config = DynamicConfig::new(StaticConfig::from_entries(entries)?)?;
         config.static_config().check_protection(&config.current())?;

@@ -34,7 +34,6 @@ mod printable;
 mod producer_perf_test;
 mod properties;
 mod reassign;
-mod records;
 pub mod releases;
 mod secrets;
 mod signals;

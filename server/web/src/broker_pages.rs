@@ -1,6 +1,6 @@
 //! The HTTP port of a broker: the console, `/metrics`, `/health` and `/ready`.
 //!
-//! It only reads, and is off unless `http.listeners` is set.
+//! It is off unless `http.listeners` is set.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +40,11 @@ pub trait Pages: Send + Sync + 'static {
     fn ready(&self) -> Result<(), String>;
     /// What the console shows now.
     fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows>;
+    /// What answers the calls that the console's pages make below `/console/`.
+    #[doc(hidden)]
+    fn console_calls(&self) -> Option<Arc<dyn Handler>> {
+        None
+    }
 }
 
 /// What a watcher of the console wants to see.
@@ -114,6 +119,11 @@ impl Handler for BrokerSite {
     }
 
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        if request.uri().path().starts_with("/console/")
+            && let Some(calls) = self.pages.console_calls()
+        {
+            return calls.handle(request);
+        }
         let is_read = request.method() == Method::GET || request.method() == Method::HEAD;
         if !is_read {
             let mut response = text(StatusCode::METHOD_NOT_ALLOWED, "GET is expected\n");

@@ -17,7 +17,8 @@ pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// What answers requests.
 pub trait Handler: Send + Sync + 'static {
-    /// The answer to one request. A response of type `text/event-stream` may last.
+    /// The answer to one request. A response of type `text/event-stream` may last. The client's `SocketAddr` is among
+    /// the request's extensions.
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>>;
 
     /// Whether `path` is served whatever the `Host` header says. For other paths a listener on a loopback address

@@ -24,25 +24,31 @@ pub(super) enum AllowedHosts {
 impl AllowedHosts {
     pub(super) fn of_listener(configured: &str, bound: IpAddr) -> Self {
         match bound.to_canonical().is_loopback() {
-            true => Self::Local(configured.to_ascii_lowercase()),
+            true => Self::Local(configured.to_owned()),
             false => Self::Any,
         }
     }
 
     pub(super) fn allows(&self, headers: &HeaderMap) -> bool {
-        let Self::Local(configured) = self else {
-            return true;
-        };
-        let Some(requested) = requested_host(headers) else {
-            // Browsers always send one.
-            return !headers.contains_key(HOST);
-        };
-        let name = requested.host().to_ascii_lowercase();
-        name == *configured
-            || !name.contains('.')
-            || name.ends_with(".localhost")
-            || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+        match self {
+            Self::Any => true,
+            Self::Local(configured) => is_own_host(headers, configured),
+        }
     }
+}
+
+/// Whether a request names the `configured` host, or one that no web site can own.
+#[doc(hidden)]
+pub fn is_own_host(headers: &HeaderMap, configured: &str) -> bool {
+    let Some(requested) = requested_host(headers) else {
+        // Browsers always send one.
+        return !headers.contains_key(HOST);
+    };
+    let name = requested.host().to_ascii_lowercase();
+    name.eq_ignore_ascii_case(configured)
+        || !name.contains('.')
+        || name.ends_with(".localhost")
+        || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
 #[cfg(test)]

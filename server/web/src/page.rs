@@ -11,8 +11,17 @@ pub const CONSOLE: &str = concat!(
     include_str!("page/console.html"),
     "<style nonce=\"{nonce}\">\n",
     include_str!("page/style.css"),
+    include_str!("page/console.css"),
     "</style>\n<script nonce=\"{nonce}\">\n'use strict';\n",
     include_str!("page/common.js"),
+    include_str!("page/parts.js"),
+    include_str!("page/chart.js"),
+    include_str!("page/overview.js"),
+    include_str!("page/bytes.js"),
+    include_str!("page/records.js"),
+    include_str!("page/topics.js"),
+    include_str!("page/groups.js"),
+    include_str!("page/cluster.js"),
     include_str!("page/console.js"),
     "</script>\n</body>\n</html>\n"
 );

@@ -253,8 +253,9 @@ async fn answer(
     site: &Site,
     peer: SocketAddr,
     ticket: &Ticket,
-    request: Request<Incoming>,
+    mut request: Request<Incoming>,
 ) -> Response<Body> {
+    request.extensions_mut().insert(peer);
     let path = request.uri().path();
     if !site.hosts.allows(request.headers()) && !site.handler.serves_any_host(path) {
         return text(StatusCode::FORBIDDEN, WRONG_HOST);

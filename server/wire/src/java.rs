@@ -7,6 +7,33 @@ pub fn java_hash(text: &str) -> i32 {
     })
 }
 
+/// Kafka's hash of a key (Austin Appleby's MurmurHash2 with Kafka's seed).
+pub fn murmur2(data: &[u8]) -> i32 {
+    const SEED: u32 = 0x9747_b28c;
+    const M: u32 = 0x5bd1_e995;
+    let mut h = SEED ^ data.len() as u32;
+    let (words, rest) = data.as_chunks::<4>();
+    for word in words {
+        let mut k = u32::from_le_bytes(*word).wrapping_mul(M);
+        k ^= k >> 24;
+        h = h.wrapping_mul(M) ^ k.wrapping_mul(M);
+    }
+    for (index, byte) in rest.iter().enumerate().rev() {
+        h ^= u32::from(*byte) << (8 * index);
+    }
+    if !rest.is_empty() {
+        h = h.wrapping_mul(M);
+    }
+    h ^= h >> 13;
+    h = h.wrapping_mul(M);
+    (h ^ (h >> 15)) as i32
+}
+
+/// The partition to which Java's producer sends a record with this key.
+pub fn partition_of_key(key: &[u8], partitions: usize) -> usize {
+    (murmur2(key) & i32::MAX) as usize % partitions.max(1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

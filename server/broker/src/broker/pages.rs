@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use highwater_controller::{ControllerError, Decision};
 use highwater_web::rows::Rows;
-use highwater_web::{ConsoleQuery, Pages};
+use highwater_web::{ConsoleQuery, Handler, Pages};
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 
@@ -72,5 +72,9 @@ impl Pages for BrokerPages {
     fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows> {
         let query = query.clone();
         Box::pin(async move { self.console.rows(&query).await })
+    }
+
+    fn console_calls(&self) -> Option<Arc<dyn Handler>> {
+        Some(self.console.calls())
     }
 }

@@ -1,26 +1,6 @@
 //! Which partition a record goes to.
 
-/// Kafka's hash of a key (Austin Appleby's MurmurHash2 with Kafka's seed).
-fn murmur2(data: &[u8]) -> i32 {
-    const SEED: u32 = 0x9747_b28c;
-    const M: u32 = 0x5bd1_e995;
-    let mut h = SEED ^ data.len() as u32;
-    let (words, backoff) = data.as_chunks::<4>();
-    for word in words {
-        let mut k = u32::from_le_bytes(*word).wrapping_mul(M);
-        k ^= k >> 24;
-        h = h.wrapping_mul(M) ^ k.wrapping_mul(M);
-    }
-    for (index, byte) in backoff.iter().enumerate().rev() {
-        h ^= u32::from(*byte) << (8 * index);
-    }
-    if !backoff.is_empty() {
-        h = h.wrapping_mul(M);
-    }
-    h ^= h >> 13;
-    h = h.wrapping_mul(M);
-    (h ^ (h >> 15)) as i32
-}
+use highwater_wire::java::partition_of_key;
 
 /// Records with a key go where the key's hash says; those without stay with one partition for a batch's size of bytes
 /// (KIP-794), and prefer partitions that have a leader.
@@ -50,7 +30,7 @@ impl Partitioner {
         random: impl FnOnce() -> u32,
     ) -> usize {
         if let Some(key) = key {
-            return (murmur2(key) & i32::MAX) as usize % leaders.len().max(1);
+            return partition_of_key(key, leaders.len());
         }
         if self.sticky_bytes >= self.batch_size {
             self.sticky = None;
@@ -71,6 +51,8 @@ impl Partitioner {
 
 #[cfg(test)]
 mod tests {
+    use highwater_wire::java::murmur2;
+
     use super::*;
 
     #[test]

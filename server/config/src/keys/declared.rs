@@ -344,6 +344,8 @@ settings! {
         "http.username": Text = "admin" => "The user of `http.password`. Highwater's own key.";
         "http.password": Password => "Password that the console and /metrics ask for, by HTTP Basic. Highwater's own key.";
         "http.bearer.token.file": Text => "File with a bearer token that opens the console and /metrics. Highwater's own key.";
+        "http.console.access": Text = "overview", one_of(&["overview", "read", "write"]) => "What the console may do. overview: show names, states and offsets. read: also records, members, settings, ACLs, users and quotas. write: also produce, create and delete topics, and reset offsets. Highwater's own key.";
+        "http.console.principal": Text => "With an authorizer, the principal whose ACLs limit what `http.console.access` allows, as User:console. Highwater's own key.";
         "http.ssl.keystore.location": Text => "Key store of the HTTP port: JKS, PKCS#12 or PEM. Default: that of `ssl.keystore.*`. Highwater's own key.";
         "http.ssl.keystore.password": Password => "Password of that key store. Highwater's own key.";
         "http.ssl.key.password": Password => "Password of its private key. Highwater's own key.";

@@ -80,10 +80,33 @@ impl LocalController {
 
     /// Serves a request in its highest version.
     pub(super) async fn call<R: Request>(&self, request: &R) -> Result<R::Response, LocalError> {
+        self.call_as(self.context(), R::VERSIONS.max, request).await
+    }
+
+    /// Serves a request as one of the client that `ctx` describes, on the listener that it names.
+    ///
+    /// # Errors
+    /// When there is no response.
+    #[doc(hidden)]
+    pub async fn call_as<R: Request>(
+        &self,
+        ctx: RequestContext,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, LocalError> {
+        let frame = encode(request, version, ctx.client_id.clone())?;
+        let response = self.exchange(ctx, frame).await?;
+        decode_response::<R>(response, version).map_err(LocalError::Malformed)
+    }
+
+    /// A request context of this node itself.
+    #[doc(hidden)]
+    pub fn context(&self) -> RequestContext {
+        self.ctx.clone()
+    }
+
+    async fn exchange(&self, mut ctx: RequestContext, frame: Bytes) -> Result<Bytes, LocalError> {
         let serve = self.serve.get().ok_or(LocalError::NotReady)?;
-        let version = R::VERSIONS.max;
-        let frame = encode(request, version)?;
-        let mut ctx = self.ctx.clone();
         let dispatched = serve(&mut ctx, frame).ok_or(LocalError::NotReady)?;
         let reply = match dispatched {
             Dispatched::Done(reply) => reply,
@@ -100,26 +123,23 @@ impl LocalController {
         }
         let mut frame = Bytes::from(body.to_vec());
         frame.advance(LENGTH_BYTES);
-        decode_response::<R>(frame, version).map_err(LocalError::Malformed)
+        Ok(frame)
     }
 }
 
-fn encode<R: Request>(request: &R, version: i16) -> Result<Bytes, LocalError> {
+fn encode<R: Request>(
+    request: &R,
+    version: i16,
+    client_id: Option<StrBytes>,
+) -> Result<Bytes, LocalError> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
-        .with_request_api_version(version);
+        .with_request_api_version(version)
+        .with_client_id(client_id);
     let mut frame = Vec::new();
     header
         .encode(&mut frame, R::header_version(version))
         .and_then(|()| request.encode(&mut frame, version))
         .map_err(|error| LocalError::Malformed(error.to_string().into()))?;
     Ok(Bytes::from(frame))
-}
-
-#[cfg(any(test, feature = "testing"))]
-impl LocalController {
-    /// A request context of this node itself.
-    pub fn context(&self) -> RequestContext {
-        self.ctx.clone()
-    }
 }

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use self::children::{Node, NodeEvent, print_line};
 use self::plan::{ClusterPlan, NodePlan};
 use super::secure::{self, Mode, Secured, SecurityArguments};
-use super::shortcuts::{Topics, topic_variables};
+use super::shortcuts::{CONSOLE_PORT, Topics, is_among, topic_variables};
 use super::signals::StopSignals;
 use super::{FAILURE, print};
 use crate::runtime;
@@ -48,6 +48,10 @@ pub(super) struct ClusterArguments {
 
     #[command(flatten)]
     topics: Topics,
+
+    /// Serve a console that shows records and makes changes; each further broker takes the next port [default port: 9644]
+    #[arg(long, value_name = "PORT", require_equals = true, value_parser = clap::value_parser!(u16).range(1..=65_400))]
+    console: Option<Option<u16>>,
 
     #[command(flatten)]
     security: SecurityArguments,
@@ -80,7 +84,12 @@ pub(super) fn cluster(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> 
 async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
     let mut signals = StopSignals::listen()?;
+    anyhow::ensure!(
+        arguments.console.is_none() || !is_among("http.listeners", &arguments.overrides),
+        "--console chooses http.listeners for each broker: leave out that --override"
+    );
     let plan = ClusterPlan {
+        first_console_port: arguments.console.map(|port| port.unwrap_or(CONSOLE_PORT)),
         brokers: arguments.brokers,
         first_port: arguments.port,
         data_dir: std::path::absolute(&arguments.data_dir)?,
@@ -95,7 +104,11 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
             bail!("{} is in use by another broker", node.log_dir.display());
         }
     }
-    check_ports(plan.ports())?;
+    check_ports(plan.ports(), "--port")?;
+    check_ports(
+        (1..=plan.brokers).filter_map(|id| plan.console_port(id)),
+        "--console=PORT",
+    )?;
     std::fs::create_dir_all(&plan.data_dir)
         .with_context(|| format!("cannot make {}", plan.data_dir.display()))?;
     secured.as_ref().map(Secured::write_files).transpose()?;
@@ -209,10 +222,10 @@ fn cluster_id(nodes: &[NodePlan]) -> anyhow::Result<String> {
 }
 
 /// Whether nobody listens on these ports. Else brokers that have theirs would wait for those that do not start.
-fn check_ports(ports: impl Iterator<Item = u16>) -> anyhow::Result<()> {
+fn check_ports(ports: impl Iterator<Item = u16>, flag: &str) -> anyhow::Result<()> {
     for port in ports {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-            .with_context(|| format!("port {port} cannot be used (choose others with --port)"))?;
+            .with_context(|| format!("port {port} cannot be used (choose others with {flag})"))?;
     }
     Ok(())
 }
@@ -239,6 +252,9 @@ fn print_ready(
     for node in nodes {
         let pid = running.get(&node.id).map_or(0, |node| node.pid);
         text += &format!("  {}  {}  pid {pid}\n", node.name, node.address);
+    }
+    if let Some(port) = plan.first_console_port {
+        text += &format!("Console on http://127.0.0.1:{port}/\n");
     }
     if let Some(secured) = secured {
         text += &format!("\n{}", secured.client_settings());

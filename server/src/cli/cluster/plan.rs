@@ -17,6 +17,8 @@ pub(super) struct ClusterPlan {
     pub(super) brokers: u16,
     /// Client port of the first broker.
     pub(super) first_port: u16,
+    /// With `--console`, the HTTP port of the first broker.
+    pub(super) first_console_port: Option<u16>,
     /// Where the data folders and the properties files lie.
     pub(super) data_dir: PathBuf,
     /// `key=value` settings of every node; they win.
@@ -71,6 +73,11 @@ impl ClusterPlan {
     pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
         let of_brokers = (1..=self.brokers).map(|id| self.client_port(id));
         of_brokers.chain((1..=self.controllers()).map(|id| self.controller_port(id)))
+    }
+
+    /// The HTTP port of a broker, with `--console`.
+    pub(super) fn console_port(&self, id: u16) -> Option<u16> {
+        self.first_console_port?.checked_add(id - 1)
     }
 
     fn client_port(&self, id: u16) -> u16 {
@@ -138,6 +145,12 @@ impl ClusterPlan {
         for (key, value) in settings {
             let _ = writeln!(text, "{key}={value}");
         }
+        if let Some(port) = self.console_port(id) {
+            let _ = writeln!(
+                text,
+                "http.listeners=127.0.0.1:{port}\nhttp.console.access=write"
+            );
+        }
         // The last line of a key counts.
         for setting in &self.overrides {
             let _ = writeln!(text, "{setting}");
@@ -159,6 +172,7 @@ mod tests {
         ClusterPlan {
             brokers,
             first_port: 9092,
+            first_console_port: None,
             data_dir: PathBuf::from("/data"),
             overrides: vec!["min.insync.replicas=2".to_owned()],
         }

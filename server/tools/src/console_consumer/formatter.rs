@@ -8,7 +8,7 @@ use highwater_cluster_client::consumer::Received;
 use super::deserializer::Deserializer;
 use crate::error::warn;
 use crate::properties::Properties;
-use crate::records::{CoordinatorKind, Json, UnknownType};
+use highwater_record_formats::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
 

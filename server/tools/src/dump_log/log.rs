@@ -14,7 +14,7 @@ use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
 use super::files::{absolute, base_offset};
 use super::findings::Findings;
-use crate::records::{Message, ReadError, schemas};
+use highwater_record_formats::{Message, ReadError, schemas};
 
 /// How much is printed.
 #[derive(Debug, Clone, Copy)]

@@ -46,10 +46,11 @@ function keyed(parent, entries, make) {
       const element = make(value, key);
       if (item) {
         const hadFocus = item.element.contains(document.activeElement);
+        const place = [...item.element.querySelectorAll('button, a')].indexOf(document.activeElement);
         element.classList.add('changed');
         item.element.replaceWith(element);
         // A button that is no more hands the focus to the one in its place.
-        if (hadFocus) (element.querySelector('button, a') || element).focus();
+        if (hadFocus) (element.querySelectorAll('button, a')[place] || element.querySelector('button, a') || element).focus();
       }
       item = {text, element};
       known.set(key, item);

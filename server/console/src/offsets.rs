@@ -1,16 +1,20 @@
-//! Where the logs of a broker's replicas end, as the broker says itself.
+//! Where logs begin and end, as their brokers say themselves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use highwater_client::{Client, ClientError};
+use highwater_storage::BrokerId as NodeId;
 use highwater_wire::kafka_names;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
-    BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, TopicName,
+    BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
 };
-use kafka_protocol::protocol::StrBytes;
+
+use crate::caller::{Caller, topic_name};
+use crate::failure::{self, Failure};
 
 /// Partitions by the name of their topic.
 pub type TopicPartitions = Vec<(Arc<str>, i32)>;
@@ -22,7 +26,13 @@ const FETCH_BY_NAME: i16 = 12;
 const CONSUMER: BrokerId = BrokerId(-1);
 /// A consumer to whom each replica answers for itself, with its log end offset.
 const DEBUGGING_CONSUMER: BrokerId = BrokerId(-2);
-const LATEST: i64 = -1;
+/// In place of a time: the high watermark.
+pub(crate) const LATEST: i64 = -1;
+/// In place of a time: the log start offset.
+pub(crate) const EARLIEST: i64 = -2;
+
+/// An offset for each partition, or why its leader gave none.
+pub(crate) type Offsets = BTreeMap<(Arc<str>, i32), failure::Result<i64>>;
 
 /// Where one replica's log ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +52,7 @@ pub async fn of_replicas(
     partitions: &TopicPartitions,
 ) -> Result<Answer, ClientError> {
     let ends = client
-        .call(&list_offsets(DEBUGGING_CONSUMER, partitions))
+        .call(&list_offsets(DEBUGGING_CONSUMER, partitions, LATEST))
         .await?;
     let mut answer = log_ends(&ends);
     let (_, fetched) = client
@@ -60,22 +70,153 @@ pub async fn for_consumers(
     client: &Client,
     partitions: &TopicPartitions,
 ) -> Result<BTreeMap<(Arc<str>, i32), i64>, ClientError> {
-    let ends = client.call(&list_offsets(CONSUMER, partitions)).await?;
+    let ends = client
+        .call(&list_offsets(CONSUMER, partitions, LATEST))
+        .await?;
     let answer = log_ends(&ends).into_iter();
     Ok(answer
         .filter_map(|(partition, offsets)| Some((partition, offsets.ok()?.log_end_offset)))
         .collect())
 }
 
-fn list_offsets(replica: BrokerId, partitions: &TopicPartitions) -> ListOffsetsRequest {
+/// As [`of_replicas`], for any broker.
+pub(crate) async fn of_broker(
+    caller: &Caller<'_>,
+    broker: NodeId,
+    partitions: &TopicPartitions,
+) -> failure::Result<Answer> {
+    let ends = list_offsets(DEBUGGING_CONSUMER, partitions, LATEST);
+    let mut answer = log_ends(&caller.call(broker, ends).await?);
+    let fetched = caller.call(broker, fetch_at_ends(&answer)).await?;
+    add_high_watermarks(&mut answer, &fetched);
+    Ok(answer)
+}
+
+/// Asks the leaders for the first offset at or after a time, which is -1 if there is none.
+pub(crate) async fn at(
+    caller: &Caller<'_>,
+    partitions: &[(Arc<str>, i32)],
+    timestamp: i64,
+) -> Offsets {
+    let mut offsets = Offsets::new();
+    let mut led: BTreeMap<NodeId, TopicPartitions> = BTreeMap::new();
+    for partition in partitions {
+        match caller.leader(&partition.0, partition.1) {
+            Ok(leader) => led.entry(leader).or_default().push(partition.clone()),
+            Err(failure) => drop(offsets.insert(partition.clone(), Err(failure))),
+        }
+    }
+    let asked = led.into_iter().map(async |(leader, partitions)| {
+        let response = caller
+            .call(leader, list_offsets(CONSUMER, &partitions, timestamp))
+            .await;
+        (partitions, response.map(|response| log_ends(&response)))
+    });
+    for (partitions, answer) in join_all(asked).await {
+        for partition in partitions {
+            let offset = answer.as_ref().map_err(Failure::clone).and_then(|answer| {
+                let said = failure::only(answer.get(&partition))?.as_ref();
+                Ok(said.map_err(Failure::unavailable)?.log_end_offset)
+            });
+            offsets.insert(partition, offset);
+        }
+    }
+    offsets
+}
+
+/// The offset of a partition, if its leader gave one.
+pub(crate) fn known(offsets: &Offsets, partition: &(Arc<str>, i32)) -> Option<i64> {
+    offsets.get(partition)?.as_ref().ok().copied()
+}
+
+/// A place in each partition of a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Position {
+    Earliest,
+    Latest,
+    Offset(i64),
+    /// The first record at or after this time, in milliseconds since 1970.
+    Time(u64),
+}
+
+/// What consumers can read of a partition, and where a [`Position`] lies in that.
+pub(crate) struct Located {
+    pub(crate) readable: std::ops::Range<i64>,
+    pub(crate) offset: i64,
+}
+
+/// Finds a position in one partition of a topic, or in all. One that lies outside of a log is moved to its nearer end.
+pub(crate) async fn locate(
+    caller: &Caller<'_>,
+    topic: &str,
+    partition: Option<i32>,
+    position: Position,
+) -> failure::Result<Vec<(i32, failure::Result<Located>)>> {
+    let topic = caller.topic(topic)?;
+    let numbers = (0..)
+        .take(topic.partitions.len())
+        .filter(|number| partition.is_none_or(|one| one == *number));
+    let partitions = Vec::from_iter(numbers.map(|number| (Arc::clone(&topic.name), number)));
+    if partitions.is_empty() {
+        return Err(Failure::missing(format!(
+            "such partition of {}",
+            topic.name
+        )));
+    }
+    let (times, starts) = tokio::join!(
+        async {
+            match position {
+                Position::Time(time) => {
+                    at(caller, &partitions, time.try_into().unwrap_or(i64::MAX)).await
+                }
+                _ => Offsets::new(),
+            }
+        },
+        at(caller, &partitions, EARLIEST)
+    );
+    // Last, so that a record that the search by time has found lies before the end.
+    let answered = Vec::from_iter(
+        partitions
+            .iter()
+            .filter(|it| known(&starts, it).is_some())
+            .cloned(),
+    );
+    let ends = at(caller, &answered, LATEST).await;
+    let located = |partition| {
+        let of = |offsets: &Offsets| failure::only(offsets.get(partition))?.clone();
+        let start = of(&starts)?;
+        let end = of(&ends)?.max(start);
+        let offset = match position {
+            Position::Earliest => start,
+            Position::Latest => end,
+            Position::Offset(offset) => offset,
+            Position::Time(_) => Some(of(&times)?).filter(|found| *found >= 0).unwrap_or(end),
+        };
+        Ok(Located {
+            readable: start..end,
+            offset: offset.clamp(start, end),
+        })
+    };
+    Ok(partitions
+        .iter()
+        .map(|partition| (partition.1, located(partition)))
+        .collect())
+}
+
+fn list_offsets(
+    replica: BrokerId,
+    partitions: &TopicPartitions,
+    timestamp: i64,
+) -> ListOffsetsRequest {
     let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|of_topic| {
         let partitions = of_topic.iter().map(|(_, number)| {
             ListOffsetsPartition::default()
                 .with_partition_index(*number)
-                .with_timestamp(LATEST)
+                .with_timestamp(timestamp)
         });
         ListOffsetsTopic::default()
-            .with_name(name(&of_topic[0].0))
+            .with_name(topic_name(&of_topic[0].0))
             .with_partitions(partitions.collect())
     });
     ListOffsetsRequest::default()
@@ -114,7 +255,7 @@ fn fetch_at_ends(answer: &Answer) -> FetchRequest {
             Some(last) if *last.topic.0 == **topic => last.partitions.push(partition),
             _ => topics.push(
                 FetchTopic::default()
-                    .with_topic(name(topic))
+                    .with_topic(topic_name(topic))
                     .with_partitions(vec![partition]),
             ),
         }
@@ -140,10 +281,6 @@ fn add_high_watermarks(answer: &mut Answer, response: &FetchResponse) {
             }
         }
     }
-}
-
-fn name(topic: &str) -> TopicName {
-    TopicName(StrBytes::from_string(topic.to_owned()))
 }
 
 /// Kafka's name of an error code, `NOT_LEADER_OR_FOLLOWER` for 6; also where there is none.
@@ -179,7 +316,7 @@ mod tests {
             (Arc::clone(&orders), 1),
             ("t".into(), 0),
         ];
-        let asked = list_offsets(DEBUGGING_CONSUMER, &partitions);
+        let asked = list_offsets(DEBUGGING_CONSUMER, &partitions, LATEST);
         assert_eq!(asked.topics.len(), 2);
         assert_eq!(asked.topics[0].partitions.len(), 2);
         let partition = |index, error_code, offset| {
@@ -189,14 +326,14 @@ mod tests {
                 .with_offset(offset)
         };
         let topic = ListOffsetsTopicResponse::default()
-            .with_name(name("orders"))
+            .with_name(topic_name("orders"))
             .with_partitions(vec![partition(0, 0, 7), partition(1, 6, -1)]);
         let mut answer = log_ends(&ListOffsetsResponse::default().with_topics(vec![topic]));
         let fetch = fetch_at_ends(&answer);
         assert_eq!(fetch.topics[0].partitions.len(), 1);
         assert_eq!(fetch.topics[0].partitions[0].fetch_offset, 7);
         let fetched = FetchableTopicResponse::default()
-            .with_topic(name("orders"))
+            .with_topic(topic_name("orders"))
             .with_partitions(vec![PartitionData::default().with_high_watermark(5)]);
         add_high_watermarks(
             &mut answer,

@@ -10,7 +10,7 @@ use super::schema::{Default, Field, Kind, Message, has};
 
 /// Why bytes are not the message they should be.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ReadError {
+pub enum ReadError {
     /// They end too early.
     #[error("Buffer underflow while reading the message")]
     Truncated,
@@ -53,7 +53,7 @@ impl Message {
     ///
     /// # Errors
     /// When the schema has no such version, or the bytes are not a message of it.
-    pub(crate) fn read(&self, reader: &mut Reader<'_>, version: i16) -> Result<Json, ReadError> {
+    pub fn read(&self, reader: &mut Reader<'_>, version: i16) -> Result<Json, ReadError> {
         if !has(self.versions, version) {
             return Err(ReadError::UnknownVersion {
                 name: self.name,

@@ -119,13 +119,13 @@ def main():
     print("use super::schema::{Field, Message, field, message};\n")
     for table, about, jar, chosen in TABLES:
         found = [m for m in schemas(folder, jar) if chosen(m) and m["validVersions"] != "none"]
-        print(f"/// {about}\npub(crate) static {table}: &[Message] = &[")
+        print(f"/// {about}\npub static {table}: &[Message] = &[")
         for m in sorted(found, key=lambda m: m["apiKey"]):
             print(f"{message(m)},")
         print("];\n")
     singles = {m["name"]: m for m in schemas(folder, "kafka-clients")}
     for constant, name in SINGLE:
-        print(f"/// `{name}`.\npub(crate) static {constant}: Message = {message(singles[name])};\n")
+        print(f"/// `{name}`.\npub static {constant}: Message = {message(singles[name])};\n")
     for constant, fields in COMMON.items():
         print(f"const {constant}: &[Field] = {fields};\n")
 

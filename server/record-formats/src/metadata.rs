@@ -18,13 +18,13 @@ const FRAME_VERSION: i16 = 1;
 ///
 /// # Errors
 /// In Kafka's words, when the bytes are no such record.
-pub(crate) fn read_metadata_record(bytes: &[u8]) -> Result<Json> {
+pub fn read_metadata_record(bytes: &[u8]) -> Result<Json> {
     read(bytes).map(|(record, _)| record)
 }
 
 /// What to print in place of `bytes` if they are a record of the metadata log with a secret. A copy of that log can have
 /// any name, so the bytes themselves are asked.
-pub(crate) fn secret_metadata_record(bytes: &[u8]) -> Option<Json> {
+pub fn secret_metadata_record(bytes: &[u8]) -> Option<Json> {
     let (record, has_secret) = read(bytes).ok()?;
     has_secret.then_some(record)
 }

@@ -5,7 +5,7 @@ pub(crate) type Versions = (i16, i16);
 
 /// A message that Kafka generates from a schema.
 #[derive(Debug)]
-pub(crate) struct Message {
+pub struct Message {
     /// The schema's name.
     pub(crate) name: &'static str,
     /// Its number among the records of its kind; -1 without one.

@@ -8,10 +8,11 @@ mod json;
 mod metadata;
 mod reader;
 mod schema;
-pub(crate) mod schemas;
+/// The schemas of all records.
+pub mod schemas;
 
-pub(crate) use coordinator::{CoordinatorKind, CoordinatorRecord, UnknownType};
-pub(crate) use json::{Json, java_double};
-pub(crate) use metadata::{read_metadata_record, secret_metadata_record};
-pub(crate) use reader::ReadError;
-pub(crate) use schema::Message;
+pub use coordinator::{CoordinatorKind, CoordinatorRecord, UnknownType};
+pub use json::{Json, java_double};
+pub use metadata::{read_metadata_record, secret_metadata_record};
+pub use reader::ReadError;
+pub use schema::Message;

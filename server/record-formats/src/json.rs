@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 
 /// A JSON value.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Json {
+pub enum Json {
     /// `null`.
     Null,
     /// `true` or `false`.
@@ -29,7 +29,7 @@ pub(crate) enum Json {
 impl Json {
     /// The value of an object's field.
     #[must_use]
-    pub(crate) fn get(&self, name: &str) -> Option<&Json> {
+    pub fn get(&self, name: &str) -> Option<&Json> {
         match self {
             Json::Object(fields) => fields
                 .iter()
@@ -39,7 +39,7 @@ impl Json {
     }
 
     /// The value of an object's field, to change it.
-    pub(crate) fn get_mut(&mut self, name: &str) -> Option<&mut Json> {
+    pub fn get_mut(&mut self, name: &str) -> Option<&mut Json> {
         match self {
             Json::Object(fields) => fields
                 .iter_mut()
@@ -98,7 +98,7 @@ fn quoted(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 
 /// A number as Java's `Double.toString` writes it.
 #[must_use]
-pub(crate) fn java_double(value: f64) -> String {
+pub fn java_double(value: f64) -> String {
     if value.is_nan() {
         return "NaN".to_owned();
     }

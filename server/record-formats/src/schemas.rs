@@ -4,7 +4,7 @@ use super::schema::Kind::*;
 use super::schema::{Field, Message, field, message};
 
 /// Records of the metadata log, by api key.
-pub(crate) static METADATA: &[Message] = &[
+pub static METADATA: &[Message] = &[
     message(0, "RegisterBrokerRecord", (0, 4)).of(&[
         field("brokerId", Int32),
         field("isMigratingZkBroker", Bool).since(2),
@@ -192,7 +192,7 @@ pub(crate) static METADATA: &[Message] = &[
 ];
 
 /// Keys of `__consumer_offsets`.
-pub(crate) static GROUP_KEYS: &[Message] = &[
+pub static GROUP_KEYS: &[Message] = &[
     message(0, "LegacyOffsetCommitKey", (0, 0))
         .never_flexible()
         .of(&[
@@ -268,7 +268,7 @@ pub(crate) static GROUP_KEYS: &[Message] = &[
 ];
 
 /// Values of `__consumer_offsets`.
-pub(crate) static GROUP_VALUES: &[Message] = &[
+pub static GROUP_VALUES: &[Message] = &[
     message(0, "LegacyOffsetCommitValue", (0, 0))
         .never_flexible()
         .of(&[
@@ -445,12 +445,12 @@ pub(crate) static GROUP_VALUES: &[Message] = &[
 ];
 
 /// Keys of `__transaction_state`.
-pub(crate) static TRANSACTION_KEYS: &[Message] = &[message(0, "TransactionLogKey", (0, 0))
+pub static TRANSACTION_KEYS: &[Message] = &[message(0, "TransactionLogKey", (0, 0))
     .never_flexible()
     .of(&[field("transactionalId", Text)])];
 
 /// Values of `__transaction_state`.
-pub(crate) static TRANSACTION_VALUES: &[Message] = &[message(0, "TransactionLogValue", (0, 1))
+pub static TRANSACTION_VALUES: &[Message] = &[message(0, "TransactionLogValue", (0, 1))
     .flexible_since(1)
     .of(&[
         field("producerId", Int64),
@@ -478,7 +478,7 @@ pub(crate) static TRANSACTION_VALUES: &[Message] = &[message(0, "TransactionLogV
     ])];
 
 /// Keys of `__share_group_state`.
-pub(crate) static SHARE_KEYS: &[Message] = &[
+pub static SHARE_KEYS: &[Message] = &[
     message(0, "ShareSnapshotKey", (0, 0))
         .never_flexible()
         .of(&[
@@ -494,7 +494,7 @@ pub(crate) static SHARE_KEYS: &[Message] = &[
 ];
 
 /// Values of `__share_group_state`.
-pub(crate) static SHARE_VALUES: &[Message] = &[
+pub static SHARE_VALUES: &[Message] = &[
     message(0, "ShareSnapshotValue", (0, 0)).of(&[
         field("snapshotEpoch", Int32),
         field("stateEpoch", Int32),
@@ -529,7 +529,7 @@ pub(crate) static SHARE_VALUES: &[Message] = &[
 ];
 
 /// `LeaderChangeMessage`.
-pub(crate) static LEADER_CHANGE: Message = message(-1, "LeaderChangeMessage", (0, 1)).of(&[
+pub static LEADER_CHANGE: Message = message(-1, "LeaderChangeMessage", (0, 1)).of(&[
     field("version", Int16),
     field("leaderId", Int32),
     field("voters", Array(&Struct)).of(VOTER),
@@ -537,21 +537,21 @@ pub(crate) static LEADER_CHANGE: Message = message(-1, "LeaderChangeMessage", (0
 ]);
 
 /// `SnapshotHeaderRecord`.
-pub(crate) static SNAPSHOT_HEADER: Message = message(-1, "SnapshotHeaderRecord", (0, 0)).of(&[
+pub static SNAPSHOT_HEADER: Message = message(-1, "SnapshotHeaderRecord", (0, 0)).of(&[
     field("version", Int16),
     field("lastContainedLogTimestamp", Int64),
 ]);
 
 /// `SnapshotFooterRecord`.
-pub(crate) static SNAPSHOT_FOOTER: Message =
+pub static SNAPSHOT_FOOTER: Message =
     message(-1, "SnapshotFooterRecord", (0, 0)).of(&[field("version", Int16)]);
 
 /// `KRaftVersionRecord`.
-pub(crate) static KRAFT_VERSION: Message = message(-1, "KRaftVersionRecord", (0, 0))
+pub static KRAFT_VERSION: Message = message(-1, "KRaftVersionRecord", (0, 0))
     .of(&[field("version", Int16), field("kRaftVersion", Int16)]);
 
 /// `VotersRecord`.
-pub(crate) static KRAFT_VOTERS: Message = message(-1, "VotersRecord", (0, 0)).of(&[
+pub static KRAFT_VOTERS: Message = message(-1, "VotersRecord", (0, 0)).of(&[
     field("version", Int16),
     field("voters", Array(&Struct)).of(&[
         field("voterId", Int32),
@@ -569,7 +569,7 @@ pub(crate) static KRAFT_VOTERS: Message = message(-1, "VotersRecord", (0, 0)).of
 ]);
 
 /// `ConsumerProtocolSubscription`.
-pub(crate) static SUBSCRIPTION: Message = message(-1, "ConsumerProtocolSubscription", (0, 3))
+pub static SUBSCRIPTION: Message = message(-1, "ConsumerProtocolSubscription", (0, 3))
     .never_flexible()
     .of(&[
         field("topics", Array(&Text)),
@@ -583,7 +583,7 @@ pub(crate) static SUBSCRIPTION: Message = message(-1, "ConsumerProtocolSubscript
     ]);
 
 /// `ConsumerProtocolAssignment`.
-pub(crate) static ASSIGNMENT: Message = message(-1, "ConsumerProtocolAssignment", (0, 3))
+pub static ASSIGNMENT: Message = message(-1, "ConsumerProtocolAssignment", (0, 3))
     .never_flexible()
     .of(&[
         field("assignedPartitions", Array(&Struct))

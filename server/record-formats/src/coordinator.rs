@@ -10,7 +10,7 @@ use super::schemas;
 
 /// Whose records they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CoordinatorKind {
+pub enum CoordinatorKind {
     /// `__consumer_offsets`.
     Group,
     /// `__transaction_state`.
@@ -21,19 +21,19 @@ pub(crate) enum CoordinatorKind {
 
 /// A key, and its value unless the record deletes it.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CoordinatorRecord {
+pub struct CoordinatorRecord {
     /// The key's number: which record it is.
-    pub(crate) api_key: i16,
+    pub api_key: i16,
     /// The key.
-    pub(crate) key: Json,
+    pub key: Json,
     /// The value's version and the value; `None` deletes the key.
-    pub(crate) value: Option<(i16, Json)>,
+    pub value: Option<(i16, Json)>,
 }
 
 /// This release of Kafka has no such record.
 #[derive(Debug, thiserror::Error)]
 #[error("Found an unknown record type {0}")]
-pub(crate) struct UnknownType(pub(crate) i16);
+pub struct UnknownType(pub i16);
 
 impl CoordinatorKind {
     fn tables(self) -> (&'static [Message], &'static [Message]) {
@@ -46,11 +46,16 @@ impl CoordinatorKind {
         }
     }
 
+    /// The name of the keys with this number, such as `OffsetCommitKey`.
+    pub fn name_of(self, api_key: i16) -> Option<&'static str> {
+        Message::find(self.tables().0, api_key).map(|message| message.name)
+    }
+
     /// Reads a record.
     ///
     /// # Errors
     /// [`UnknownType`], or when key or value do not follow their schemas.
-    pub(crate) fn read(self, key: &[u8], value: Option<&[u8]>) -> Result<CoordinatorRecord> {
+    pub fn read(self, key: &[u8], value: Option<&[u8]>) -> Result<CoordinatorRecord> {
         let (keys, values) = self.tables();
         let (api_key, key) = read("key", key, |api_key| {
             // The number in front is the record's type; all keys have one version.
@@ -88,7 +93,7 @@ fn read(
 impl CoordinatorRecord {
     /// Puts what members of a group of consumers subscribe to and are assigned in the place of the bytes.
     #[must_use]
-    pub(crate) fn with_consumer_protocol(mut self) -> Self {
+    pub fn with_consumer_protocol(mut self) -> Self {
         let Some((_, value)) = &mut self.value else {
             return self;
         };

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_cluster::{BrokerRegistration, ClusterImage, PartitionImage, TopicImage};
+use highwater_config::QuorumVoter;
 use highwater_controller::QuorumStatus;
-use highwater_replication::cluster::{
-    BrokerRegistration, ClusterImage, PartitionImage, TopicImage,
-};
 use highwater_storage::BrokerId;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, PARTITIONS_PER_PAGE};
@@ -15,129 +14,188 @@ use serde_json::{Value, json};
 use super::offsets::Answer;
 
 /// What each broker said of its replicas, or why it said nothing.
-pub(super) type Answers = BTreeMap<BrokerId, Result<Answer, String>>;
+pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer, String>>;
 
 /// A partition on the page.
 #[derive(Debug, Clone)]
-pub(super) struct PagePartition {
-    pub(super) topic: Arc<str>,
-    pub(super) number: i32,
-    pub(super) partition: Arc<PartitionImage>,
+pub(crate) struct PagePartition {
+    pub(crate) topic: Arc<str>,
+    pub(crate) number: i32,
+    pub(crate) partition: Arc<PartitionImage>,
 }
 
 /// The partitions that are shown of all that the query asks for.
 #[derive(Debug)]
-pub(super) struct Page {
-    pub(super) partitions: Vec<PagePartition>,
+pub(crate) struct Page {
+    pub(crate) partitions: Vec<PagePartition>,
     topics: Vec<Arc<TopicImage>>,
-    skip: usize,
+    pub(crate) skip: usize,
     /// Partitions that match in all.
-    matching: usize,
+    pub(crate) matching: usize,
 }
 
 impl Page {
     /// The page that a query asks for; one beyond the last is empty.
-    pub(super) fn of(image: &ClusterImage, query: &ConsoleQuery) -> Self {
+    pub(crate) fn of(image: &ClusterImage, query: &ConsoleQuery) -> Self {
+        Self::select(
+            matching(image, &query.topic, query.internal),
+            query.skip,
+            |_| true,
+        )
+    }
+
+    /// The page that follows the first `skip` of the wanted partitions of these topics.
+    pub(crate) fn select<'a>(
+        topics: impl IntoIterator<Item = &'a Arc<TopicImage>>,
+        skip: usize,
+        is_wanted: impl Fn(&PartitionImage) -> bool,
+    ) -> Self {
         let mut page = Page {
             partitions: Vec::new(),
             topics: Vec::new(),
-            skip: query.skip,
+            skip,
             matching: 0,
         };
-        let matching = image.topics().filter(|topic| {
-            let is_internal = topic.name.starts_with("__");
-            (query.internal || !is_internal) && topic.name.contains(&query.topic)
-        });
-        for topic in matching {
-            let count = topic.partitions.len();
-            let end = query.skip.saturating_add(PARTITIONS_PER_PAGE);
-            let from = query.skip.saturating_sub(page.matching).min(count);
-            let to = end.saturating_sub(page.matching).min(count);
-            if from < to {
+        for topic in topics {
+            let before = page.partitions.len();
+            for (number, partition) in (0..).zip(&topic.partitions).filter(|(_, p)| is_wanted(p)) {
+                if page.matching >= skip && page.partitions.len() < PARTITIONS_PER_PAGE {
+                    page.partitions.push(PagePartition {
+                        topic: Arc::clone(&topic.name),
+                        number,
+                        partition: Arc::clone(partition),
+                    });
+                }
+                page.matching += 1;
+            }
+            if page.partitions.len() > before {
                 page.topics.push(Arc::clone(topic));
             }
-            let numbered = (0..).zip(&topic.partitions).take(to).skip(from);
-            page.partitions
-                .extend(numbered.map(|(number, partition)| PagePartition {
-                    topic: Arc::clone(&topic.name),
-                    number,
-                    partition: Arc::clone(partition),
-                }));
-            page.matching += count;
         }
         page
     }
 }
 
+/// Whether a topic is shown only on demand.
+fn is_hidden(topic: &TopicImage) -> bool {
+    topic.name.starts_with("__")
+}
+
+/// The topics whose name contains `text`.
+pub(crate) fn matching<'a>(
+    image: &'a ClusterImage,
+    text: &'a str,
+    with_internal: bool,
+) -> impl Iterator<Item = &'a Arc<TopicImage>> {
+    image
+        .topics()
+        .filter(move |topic| (with_internal || !is_hidden(topic)) && topic.name.contains(text))
+}
+
+/// One page of a list, as the calls answer with it.
+pub(crate) fn page_of(rows: Vec<Value>, skip: usize, matching: usize) -> Value {
+    json!({"rows": rows, "skip": skip, "matching": matching, "page_size": PARTITIONS_PER_PAGE})
+}
+
+/// The page of `items` that follows the first `skip`.
+pub(crate) fn paged<T>(
+    items: impl IntoIterator<Item = T>,
+    skip: usize,
+    row: impl FnMut(T) -> Value,
+) -> Value {
+    let items = Vec::from_iter(items);
+    let matching = items.len();
+    let rows = items
+        .into_iter()
+        .skip(skip)
+        .take(PARTITIONS_PER_PAGE)
+        .map(row);
+    page_of(rows.collect(), skip, matching)
+}
+
 /// The rows of the cluster, its controllers and the topics of the page.
-pub(super) fn rows(
+pub(crate) fn rows(
     image: &ClusterImage,
     quorum: &QuorumStatus,
-    own_id: BrokerId,
+    voters: &[QuorumVoter],
     page: &Page,
 ) -> Rows {
-    let mut rows = Rows::new();
-    let (mut offline, mut under_replicated) = (0, 0);
-    for partition in image.topics().flat_map(|topic| &topic.partitions) {
-        offline += usize::from(partition.leader.is_none());
-        under_replicated += usize::from(is_under_replicated(partition));
-    }
-    rows.insert(
-        "cluster".to_owned(),
-        json!({
-            "cluster_id": &**image.cluster_id(),
-            "node_id": own_id.0,
-            "version": crate::release::VERSION,
-            "commit": crate::release::commit(),
-            "controller": quorum.leader_id,
-            "controller_epoch": quorum.leader_epoch,
-            "topics": image.topic_count(),
-            "partitions": image.partition_count(),
-            "offline": offline,
-            "under_replicated": under_replicated,
-            "matching": page.matching,
-            "skip": page.skip,
-            "page_size": PARTITIONS_PER_PAGE,
-        }),
-    );
-    for voter in &quorum.voters {
+    let mut cluster = counts(image.topics());
+    cluster["internal"] = counts(image.topics().filter(|topic| is_hidden(topic)));
+    cluster["cluster_id"] = json!(&**image.cluster_id());
+    cluster["controller"] = quorum.leader_id.into();
+    cluster["controller_epoch"] = quorum.leader_epoch.into();
+    cluster["matching"] = page.matching.into();
+    cluster["skip"] = page.skip.into();
+    cluster["page_size"] = PARTITIONS_PER_PAGE.into();
+    let mut rows = Rows::from([("cluster".to_owned(), cluster)]);
+    for voter in voters {
         let row = json!({
             "id": voter.id,
             "active": quorum.leader_id == Some(voter.id),
-            "address": controller_address(image, voter.id),
+            "address": controller_address(image, voter),
         });
         rows.insert(format!("controller/{:08}", voter.id), row);
     }
     for topic in &page.topics {
-        let configs: BTreeMap<&String, &String> = image
-            .topic_configs(&topic.name)
-            .map(|configs| configs.iter().collect())
-            .unwrap_or_default();
-        let under = topic.partitions.iter().filter(|p| is_under_replicated(p));
-        let row = json!({
-            "topic": &*topic.name,
-            "partitions": topic.partitions.len(),
-            "replication_factor": topic.partitions.first().map_or(0, |p| p.replicas.len()),
-            "under_replicated": under.count(),
-            "configs": configs,
-        });
-        rows.insert(format!("topic/{}", topic.name), row);
+        rows.insert(format!("topic/{}", topic.name), topic_row(image, topic));
     }
     rows
+}
+
+fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>) -> Value {
+    let topics = Vec::from_iter(topics);
+    let partitions = || topics.iter().flat_map(|topic| &topic.partitions);
+    json!({
+        "topics": topics.len(),
+        "partitions": partitions().count(),
+        "offline": partitions().filter(|partition| partition.leader.is_none()).count(),
+        "under_replicated": partitions().filter(|partition| is_under_replicated(partition)).count(),
+    })
+}
+
+pub(crate) fn topic_row(image: &ClusterImage, topic: &Arc<TopicImage>) -> Value {
+    let configs: BTreeMap<&String, &String> = image
+        .topic_configs(&topic.name)
+        .map(|configs| configs.iter().collect())
+        .unwrap_or_default();
+    let mut row = counts([topic].into_iter());
+    row["topic"] = json!(&*topic.name);
+    row["replication_factor"] = topic
+        .partitions
+        .first()
+        .map_or(0, |p| p.replicas.len())
+        .into();
+    row["configs"] = json!(configs);
+    row
 }
 
 fn is_under_replicated(partition: &PartitionImage) -> bool {
     partition.isr.len() < partition.replicas.len()
 }
 
-fn controller_address(image: &ClusterImage, id: i32) -> Option<String> {
-    let controller = image.controllers().get(&id)?;
-    let end_point = controller.end_points.first()?;
-    Some(format!("{}:{}", end_point.host, end_point.port))
+/// Where the other nodes reach a controller; `None` for a quorum of one that opens no port.
+fn controller_address(image: &ClusterImage, voter: &QuorumVoter) -> Option<String> {
+    if voter.port != 0 {
+        return Some(address(&voter.host, voter.port));
+    }
+    let end_point = image.controllers().get(&voter.id)?.end_points.first()?;
+    Some(address(&end_point.host, end_point.port))
+}
+
+pub(crate) fn address(host: &str, port: u16) -> String {
+    match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    }
+}
+
+pub(crate) fn broker_key(id: BrokerId) -> String {
+    format!("broker/{:08}", id.0)
 }
 
 /// The rows of the brokers. What is counted is counted over all partitions.
-pub(super) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
+pub(crate) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
     let mut counts: BTreeMap<BrokerId, (usize, usize)> = BTreeMap::new();
     for partition in image.topics().flat_map(|topic| &topic.partitions) {
         for replica in &partition.replicas {
@@ -155,7 +213,7 @@ pub(super) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
         json!({
             "id": broker.id.0,
             "state": state(broker),
-            "address": broker.end_points.first().map(|e| format!("{}:{}", e.host, e.port)),
+            "address": broker.end_points.first().map(|e| address(&e.host, e.port)),
             "rack": broker.rack,
             "broker_epoch": broker.epoch.0,
             "leads": leads,
@@ -165,7 +223,7 @@ pub(super) fn broker_rows(image: &ClusterImage, answers: &Answers) -> Rows {
     };
     let brokers = image.brokers().values();
     brokers
-        .map(|broker| (format!("broker/{:08}", broker.id.0), row(broker)))
+        .map(|broker| (broker_key(broker.id), row(broker)))
         .collect()
 }
 
@@ -178,7 +236,7 @@ fn state(broker: &BrokerRegistration) -> &'static str {
 }
 
 /// The rows of the partitions on the page.
-pub(super) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answers) -> Rows {
+pub(crate) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answers) -> Rows {
     let rows = page.partitions.iter().map(|shown| {
         let key = format!("partition/{}/{:06}", shown.topic, shown.number);
         (key, partition_row(shown, image, answers))
@@ -186,7 +244,11 @@ pub(super) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answer
     rows.collect()
 }
 
-fn partition_row(shown: &PagePartition, image: &ClusterImage, answers: &Answers) -> Value {
+pub(crate) fn partition_row(
+    shown: &PagePartition,
+    image: &ClusterImage,
+    answers: &Answers,
+) -> Value {
     let partition = &shown.partition;
     let key = (Arc::clone(&shown.topic), shown.number);
     let replica = |id: &BrokerId| {
@@ -225,14 +287,14 @@ fn partition_row(shown: &PagePartition, image: &ClusterImage, answers: &Answers)
 
 #[cfg(test)]
 mod tests {
-    use highwater_replication::cluster::MetadataRecord;
-    use highwater_replication::cluster::records::{
+    use highwater_cluster::MetadataRecord;
+    use highwater_cluster::records::{
         PartitionRecord, RegisterBrokerRecord, TopicRecord, UnfenceBrokerRecord,
     };
     use uuid::Uuid;
 
     use super::*;
-    use crate::console::offsets::ReplicaOffsets;
+    use crate::offsets::ReplicaOffsets;
 
     const QUORUM: QuorumStatus = QuorumStatus {
         leader_id: Some(3001),
@@ -349,10 +411,17 @@ mod tests {
 
     #[test]
     fn the_cluster_counts_what_is_in_trouble() {
-        let image = image(&[("t", 3)]);
+        let image = image(&[("t", 3), ("__offsets", 2)]);
         let page = Page::of(&image, &ConsoleQuery::default());
-        let rows = rows(&image, &QUORUM, BrokerId(1), &page);
-        assert_eq!(rows["cluster"]["under_replicated"], 3);
+        let voter = QuorumVoter {
+            id: 3001,
+            host: "::1".to_owned(),
+            port: 9093,
+        };
+        let rows = rows(&image, &QUORUM, &[voter], &page);
+        assert_eq!(rows["controller/00003001"]["address"], "[::1]:9093");
+        assert_eq!(rows["cluster"]["under_replicated"], 5);
+        assert_eq!(rows["cluster"]["internal"]["under_replicated"], 2);
         assert_eq!(rows["cluster"]["offline"], 0);
         assert_eq!(rows["cluster"]["controller"], 3001);
         assert_eq!(rows["topic/t"]["under_replicated"], 3);

@@ -1,0 +1,336 @@
+// Each page and action of the console, by keyboard alone: `node console.js URL BINARY BOOTSTRAP BROKERS`.
+// console.rs says what the brokers hold.
+'use strict';
+const {execFileSync, spawn} = require('node:child_process');
+const {DESKTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, until} = require('./browser');
+
+const [url, binary, bootstrap, brokers] = process.argv.slice(2);
+const MARKUP = '<img src=x onerror=window.hacked=1>/?&#"';
+const MAX_TABS = 400;
+
+const tool = (name, args, input) => execFileSync(binary, [name, '--bootstrap-server', bootstrap, ...args], {input, encoding: 'utf8', stdio: 'pipe'});
+
+/** Waits until the text of what `selector` finds has all of `parts`. */
+const shows = (page, selector, ...parts) => until(page, `${selector} with ${parts.join(', ')}`, (selector, parts) => {
+  const text = [...document.querySelectorAll(selector)].map(element => element.textContent).join('\n');
+  return parts.every(part => text.includes(part));
+}, selector, parts);
+
+/** Waits until the list of records begins with these. */
+const lists = (page, ...rows) => until(page, `the records ${rows.join(', ')}`, rows =>
+  rows.every((row, at) => document.querySelectorAll('#records th')[at]?.textContent === row), rows);
+
+/** Presses Tab until the focus is on the element, which must have `text` if that is given. */
+async function tabTo(page, selector, text) {
+  await page.waitForSelector(selector, {visible: true});
+  for (let presses = 0; presses < MAX_TABS; presses++) {
+    const isThere = await page.evaluate((selector, text) =>
+      document.activeElement.matches(selector) && (!text || document.activeElement.textContent === text), selector, text);
+    if (isThere) return;
+    await page.keyboard.press('Tab');
+  }
+  throw new Error(`the keyboard does not reach ${selector} ${text || ''}`);
+}
+
+async function press(page, selector, text, key = 'Enter') {
+  await tabTo(page, selector, text);
+  await page.keyboard.press(key);
+}
+
+async function fill(page, selector, text) {
+  await tabTo(page, selector);
+  await page.$eval(selector, element => element.select());
+  await page.keyboard.press('Backspace');
+  await page.keyboard.type(text);
+}
+
+async function choose(page, selector, value) {
+  await tabTo(page, selector);
+  const steps = await page.$eval(selector, (select, value) => [...select.options].findIndex(option => option.value === value) - select.selectedIndex, value);
+  for (let step = 0; step < Math.abs(steps); step++) await page.keyboard.press(steps > 0 ? 'ArrowDown' : 'ArrowUp');
+  check(await page.$eval(selector, select => select.value) === value, `${selector} has no ${value}`);
+}
+
+const visit = (page, query) => page.goto(`${url}?${new URLSearchParams(query)}`, {waitUntil: 'domcontentloaded'});
+const submit = page => press(page, 'dialog:last-of-type button[type=submit]');
+
+/** The page as it is now: light, dark and at a phone's width. No user's text has become an element. */
+async function look(page, name) {
+  check(await page.evaluate(() => !window.hacked && !document.querySelector('img')), `${name}: a user's text has become markup`);
+  for (const [form, view, scheme] of [['phone', PHONE, 'light'], ['dark', DESKTOP, 'dark'], ['light', DESKTOP, 'light']]) {
+    await page.setViewport({width: view.width, height: view.height});
+    await page.emulateMediaFeatures([{name: 'prefers-color-scheme', value: scheme}, {name: 'prefers-reduced-motion', value: 'reduce'}]);
+    if (form !== 'dark') await checkAccess(page, `${name}, ${form}`);
+    if (form !== 'phone') await checkContrast(page, `${name}, ${form}`);
+    check(await page.$$eval('dialog', all => all.every(dialog => dialog.scrollWidth <= dialog.clientWidth)), `${name}: a dialog is too narrow`);
+    await screenshot(page, `${name}-${brokers}-${form}`);
+  }
+}
+
+/** Waits for a text that follows a refusal, which the browser logs as an error. */
+async function refused(page, selector, text) {
+  await shows(page, selector, text);
+  page.problems = page.problems.filter(problem => !problem.startsWith('Failed to load resource'));
+}
+
+async function overview(page) {
+  await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics4 and 2 internal', 'Partitions6 and ');
+  await shows(page, '#controllers', '127.0.0.1:');
+  await shows(page, '#groups', MARKUP);
+  await shows(page, '#transactions', MARKUP);
+  await look(page, 'overview');
+  await press(page, '#internal', null, 'Space');
+  await until(page, 'tiles that count internal topics', () => /Topics6Partitions/.test(document.getElementById('tiles').textContent));
+  await press(page, '#brokers a', `Broker ${brokers}`);
+  await shows(page, '#listeners', '://127.0.0.1:');
+  await shows(page, '#partitions', 'orders-2', 'LEO 40');
+  await shows(page, '#log-dirs', ' of ');
+  await fill(page, '#settings-filter', 'ssl.keystore.password');
+  await shows(page, '#settings', "ssl.keystore.passwordsecretthe broker's start");
+  check(!(await page.content()).includes('hunter2'), 'a secret is shown');
+  await look(page, 'broker');
+  await page.goBack();
+  await shows(page, 'h2', 'Overview');
+}
+
+async function records(page) {
+  await press(page, '#views a', 'Topics');
+  await fill(page, '#topics-filter', 'ord');
+  await until(page, 'one topic', () => document.querySelectorAll('#topics tr').length === 1);
+  await look(page, 'topics');
+  await press(page, '#topics a');
+  await lists(page, '2 @ 39', '1 @ 39', '0 @ 39', '2 @ 38');
+  await until(page, 'the last minutes in the chart', () => !document.getElementById('traffic').textContent.includes('at most 0now')
+    && document.querySelector('#traffic .line').points.length > 1);
+  await look(page, 'topic');
+  for (const count of [100, 120]) {
+    await press(page, '#step', 'More');
+    await shows(page, '#status', `${count} records`);
+  }
+  check(await page.$$eval('#records th', all => new Set(all.map(cell => cell.textContent)).size) === 120, 'a record is missing or doubled');
+  await choose(page, '#start', 'offset');
+  await fill(page, '#from-offset', '37');
+  await fill(page, '#partition', '1');
+  await page.keyboard.press('Enter');
+  await lists(page, '1 @ 37', '1 @ 38', '1 @ 39');
+  await page.reload();
+  await lists(page, '1 @ 37', '1 @ 38', '1 @ 39');
+  const time = await page.$eval('#records tr:nth-child(2) .number', cell => new Date(cell.textContent).getTime());
+  await visit(page, {topic: 'orders', start: 'time', at: time});
+  await lists(page, '1 @ 38', '2 @ 38', '0 @ 39');
+
+  await choose(page, '#start', 'tail');
+  await press(page, '#show');
+  await shows(page, '#no-records:not([hidden])', 'No record');
+  tool('console-producer', ['--topic', 'orders'], 'just now\n');
+  await shows(page, '#records', 'just now');
+  await press(page, '#step', 'Stop');
+  await shows(page, '#status', 'Stopped: 1 record');
+  await press(page, 'main .tabs a', 'Partitions');
+  await until(page, 'all replicas', count => document.querySelectorAll('.replica .offsets b').length === count, 6 * brokers);
+  await look(page, 'partitions');
+  await press(page, 'main .tabs a', 'Settings');
+  await shows(page, '#settings', 'retention.ms86400000this topic');
+  await press(page, '#defaults', null, 'Space');
+  await shows(page, '#settings', 'cleanup.policydeletedefault');
+  await look(page, 'settings');
+}
+
+async function oddRecords(page) {
+  await visit(page, {topic: 'odd', start: 'oldest'});
+  const expected = [
+    [`key ${MARKUP}`, `value ${MARKUP}`, `name ${MARKUP}=header ${MARKUP}`], ['tombstone'], ['ff 00 80'], ['schema id 258', '{"id":9007199254740993}'],
+    ['first 512 B of 9.5 MiB'], ['✓committed'], ['commit marker'], ['✕aborted'], ['abort marker'], ['not stable yet'],
+  ];
+  for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
+  await look(page, 'odd');
+  for (const [text, place, row] of [['header <img', 'headers', '0 @ 0'], ['the end', 'value', '0 @ 4'], ['gone', 'key', '0 @ 1']]) {
+    await fill(page, '#search', text);
+    await choose(page, '#place', place);
+    await press(page, '#show');
+    await lists(page, row);
+    await shows(page, '#status', '1 found in 10 of 10 offsets');
+  }
+  await choose(page, '#format', 'hex');
+  await shows(page, '#records', '67 6f 6e 65');
+  await press(page, '#records a');
+  await shows(page, '#tiles', 'tombstone');
+
+  await visit(page, {topic: 'odd', partition: 0, offset: 0});
+  await shows(page, '#headers', `name ${MARKUP}`, `header ${MARKUP}`);
+  await look(page, 'markup');
+  await visit(page, {topic: 'odd', partition: 0, offset: 3});
+  await shows(page, '#value', 'schema id 258', '{\n  "id": 9007199254740993\n}');
+  await look(page, 'record');
+  await choose(page, '#format', 'hex');
+  await shows(page, '#value', '000000  00 00 00 01 02 7b');
+  await look(page, 'hex');
+  await visit(page, {topic: 'odd', partition: 0, offset: 4});
+  await shows(page, '#value .marks', 'first 1.0 MiB of 9.5 MiB');
+  await page.evaluate(() => {
+    URL.createObjectURL = blob => { window.saved = blob; return '#'; };
+    HTMLAnchorElement.prototype.click = () => {};
+  });
+  await press(page, '#download-value');
+  await until(page, 'the whole value', async () => window.saved?.size === 10_000_000 && await window.saved.slice(-7).text() === 'the end');
+  await visit(page, {topic: 'odd', partition: 0, offset: 10});
+  await refused(page, '.problem', 'There is no record at offset 10');
+
+  await visit(page, {topic: '__consumer_offsets'});
+  await shows(page, '#records', 'decoded', '{"OffsetCommitKey":{"group":"<img', '"offset":30');
+  check(await page.$eval('#delete', button => button.hidden), 'an internal topic can be deleted');
+  await visit(page, {topic: '__transaction_state'});
+  await shows(page, '#records', '"transactionalId":"<img', '"transactionStatus"');
+  await visit(page, {topic: 'secret'});
+  await refused(page, '.problem', 'TOPIC_AUTHORIZATION_FAILED: The ACLs do not allow Fetch to User:console.');
+}
+
+async function manyRecords(page) {
+  await visit(page, {topic: 'many'});
+  await lists(page, '0 @ 9999999', '0 @ 9999998');
+  // The first call of the search is held, so that there is a search to stop however fast the machine is.
+  await page.evaluate(() => {
+    const real = fetch;
+    window.fetch = (address, options) => {
+      if (!address.endsWith('/records')) return real(address, options);
+      window.fetch = real;
+      return new Promise((_, reject) => options.signal.addEventListener('abort', () => reject(options.signal.reason)));
+    };
+  });
+  await fill(page, '#search', 'needle');
+  await page.keyboard.press('Enter');
+  await shows(page, '#status', 'Searching');
+  await press(page, '#step', 'Stop');
+  await shows(page, '#status', 'Stopped');
+  await press(page, '#step', 'Search on');
+  await shows(page, '#status', '1 found in 10,000,000 of 10,000,000 offsets');
+  await lists(page, '0 @ 1234');
+  check(await page.$eval('progress', bar => !bar.hidden && bar.position === 1), 'the progress is not shown');
+  await look(page, 'search');
+}
+
+async function groups(page) {
+  await press(page, '#views a', 'Groups');
+  await shows(page, '#groups', MARKUP);
+  await look(page, 'groups');
+  await press(page, '#groups a');
+  await shows(page, 'h2', MARKUP);
+  await shows(page, '#lags', 'orders-030');
+  await press(page, '#reset');
+  await fill(page, '#reset-topic', 'many');
+  await choose(page, '#reset-to', 'offset');
+  await fill(page, '#reset-offset', '9999000');
+  await look(page, 'reset');
+  await submit(page);
+  await shows(page, '#plan', 'many-0', '9,999,000');
+  await look(page, 'plan');
+  check(await page.evaluate(() => document.activeElement.textContent) === 'Cancel', 'Enter would destroy');
+  await page.keyboard.press('Escape');
+  const described = () => tool('consumer-groups', ['--describe', '--group', MARKUP]);
+  check(!described().includes('9999000'), 'the offsets were reset without a confirmation');
+  await until(page, 'one dialog', () => document.querySelectorAll('dialog').length === 1);
+  await submit(page);
+  await shows(page, '#plan', '9,999,000');
+  await submit(page);
+  await shows(page, '#lags', 'many-09,999,00010,000,0001,000');
+  await until(page, 'the lag in the chart', () => /^1,01[01]$/.test(document.querySelector('#lag strong').textContent));
+  check(described().includes('9999000'), 'the offsets were not reset');
+
+  for (const protocol of ['classic', 'consumer']) {
+    const properties = [`client.id=${MARKUP}`, `group.protocol=${protocol}`].flatMap(each => ['--consumer-property', each]);
+    const consumer = spawn(binary, ['console-consumer', '--bootstrap-server', bootstrap, '--topic', 'orders', '--group', protocol, ...properties], {stdio: 'ignore'});
+    try {
+      await visit(page, {group: protocol});
+      await refused(page, '#members', 'orders 0, 1, 2');
+      await shows(page, '#members', MARKUP, '127.0.0.1');
+      await refused(page, '#tiles', `StableMembers1Type${protocol}`);
+      await look(page, `group-${protocol}`);
+      await press(page, '#reset');
+      await submit(page);
+      await refused(page, 'dialog', 'The group has members');
+      await page.keyboard.press('Escape');
+    } finally {
+      consumer.kill();
+    }
+  }
+}
+
+async function transactionsAndSecurity(page) {
+  await press(page, '#views a', 'Transactions');
+  await shows(page, '#transactions', MARKUP, 'Ongoing');
+  await look(page, 'transactions');
+  await press(page, '#transactions a');
+  await shows(page, '#tiles', 'Ongoing', 's of 900');
+  await shows(page, '#partitions', 'odd-0');
+  await look(page, 'transaction');
+  await press(page, '#views a', 'Security');
+  await shows(page, '#acls', `User:${MARKUP}ALLOWREADTOPICsecretLITERAL*`);
+  await shows(page, '#users', `${MARKUP}SCRAM-SHA-2564096`);
+  await shows(page, '#quotas', `client-id '${MARKUP}'producer_byte_rate1024`);
+  check(!(await page.content()).includes('hunter2'), 'a secret is shown');
+  await look(page, 'security');
+}
+
+async function changes(page) {
+  await press(page, '#views a', 'Topics');
+  await press(page, '#create');
+  await fill(page, '#new-name', MARKUP);
+  await submit(page);
+  await refused(page, 'dialog .problem', 'INVALID_TOPIC_EXCEPTION');
+  await look(page, 'create');
+  await fill(page, '#new-name', 'fresh');
+  await fill(page, '#new-partitions', '60');
+  await fill(page, '#new-settings', 'cleanup.policy = compact');
+  await submit(page);
+  await shows(page, 'h2', 'Topic fresh');
+  check(/PartitionCount: 60.*cleanup.policy=compact/.test(tool('topics', ['--describe', '--topic', 'fresh'])), 'the topic is another');
+  // A request that follows a topic's creation at once may find its leader without the log.
+  tool('get-offsets', ['--topic', 'fresh']);
+  tool('console-producer', ['--topic', 'fresh', '--property', 'parse.key=true'], `${MARKUP}\tfirst\n`);
+
+  await press(page, '#produce');
+  await fill(page, '#new-key', MARKUP);
+  await fill(page, '#new-value', 'grüß\ndich');
+  await fill(page, '#new-headers', 'trace=a=b');
+  await look(page, 'produce');
+  await submit(page);
+  await shows(page, '#done', 'offset 1');
+  await shows(page, '#records', 'grüß\ndich', 'trace=a=b');
+  await press(page, '#produce');
+  await fill(page, '#new-key', Buffer.from(MARKUP).toString('hex'));
+  await press(page, '#new-tombstone', null, 'Space');
+  await choose(page, '#new-encoding', 'hex');
+  await submit(page);
+  await shows(page, 'dialog h3', 'Write a tombstone?');
+  await submit(page);
+  await shows(page, '#done', 'offset 2');
+  const printed = ['key', 'headers'].flatMap(each => ['--property', `print.${each}=true`]);
+  const read = tool('console-consumer', ['--topic', 'fresh', '--from-beginning', '--max-messages', '3', ...printed]);
+  check(read.endsWith(`trace:a=b\t${MARKUP}\tgrüß\ndich\nNO_HEADERS\t${MARKUP}\tnull\n`), `a consumer reads ${read}`);
+
+  await press(page, 'main .tabs a', 'Partitions');
+  await press(page, '#partitions-next');
+  await shows(page, '.pager', '51–60 of 60');
+  await press(page, '#delete');
+  await submit(page);
+  await shows(page, 'dialog .problem', 'not the name');
+  await look(page, 'delete');
+  await fill(page, '#confirm-name', 'fresh');
+  await submit(page);
+  await until(page, 'the topics without it', () => document.getElementById('topics')?.textContent.includes('orders') && !document.getElementById('topics').textContent.includes('fresh'));
+  await visit(page, {topic: 'fresh'});
+  await refused(page, '.problem', 'There is no topic fresh.');
+}
+
+run(async browser => {
+  const page = await open(browser, url);
+  await press(page, '.skip');
+  check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
+  for (const part of [overview, records, oddRecords, manyRecords, groups, transactionsAndSecurity, changes]) {
+    await part(page);
+    seen(part.name);
+  }
+  // The last page goes on asking for a topic that is gone.
+  page.problems = page.problems.filter(problem => !problem.includes('status of 404'));
+  await close(page);
+});

@@ -1,0 +1,56 @@
+//! The console of a running broker.
+
+use std::sync::Arc;
+
+use highwater_client::ClientConfig;
+use highwater_console::Node;
+pub(crate) use highwater_console::Peers;
+use highwater_peer::controller_channel::LocalController;
+use highwater_web::rows::Rows;
+use highwater_web::{ConsoleQuery, Handler};
+
+use crate::node::Broker;
+use crate::release;
+
+/// Where the logs of a broker's replicas end, as the broker says itself.
+pub mod offsets {
+    pub use highwater_console::offsets::{
+        Answer, ReplicaOffsets, TopicPartitions, error_name, for_consumers, of_replicas,
+    };
+}
+
+/// The console of one broker.
+pub struct Console {
+    console: highwater_console::Console,
+    /// The console's requests reach it by a weak reference.
+    _broker: Arc<Broker>,
+}
+
+impl Console {
+    /// The console of `broker`, which reaches the others over the listener for brokers.
+    pub fn new(broker: Arc<Broker>, listener_name: String, client: ClientConfig) -> Self {
+        let local = LocalController::new(Arc::clone(&broker.network_metrics));
+        local.open(&broker);
+        let node = Node {
+            controller: broker.controller.clone(),
+            authorizer: broker.authorizer.clone(),
+            config: Arc::clone(&broker.config),
+            local,
+            version: release::VERSION,
+            commit: release::commit(),
+        };
+        Console {
+            console: highwater_console::Console::new(node, listener_name, client),
+            _broker: broker,
+        }
+    }
+
+    /// What is shown now.
+    pub async fn rows(&self, query: &ConsoleQuery) -> Rows {
+        self.console.overview(query).await
+    }
+
+    pub(crate) fn calls(&self) -> Arc<dyn Handler> {
+        Arc::new(self.console.clone())
+    }
+}

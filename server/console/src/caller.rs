@@ -1,0 +1,196 @@
+//! Sends the requests of one call, and checks the rights of the console's principal.
+//!
+//! Another broker sees this node's login and not that principal. So a call asks [`Caller::permit`] before each request
+//! that needs a right, and this node's authorizer decides by the same table and ACLs as the other broker's would.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_authorizer::Resource;
+use highwater_cluster::{ClusterImage, TopicImage};
+use highwater_coordinator::partition_for;
+use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext, Session};
+use highwater_storage::BrokerId;
+use kafka_protocol::messages::{ApiKey, TopicName};
+use kafka_protocol::protocol::{Request, StrBytes};
+use tokio::time::timeout;
+
+use crate::failure::{Failure, Result, check};
+use crate::{Peers, Shared};
+
+/// Time for a broker to say how things stand.
+pub(crate) const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Time for a broker to read records or to make a change.
+pub(crate) const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Who asks, and the metadata as of the beginning of the call.
+pub(crate) struct Caller<'a> {
+    pub(crate) console: &'a Shared,
+    pub(crate) image: Arc<ClusterImage>,
+    ctx: RequestContext,
+    peers: &'a Peers,
+    timeout: Duration,
+}
+
+impl<'a> Caller<'a> {
+    /// The node itself, which no ACL limits: for what `http.console.access=overview` shows.
+    pub(crate) fn of_node(console: &'a Shared) -> Self {
+        let mut ctx = console.node.local.context();
+        ctx.client_id = Some(StrBytes::from_static_str("console"));
+        ctx.listener = Arc::new(Listener {
+            name: console.listener_name.clone(),
+            kind: ListenerKind::Broker,
+            local_address: ctx.listener.local_address,
+            advertised_host: ctx.listener.advertised_host.clone(),
+            advertised_port: ctx.listener.advertised_port,
+        });
+        Caller {
+            console,
+            image: console.node.controller.image(),
+            ctx,
+            peers: &console.overview_peers,
+            timeout: OVERVIEW_TIMEOUT,
+        }
+    }
+
+    /// The console's principal, on the host of the browser.
+    pub(crate) fn of_principal(console: &'a Shared, browser: SocketAddr) -> Self {
+        let principal = console.node.config.static_config().console_principal();
+        let mut caller = Caller {
+            peers: &console.action_peers,
+            timeout: ACTION_TIMEOUT,
+            ..Self::of_node(console)
+        };
+        caller.ctx.peer = browser;
+        caller.ctx.session = Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None));
+        caller
+    }
+
+    /// Fails unless the caller may send a request of this API for the resource.
+    pub(crate) fn permit(&self, api: ApiKey, resource: Resource<'_>) -> Result<()> {
+        let (authorizer, ctx) = (&self.console.node.authorizer, self.context_of(api));
+        let verdict = match (api, resource) {
+            // It has a right for each type of resource, where the other APIs on the cluster have one for the request.
+            (ApiKey::DescribeConfigs, _) => authorizer.check(&ctx, resource),
+            (_, Resource::Cluster) => authorizer.admit(&ctx),
+            _ => authorizer.check(&ctx, resource),
+        };
+        verdict.or_else(|error| {
+            let text = format!(
+                "The ACLs do not allow {api:?} to {}.",
+                ctx.session.principal()
+            );
+            check(error.code(), Some(&text.into()))
+        })
+    }
+
+    fn context_of(&self, api: ApiKey) -> RequestContext {
+        let api_key = api as i16;
+        RequestContext {
+            api_key,
+            api_version: version(api_key),
+            ..self.ctx.clone()
+        }
+    }
+
+    /// Sends a request to a broker, once.
+    pub(crate) async fn call<R: Request>(
+        &self,
+        broker: BrokerId,
+        request: R,
+    ) -> Result<R::Response> {
+        let (node, version) = (&self.console.node, version(R::KEY));
+        let answer = async {
+            if broker == node.controller.broker_id() {
+                let answer = node
+                    .local
+                    .call_as(self.ctx.clone(), version, &request)
+                    .await;
+                return answer.map_err(|error| error.to_string());
+            }
+            let client = self.peers.client(&self.image, broker);
+            let client = client.ok_or("it has no address for brokers")?;
+            let answer = client.call_within(version..=version, |_| request).await;
+            answer
+                .map(|(_, response)| response)
+                .map_err(|error| error.to_string())
+        };
+        let answer = timeout(self.timeout, answer).await;
+        let answer = answer.unwrap_or_else(|_| Err("no answer in time".to_owned()));
+        answer.map_err(|reason| Failure::unavailable(format!("broker {broker}: {reason}")))
+    }
+
+    /// The browser's.
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.ctx.peer
+    }
+
+    /// The brokers that may lead.
+    pub(crate) fn active_brokers(&self) -> impl Iterator<Item = BrokerId> {
+        let brokers = self.image.brokers().values();
+        brokers
+            .filter(|broker| broker.is_active())
+            .map(|broker| broker.id)
+    }
+
+    /// This node if it is a broker, else another one.
+    pub(crate) fn any_broker(&self) -> Result<BrokerId> {
+        let own = self.console.node.controller.broker_id();
+        let broker = self
+            .image
+            .broker(own)
+            .map(|_| own)
+            .or(self.active_brokers().next());
+        broker.ok_or_else(|| Failure::unavailable("No broker is active."))
+    }
+
+    pub(crate) fn topic(&self, name: &str) -> Result<&Arc<TopicImage>> {
+        self.image
+            .topic(name)
+            .ok_or_else(|| Failure::missing(format!("topic {name}")))
+    }
+
+    pub(crate) fn leader(&self, topic: &str, number: i32) -> Result<BrokerId> {
+        let partition = self.image.partition(topic, number);
+        let partition =
+            partition.ok_or_else(|| Failure::missing(format!("partition {topic}-{number}")))?;
+        partition
+            .leader
+            .ok_or_else(|| Failure::unavailable(format!("{topic}-{number} has no leader.")))
+    }
+
+    /// The coordinator of a group or a transactional id; `None` before its internal topic exists. FindCoordinator would
+    /// create that topic.
+    pub(crate) fn coordinator(&self, internal_topic: &str, id: &str) -> Result<Option<BrokerId>> {
+        let leader = |topic: &Arc<TopicImage>| {
+            let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            self.leader(internal_topic, partition_for(id, partitions))
+        };
+        self.image.topic(internal_topic).map(leader).transpose()
+    }
+}
+
+/// The version in which a request is sent: one that names topics, and that every release serves.
+fn version(api_key: i16) -> i16 {
+    use ApiKey::*;
+    match ApiKey::try_from(api_key) {
+        Ok(Fetch) => 12,
+        Ok(Produce) => 9,
+        Ok(OffsetCommit | OffsetFetch) => 8,
+        Ok(ListOffsets | CreateTopics) => 7,
+        Ok(DeleteTopics) => 6,
+        Ok(ListGroups | DescribeGroups) => 5,
+        Ok(DescribeConfigs | DescribeLogDirs) => 4,
+        Ok(DescribeAcls) => 3,
+        _ => 0,
+    }
+}
+
+pub(crate) fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
+pub(crate) fn topic_name(topic: &str) -> TopicName {
+    TopicName(text(topic))
+}

@@ -1,0 +1,229 @@
+//! The calls that the pages make: `POST /console/NAME` with a JSON object, and who may make which.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use highwater_config::ConsoleAccess;
+use highwater_web::host::{is_own_host, requested_host};
+use highwater_web::{Body, Handler, response};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Incoming;
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
+use hyper::{Method, Request, Response, StatusCode};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::caller::Caller;
+use crate::failure::{Failure, Result};
+use crate::{
+    Console, Shared, changes, groups, overview, records, security, settings, traffic, transactions,
+};
+
+const JSON: &str = "application/json";
+/// Enough for a record of 1 MiB, the default of `message.max.bytes`, in Base64.
+const MAX_BODY_BYTES: usize = 2 << 20;
+
+/// The arguments of a call that is about one thing, or about those whose name contains a text.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Named {
+    pub(crate) name: String,
+    /// How many rows are on the pages before this one.
+    pub(crate) skip: usize,
+    /// Whether a list includes internal topics.
+    pub(crate) internal: bool,
+}
+
+impl Handler for Console {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        let console = self.clone();
+        Box::pin(async move {
+            answer(&console.0, request).await.unwrap_or_else(|failure| {
+                let body = json!({ "error": failure.text }).to_string();
+                let mut refusal = response(failure.status, JSON, body);
+                refusal
+                    .headers_mut()
+                    .insert(ALLOW, HeaderValue::from_static("POST"));
+                refusal
+            })
+        })
+    }
+}
+
+async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response<Body>> {
+    let (head, body) = request.into_parts();
+    if head.method != Method::POST {
+        return Err(Failure::new(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "POST is expected.",
+        ));
+    }
+    check_origin(&head.headers)?;
+    let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
+    let too_large = |error| {
+        Failure::invalid(format!(
+            "The request cannot be read; it may have 2 MiB: {error}"
+        ))
+    };
+    let body = body.map_err(too_large)?.to_bytes();
+    let browser = head.extensions.get::<SocketAddr>().copied();
+    let allowed = |needed| {
+        check_access(console, &head.headers, needed)?;
+        let browser =
+            browser.ok_or_else(|| Failure::forbidden("The client's address is not known."))?;
+        Ok(Caller::of_principal(console, browser))
+    };
+    let (read, write) = (
+        || allowed(ConsoleAccess::Read),
+        || allowed(ConsoleAccess::Write),
+    );
+    let node = &Caller::of_node(console);
+    let answer = match head
+        .uri
+        .path()
+        .strip_prefix("/console/")
+        .unwrap_or_default()
+    {
+        "about" => overview::about(node, read().err(), write().err()),
+        "topics" => overview::topics(node, &arguments(&body)?),
+        "topic" => overview::topic(node, arguments(&body)?).await?,
+        "broker" => overview::broker(node, arguments(&body)?).await?,
+        "traffic" => traffic::totals(node, arguments(&body)?).await?,
+        "groups" => groups::list(node, arguments(&body)?).await,
+        "group" => groups::group(node, arguments(&body)?).await?,
+        "transactions" => transactions::list(node, arguments(&body)?).await,
+        "transaction" => transactions::transaction(node, arguments(&body)?).await?,
+        "members" => groups::members(&read()?, arguments(&body)?).await?,
+        "settings" => settings::settings(&read()?, arguments(&body)?).await?,
+        "log-dirs" => settings::log_dirs(&read()?, arguments(&body)?).await?,
+        "acls" => security::acls(&read()?, arguments(&body)?).await?,
+        "users" => security::users(&read()?, arguments(&body)?).await?,
+        "quotas" => security::quotas(&read()?, arguments(&body)?).await?,
+        "records" => records::page(&read()?, arguments(&body)?).await?,
+        "record" => records::record(&read()?, arguments(&body)?).await?,
+        "download" => {
+            let bytes = records::download(&read()?, arguments(&body)?).await?;
+            return Ok(response(StatusCode::OK, "application/octet-stream", bytes));
+        }
+        "produce" => changes::produce(&write()?, arguments(&body)?).await?,
+        "create-topic" => changes::create_topic(&write()?, arguments(&body)?).await?,
+        "delete-topic" => changes::delete_topic(&write()?, arguments(&body)?).await?,
+        "plan-offsets" => changes::plan_offsets(&write()?, arguments(&body)?).await?,
+        "reset-offsets" => changes::reset_offsets(&write()?, arguments(&body)?).await?,
+        _ => return Err(Failure::missing("such call")),
+    };
+    Ok(response(StatusCode::OK, JSON, answer.to_string()))
+}
+
+fn arguments<T: DeserializeOwned>(body: &Bytes) -> Result<T> {
+    serde_json::from_slice(body)
+        .map_err(|error| Failure::invalid(format!("The request is wrong: {error}")))
+}
+
+/// Refuses what a page of another origin has sent. A form cannot send this content type, and a script can only after a
+/// preflight, which is refused. The two headers are a second line of defence.
+fn check_origin(headers: &HeaderMap) -> Result<()> {
+    let is_own_origin = |origin: &HeaderValue| {
+        let authority = origin
+            .to_str()
+            .ok()
+            .and_then(|origin| origin.split_once("://"));
+        authority
+            .zip(requested_host(headers))
+            .is_some_and(|((_, authority), host)| host == authority)
+    };
+    // The browser's own verdict also holds behind a proxy that rewrites `Host`.
+    let is_own = match headers.get("sec-fetch-site") {
+        Some(site) => site == "same-origin",
+        None => headers.get_all(ORIGIN).iter().all(is_own_origin),
+    };
+    if !is_own {
+        return Err(Failure::forbidden(
+            "Pages of other origins may not call the console.",
+        ));
+    }
+    let content_type = headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok());
+    match content_type.and_then(|value| value.split(';').next()) {
+        Some(value) if value.trim().eq_ignore_ascii_case(JSON) => Ok(()),
+        _ => Err(Failure::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "Content-Type: application/json is expected.",
+        )),
+    }
+}
+
+/// Without a login the name of the host is checked on every address, and not only on loopback: a container listens on
+/// all of its own while it is published on 127.0.0.1, where DNS rebinding reaches it.
+fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) -> Result<()> {
+    let config = &console.node.config;
+    if config.static_config().console_access() < needed {
+        return Err(Failure::forbidden(format!(
+            "This is switched off. Start the broker with --console, or with http.console.access={}.",
+            needed.name()
+        )));
+    }
+    let config = config.current();
+    let mut listeners = config.http_listeners.iter();
+    match config.http_security.needs_login() || listeners.any(|own| is_own_host(headers, &own.host))
+    {
+        true => Ok(()),
+        false => Err(Failure::forbidden(
+            "Under this host name the console needs a login. Use localhost or the IP address, or set http.password.",
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::header::HeaderName;
+
+    use super::*;
+
+    fn status(headers: &[(&'static str, &str)]) -> u16 {
+        let own = [
+            ("host", "localhost:9644"),
+            ("content-type", "application/json; charset=utf-8"),
+        ];
+        let mut map = HeaderMap::new();
+        for (name, value) in own.iter().chain(headers) {
+            map.insert(HeaderName::from_static(name), value.parse().unwrap());
+        }
+        check_origin(&map).map_or_else(|failure| failure.status.as_u16(), |()| 200)
+    }
+
+    #[test]
+    fn only_the_consoles_own_pages_and_programs_may_call() {
+        assert_eq!(status(&[]), 200);
+        assert_eq!(status(&[("origin", "http://localhost:9644")]), 200);
+        assert_eq!(
+            status(&[
+                ("origin", "https://proxy.test"),
+                ("sec-fetch-site", "same-origin")
+            ]),
+            200
+        );
+        for origin in [
+            "http://localhost:3000",
+            "http://localhost",
+            "null",
+            "http://a.test:9644",
+            "",
+        ] {
+            assert_eq!(status(&[("origin", origin)]), 403, "{origin}");
+        }
+        for site in ["cross-site", "same-site", "none"] {
+            assert_eq!(status(&[("sec-fetch-site", site)]), 403, "{site}");
+        }
+        for content_type in ["text/plain", "text/plain; application/json", ""] {
+            assert_eq!(
+                status(&[("content-type", content_type)]),
+                415,
+                "{content_type}"
+            );
+        }
+    }
+}

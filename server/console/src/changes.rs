@@ -1,0 +1,265 @@
+//! What the console changes. Each change is one of Kafka's requests, sent once, and leaves a line in the log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use highwater_authorizer::Resource;
+use highwater_cluster::ClusterImage;
+use highwater_cluster::topic_name::is_internal;
+use highwater_host::{clock, random};
+use highwater_storage::BrokerId;
+use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::java::partition_of_key;
+use hyper::StatusCode;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{
+    ApiKey, CreateTopicsRequest, DeleteTopicsRequest, OffsetCommitRequest, ProduceRequest,
+};
+use kafka_protocol::protocol::Request;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::caller::{Caller, text, topic_name};
+use crate::failure::{Failure, Result, check, only};
+use crate::groups::{self, Group};
+use crate::offsets::{self, Position};
+
+/// What a broker is given for a change; less than the console waits, so that the broker's own error is shown.
+const TIMEOUT_MS: i32 = 8000;
+/// Time for a change to reach this node's metadata, from which the next page is drawn.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
+const ACKS_ALL: i16 = -1;
+
+/// A record to write. Key, value and the values of headers are in Base64.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewRecord {
+    topic: String,
+    /// By default that of the key, as Java's producer chooses it, or without a key any.
+    partition: Option<i32>,
+    key: Option<String>,
+    value: Option<String>,
+    #[serde(default)]
+    headers: Vec<(String, String)>,
+}
+
+pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
+    let topic = record.topic.as_str();
+    caller.permit(ApiKey::Produce, Resource::Topic(topic))?;
+    let decode = |text: &String| {
+        STANDARD
+            .decode(text)
+            .map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))
+    };
+    let key = record.key.as_ref().map(decode).transpose()?;
+    let value = record.value.as_ref().map(decode).transpose()?;
+    let values: Vec<Vec<u8>> = record
+        .headers
+        .iter()
+        .map(|(_, value)| decode(value))
+        .collect::<Result<_>>()?;
+    let headers = record.headers.iter().zip(&values);
+    let headers =
+        Vec::from_iter(headers.map(|((name, _), value)| (name.as_bytes(), Some(&value[..]))));
+    let partitions = caller.topic(topic)?.partitions.len();
+    let chosen = partition_of_key(
+        key.as_deref().unwrap_or(&random::u32().to_be_bytes()),
+        partitions,
+    );
+    let partition = record
+        .partition
+        .unwrap_or(chosen.try_into().unwrap_or_default());
+    let mut batch = RecordBatchBuilder::new();
+    batch.append_with_headers(clock::now_ms(), key.as_deref(), value.as_deref(), &headers);
+    let data = PartitionProduceData::default()
+        .with_index(partition)
+        .with_records(Some(batch.build().map_err(Failure::invalid)?));
+    let data = TopicProduceData::default()
+        .with_name(topic_name(topic))
+        .with_partition_data(vec![data]);
+    let request = ProduceRequest::default()
+        .with_transactional_id(None)
+        .with_acks(ACKS_ALL)
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_topic_data(vec![data]);
+    let response = send(caller, caller.leader(topic, partition)?, request).await?;
+    let written = only(only(response.responses)?.partition_responses)?;
+    check(written.error_code, written.error_message.as_ref())?;
+    tracing::info!(browser = %caller.address(), topic, partition, offset = written.base_offset, "the console has produced a record");
+    Ok(json!({"partition": partition, "offset": written.base_offset}))
+}
+
+/// A topic to create; the brokers' defaults stand for what is left out.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewTopic {
+    name: String,
+    partitions: Option<i32>,
+    replicas: Option<i16>,
+    #[serde(default)]
+    settings: Vec<(String, String)>,
+}
+
+pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
+    caller.permit(ApiKey::CreateTopics, Resource::Topic(&new.name))?;
+    let settings = new.settings.iter();
+    let settings = settings.map(|(name, value)| {
+        CreatableTopicConfig::default()
+            .with_name(text(name))
+            .with_value(Some(text(value)))
+    });
+    let topic = CreatableTopic::default()
+        .with_name(topic_name(&new.name))
+        .with_num_partitions(new.partitions.unwrap_or(-1))
+        .with_replication_factor(new.replicas.unwrap_or(-1))
+        .with_configs(settings.collect());
+    let request = CreateTopicsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(TIMEOUT_MS);
+    let created = only(send(caller, caller.any_broker()?, request).await?.topics)?;
+    check(created.error_code, created.error_message.as_ref())?;
+    tracing::info!(browser = %caller.address(), topic = new.name, "the console has created a topic");
+    until_known(caller, |image| image.topic(&new.name).is_some()).await
+}
+
+/// A topic as its page has shown it. The id keeps a later topic of the same name from being deleted.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ShownTopic {
+    name: String,
+    id: String,
+}
+
+pub(crate) async fn delete_topic(caller: &Caller<'_>, shown: ShownTopic) -> Result {
+    caller.permit(ApiKey::DeleteTopics, Resource::Topic(&shown.name))?;
+    let id = caller.topic(&shown.name)?.id;
+    if is_internal(&shown.name) {
+        return Err(Failure::invalid("The console deletes no internal topic."));
+    }
+    if id.to_string() != shown.id {
+        return Err(Failure::new(
+            StatusCode::CONFLICT,
+            "The topic has been created anew since the page showed it.",
+        ));
+    }
+    let topic = DeleteTopicState::default()
+        .with_name(None)
+        .with_topic_id(id.0);
+    let request = DeleteTopicsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(TIMEOUT_MS);
+    let deleted = only(send(caller, caller.any_broker()?, request).await?.responses)?;
+    check(deleted.error_code, deleted.error_message.as_ref())?;
+    tracing::info!(browser = %caller.address(), topic = shown.name, "the console has deleted a topic");
+    until_known(caller, |image| {
+        image.topic(&shown.name).is_none_or(|topic| topic.id != id)
+    })
+    .await
+}
+
+/// Where a group is to go on in one partition of a topic, or in all.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Reset {
+    group: String,
+    topic: String,
+    partition: Option<i32>,
+    to: Position,
+}
+
+/// The offsets that a reset would commit, for the page to have them confirmed.
+pub(crate) async fn plan_offsets(caller: &Caller<'_>, reset: Reset) -> Result {
+    let group = idle_group(caller, &reset.group, &reset.topic).await?;
+    let topic: Arc<str> = reset.topic.into();
+    let located = offsets::locate(caller, &topic, reset.partition, reset.to).await?;
+    let rows = located.into_iter().map(|(partition, located)| {
+        let committed = group.committed.get(&(Arc::clone(&topic), partition));
+        Ok(json!({"partition": partition, "committed": committed, "offset": located?.offset}))
+    });
+    Ok(json!({"rows": rows.collect::<Result<Vec<_>>>()?}))
+}
+
+/// The offsets that were confirmed, by partition.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Plan {
+    group: String,
+    topic: String,
+    offsets: BTreeMap<i32, i64>,
+}
+
+pub(crate) async fn reset_offsets(caller: &Caller<'_>, plan: Plan) -> Result {
+    let group = idle_group(caller, &plan.group, &plan.topic).await?;
+    let topic = caller.topic(&plan.topic)?;
+    let mut partitions = Vec::new();
+    for (partition, offset) in plan.offsets {
+        if topic.partition(partition).is_none() || offset < 0 {
+            return Err(Failure::invalid(format!(
+                "There is no offset {offset} in {}-{partition}.",
+                plan.topic
+            )));
+        }
+        partitions.push(
+            OffsetCommitRequestPartition::default()
+                .with_partition_index(partition)
+                .with_committed_offset(offset),
+        );
+    }
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(topic_name(&plan.topic))
+        .with_partitions(partitions);
+    // Without a generation, the coordinator refuses the commit if a member has joined meanwhile.
+    let request = OffsetCommitRequest::default()
+        .with_group_id(text(&plan.group).into())
+        .with_generation_id_or_member_epoch(-1)
+        .with_topics(vec![topic]);
+    let response = send(caller, group.coordinator(), request).await?;
+    for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        check(partition.error_code, None)?;
+    }
+    tracing::info!(browser = %caller.address(), group = plan.group, topic = plan.topic, "the console has reset offsets");
+    Ok(json!({}))
+}
+
+/// The group, if the caller may commit for it and no member would overwrite that.
+async fn idle_group(caller: &Caller<'_>, group: &str, topic: &str) -> Result<Group> {
+    caller.permit(ApiKey::OffsetCommit, Resource::Group(group))?;
+    caller.permit(ApiKey::OffsetCommit, Resource::Topic(topic))?;
+    let group = groups::named(&Caller::of_node(caller.console), group).await?;
+    match group.has_members() {
+        true => Err(Failure::new(
+            StatusCode::CONFLICT,
+            "The group has members. Stop its consumers first.",
+        )),
+        false => Ok(group),
+    }
+}
+
+async fn send<R: Request>(
+    caller: &Caller<'_>,
+    broker: BrokerId,
+    request: R,
+) -> Result<R::Response> {
+    let response = caller.call(broker, request).await;
+    response.map_err(|failure| {
+        Failure::unavailable(format!(
+            "{}. The change may have been made all the same.",
+            failure.text
+        ))
+    })
+}
+
+/// Waits until this node's metadata have a change that the controller has made. The change holds whether they do or not.
+async fn until_known(caller: &Caller<'_>, is_known: impl Fn(&ClusterImage) -> bool) -> Result {
+    let publisher = caller.console.node.controller.publisher();
+    Ok(json!({"known_here": timeout(METADATA_TIMEOUT, publisher.wait_for(is_known)).await.is_ok()}))
+}

@@ -1,0 +1,98 @@
+//! What the console shows and does. Its pages are in `server/web/src/page`.
+//!
+//! Leaders, in-sync replicas and epochs come from this node's copy of the metadata. For everything else the brokers are
+//! asked in Kafka's own requests, this one without a socket and the others over their listener for brokers. They are
+//! asked only while a page is open, and only for what that page shows.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod caller;
+mod calls;
+mod changes;
+mod failure;
+mod groups;
+mod metadata;
+pub mod offsets;
+mod overview;
+mod peers;
+mod records;
+mod security;
+mod settings;
+mod traffic;
+mod transactions;
+
+use std::sync::Arc;
+
+use highwater_authorizer::Authorizer;
+use highwater_client::ClientConfig;
+use highwater_config::DynamicConfig;
+use highwater_controller::ControllerHandle;
+use highwater_peer::controller_channel::LocalController;
+use highwater_web::ConsoleQuery;
+use highwater_web::rows::Rows;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::Instant;
+
+use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
+pub use self::peers::Peers;
+
+/// Calls that read records at the same time. Each holds one answer to a fetch and one inflated batch.
+const MAX_READERS: usize = 2;
+
+/// The node that serves a console.
+pub struct Node {
+    /// Its metadata and its view of the quorum.
+    pub controller: ControllerHandle,
+    /// Judges the console's principal.
+    pub authorizer: Authorizer,
+    /// Its settings.
+    pub config: Arc<DynamicConfig>,
+    /// The way to its request handlers.
+    pub local: LocalController,
+    /// The program's version.
+    pub version: &'static str,
+    /// The commit that the program was built from.
+    pub commit: &'static str,
+}
+
+/// The console of one node. Clones share their state.
+#[derive(Clone)]
+pub struct Console(Arc<Shared>);
+
+struct Shared {
+    node: Node,
+    listener_name: String,
+    overview_peers: Peers,
+    /// Connections of their own, so that a slow produce does not hold up the overview's requests.
+    action_peers: Peers,
+    /// The overview's groups and transactions, and when they were asked for.
+    coordinated: Mutex<Option<(Instant, Rows)>>,
+    readers: Arc<Semaphore>,
+}
+
+impl Console {
+    /// The console of `node`, which reaches the other brokers on the listener of this name.
+    pub fn new(node: Node, listener_name: String, client: ClientConfig) -> Self {
+        let peers = |timeout| {
+            let client = ClientConfig {
+                request_timeout: timeout,
+                connection_setup_timeout: OVERVIEW_TIMEOUT,
+                ..client.clone()
+            };
+            Peers::new(listener_name.clone(), client)
+        };
+        Console(Arc::new(Shared {
+            node,
+            overview_peers: peers(OVERVIEW_TIMEOUT),
+            action_peers: peers(ACTION_TIMEOUT),
+            listener_name,
+            coordinated: Mutex::default(),
+            readers: Arc::new(Semaphore::new(MAX_READERS)),
+        }))
+    }
+
+    /// The rows of the first page.
+    pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
+        overview::rows(&Caller::of_node(&self.0), query).await
+    }
+}

@@ -1,0 +1,353 @@
+//! Records: a page of them in either direction, a search, the live tail, and a single one.
+//!
+//! No call leaves anything behind. Each reads for a bounded time and answers with a cursor for every partition, so a
+//! search is a series of calls, and it stops when the page makes no further one.
+
+mod batches;
+mod merge;
+mod scan;
+mod view;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use highwater_authorizer::Resource;
+use highwater_host::{clock, task};
+use highwater_storage::BrokerId;
+use hyper::StatusCode;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::{ApiKey, FetchRequest};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout};
+
+use self::batches::{Chunk, Entry, Place, Search};
+use self::merge::Merged;
+use self::scan::{Direction, Scan};
+use self::view::Detail;
+use crate::caller::{Caller, topic_name};
+use crate::failure::{Failure, Result, check, only};
+use crate::offsets::{self, Position};
+
+/// Records in one answer.
+const PAGE: usize = 50;
+/// How long a call reads on. The partitions share this time, but each gets its first records.
+const READ_TIME: Duration = Duration::from_millis(500);
+/// After so long a call leaves the remaining partitions to the next one.
+const MAX_READ_TIME: Duration = Duration::from_secs(5);
+const READ_UNCOMMITTED: i8 = 0;
+const READ_COMMITTED: i8 = 1;
+
+/// Where reading begins.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Start {
+    /// Backwards from the end.
+    Newest,
+    /// The newest of what has come since the last call. The others are passed over, so that it never falls behind.
+    Tail,
+    /// Forwards.
+    From(Position),
+}
+
+/// A page of records.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Wanted {
+    topic: String,
+    partition: Option<i32>,
+    start: Start,
+    /// From the last answer. A partition without one begins at `start`.
+    #[serde(default)]
+    cursors: BTreeMap<i32, i64>,
+    /// The bytes that a record must contain, in Base64.
+    search: Option<String>,
+    #[serde(default)]
+    search_in: Place,
+}
+
+/// Up to [`PAGE`] records, the cursors for the next call, how many offsets were `passed` and are `left`, and the
+/// `problems` of partitions that could not be read.
+pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
+    let reader = Reader::new(caller, &wanted.topic).await?;
+    let needle = wanted.search.map(|text| STANDARD.decode(text)).transpose();
+    let needle =
+        needle.map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))?;
+    let search = needle.map(|needle| Arc::new(Search::new(&needle, wanted.search_in)));
+    let (direction, position) = match wanted.start {
+        Start::Newest | Start::Tail => (Direction::Backward, Position::Latest),
+        Start::From(position) => (Direction::Forward, position),
+    };
+    let located = offsets::locate(caller, &wanted.topic, wanted.partition, position).await?;
+    let (began, share) = (clock::now(), READ_TIME.div_f64(located.len() as f64));
+    let (mut merged, mut asked, mut problems) = (
+        Merged::new(direction, PAGE),
+        BTreeMap::new(),
+        BTreeMap::new(),
+    );
+    for (partition, located) in located {
+        let Ok(located) = located.map_err(|failure| problems.insert(partition, failure.text))
+        else {
+            continue;
+        };
+        let Range { start, end } = located.readable;
+        let cursor = wanted
+            .cursors
+            .get(&partition)
+            .map_or(located.offset, |cursor| (*cursor).clamp(start, end));
+        let range = match wanted.start {
+            Start::Newest => start..cursor,
+            Start::Tail | Start::From(_) => cursor..end,
+        };
+        let mut scan = Scan::new(range.clone(), direction, PAGE);
+        if began.elapsed() < MAX_READ_TIME {
+            let read = reader.read(partition, &mut scan, &search, clock::now() + share);
+            problems.extend(read.await.err().map(|failure| (partition, failure.text)));
+        }
+        asked.insert(partition, range);
+        merged.add(partition, scan);
+    }
+    let (records, rests) = merged.finish();
+    let (mut cursors, mut passed, mut left) = (wanted.cursors, 0, 0);
+    for ((partition, asked), rest) in asked.into_iter().zip(rests.into_values()) {
+        let is_tried = !problems.contains_key(&partition);
+        let cursor = match wanted.start {
+            Start::Newest => rest.end,
+            Start::Tail if is_tried || rest != asked => asked.end,
+            Start::Tail | Start::From(_) => rest.start,
+        };
+        cursors.insert(partition, cursor);
+        passed += (asked.end - asked.start) - (rest.end - rest.start);
+        left += if is_tried { rest.end - rest.start } else { 0 };
+    }
+    Ok(
+        json!({"records": records, "cursors": cursors, "passed": passed, "left": left, "problems": problems}),
+    )
+}
+
+/// The address of one record.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Address {
+    topic: String,
+    partition: i32,
+    offset: i64,
+    /// For a download: the key in place of the value.
+    #[serde(default)]
+    key: bool,
+}
+
+/// One record, as far as a page can show it.
+pub(crate) async fn record(caller: &Caller<'_>, address: Address) -> Result {
+    let topic = address.topic.clone();
+    one(caller, &address, move |entry| {
+        view::row(&topic, address.partition, entry, Detail::Whole)
+    })
+    .await
+}
+
+/// A record's whole key or value.
+pub(crate) async fn download(caller: &Caller<'_>, address: Address) -> Result<Bytes> {
+    let field = move |entry: &Entry| match &entry.record {
+        Ok(record) if address.key => Ok(record.key.clone().unwrap_or_default()),
+        Ok(record) => Ok(record.value.clone().unwrap_or_default()),
+        Err(reason) => Err(Failure::new(StatusCode::CONFLICT, reason)),
+    };
+    one(caller, &address, field).await?
+}
+
+async fn one<T: Send + 'static>(
+    caller: &Caller<'_>,
+    address: &Address,
+    take: impl Fn(&Entry) -> T + Send + 'static,
+) -> Result<T> {
+    let reader = Reader::new(caller, &address.topic).await?;
+    let missing = || {
+        Failure::missing(format!(
+            "record at offset {} of {}-{}",
+            address.offset, address.topic, address.partition
+        ))
+    };
+    let (_, located) = only(
+        offsets::locate(
+            caller,
+            &address.topic,
+            Some(address.partition),
+            Position::Latest,
+        )
+        .await?,
+    )?;
+    if !located?.readable.contains(&address.offset) {
+        return Err(missing());
+    }
+    let chunk = reader.fetch(address.partition, address.offset, 1).await?;
+    let range = address.offset..address.offset + 1;
+    let found = reader.blocking(move || {
+        let batch = chunk.batches().into_iter().next()?;
+        batch
+            .entries(&range, None, Direction::Forward, 1)
+            .first()
+            .map(take)
+    });
+    found.await?.ok_or_else(missing)
+}
+
+/// Reads one topic, which the caller may read.
+struct Reader<'a> {
+    caller: &'a Caller<'a>,
+    topic: Arc<str>,
+    /// Also held by the blocking work, which goes on when a browser hangs up.
+    place: Arc<OwnedSemaphorePermit>,
+    /// Leaders that have not answered. They are not waited for once more for each of their partitions.
+    silent: parking_lot::Mutex<BTreeMap<BrokerId, Failure>>,
+}
+
+impl<'a> Reader<'a> {
+    async fn new(caller: &'a Caller<'a>, topic: &str) -> Result<Self> {
+        caller.permit(ApiKey::Fetch, Resource::Topic(topic))?;
+        let place = timeout(
+            MAX_READ_TIME,
+            Arc::clone(&caller.console.readers).acquire_owned(),
+        )
+        .await;
+        let Ok(Ok(place)) = place else {
+            return Err(Failure::unavailable(
+                "Other pages are reading records. Try again.",
+            ));
+        };
+        Ok(Reader {
+            caller,
+            topic: topic.into(),
+            place: Arc::new(place),
+            silent: Default::default(),
+        })
+    }
+
+    /// Takes `scan` on until it is done or its time is over. Without a search it gets more than its share, because the
+    /// partitions can be merged in the order of time only once each has given a page.
+    async fn read(
+        &self,
+        partition: i32,
+        scan: &mut Scan,
+        search: &Option<Arc<Search>>,
+        deadline: Instant,
+    ) -> Result<()> {
+        let deadline = if search.is_some() {
+            deadline
+        } else {
+            deadline + READ_TIME
+        };
+        let before = scan.rest();
+        while let Some((offset, max_bytes)) = scan.next_fetch() {
+            let chunk = self.fetch(partition, offset, max_bytes).await?;
+            let (mut taken, topic, search) =
+                (scan.clone(), Arc::clone(&self.topic), search.clone());
+            *scan = self
+                .blocking(move || {
+                    let row = |entry: &Entry| -> Value {
+                        view::row(&topic, partition, entry, Detail::Row)
+                    };
+                    taken.take(&chunk, search.as_deref(), &row, &|| {
+                        clock::now() >= deadline
+                    });
+                    taken
+                })
+                .await?;
+            if clock::now() >= deadline && scan.rest() != before {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Inflating and searching take too long for a network thread.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let place = Arc::clone(&self.place);
+        let work = task::spawn_blocking(move || (work(), place).0);
+        work.await.map_err(Failure::unavailable)
+    }
+
+    /// Only a fetch of committed records is told which transactions were aborted, but it ends at the last stable offset.
+    async fn fetch(&self, partition: i32, offset: i64, max_bytes: i32) -> Result<Chunk> {
+        let stable = self
+            .fetch_at(READ_COMMITTED, partition, offset, max_bytes)
+            .await?;
+        match offset < stable.end {
+            true => Ok(stable),
+            false => {
+                self.fetch_at(READ_UNCOMMITTED, partition, offset, max_bytes)
+                    .await
+            }
+        }
+    }
+
+    async fn fetch_at(
+        &self,
+        isolation_level: i8,
+        partition: i32,
+        offset: i64,
+        max_bytes: i32,
+    ) -> Result<Chunk> {
+        let leader = self.caller.leader(&self.topic, partition)?;
+        if let Some(failure) = self.silent.lock().get(&leader) {
+            return Err(failure.clone());
+        }
+        let asked = FetchPartition::default()
+            .with_partition(partition)
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(max_bytes);
+        let topic = FetchTopic::default()
+            .with_topic(topic_name(&self.topic))
+            .with_partitions(vec![asked]);
+        let request = FetchRequest::default()
+            .with_replica_id((-1).into())
+            .with_isolation_level(isolation_level)
+            .with_max_bytes(max_bytes)
+            // No session.
+            .with_session_epoch(-1)
+            .with_topics(vec![topic]);
+        let response = self.caller.call(leader, request).await;
+        let response = response
+            .inspect_err(|failure| drop(self.silent.lock().insert(leader, failure.clone())))?;
+        check(response.error_code, None)?;
+        let data = response
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions)
+            .next();
+        let is_empty = data
+            .as_ref()
+            .and_then(|data| data.records.as_ref())
+            .is_none_or(Bytes::is_empty);
+        if is_empty && response.throttle_time_ms > 0 {
+            let wait = response.throttle_time_ms;
+            return Err(Failure::unavailable(format!(
+                "The console is above its quota. Try again in {wait} ms."
+            )));
+        }
+        let data = only(data)?;
+        check(data.error_code, None)?;
+        let is_stable = isolation_level == READ_COMMITTED;
+        let aborted = data.aborted_transactions.unwrap_or_default().into_iter();
+        let aborted = aborted.map(|aborted| (aborted.first_offset, aborted.producer_id.0));
+        Ok(Chunk {
+            from: offset,
+            end: if is_stable {
+                data.last_stable_offset
+            } else {
+                data.high_watermark
+            },
+            bytes: data.records.unwrap_or_default(),
+            aborted: is_stable.then(|| aborted.collect()),
+        })
+    }
+}

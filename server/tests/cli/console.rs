@@ -1,0 +1,417 @@
+//! What the console's calls open, and to whom. The suite `browser` has its pages.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::process::{Running, highwater, reserve_port, stderr, tool};
+
+const AUTHORIZER: &str =
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const READS: [&str; 9] = [
+    "members", "settings", "log-dirs", "acls", "users", "quotas", "records", "record", "download",
+];
+const WRITES: [&str; 5] = [
+    "produce",
+    "create-topic",
+    "delete-topic",
+    "plan-offsets",
+    "reset-offsets",
+];
+
+/// A word without a dash before it is a setting.
+fn command(dir: &Path, words: &str) -> Command {
+    let mut command = highwater(&[
+        "--port",
+        "0",
+        "--topic",
+        "t:2",
+        "--data-dir",
+        dir.to_str().unwrap(),
+    ]);
+    for word in words.split(' ') {
+        command
+            .args((!word.starts_with('-')).then_some("--override"))
+            .arg(word);
+    }
+    command
+}
+
+struct Console {
+    http: String,
+    server: String,
+    broker: Running,
+    _dir: tempfile::TempDir,
+}
+
+impl Console {
+    /// `PORT` in the words is the HTTP port.
+    fn start(words: &str) -> Self {
+        let (dir, (_reserved, http)) = (tempfile::tempdir().unwrap(), reserve_port());
+        let broker = Running::start(command(
+            dir.path(),
+            &words.replace("PORT", &http.port().to_string()),
+        ));
+        Console {
+            http: http.to_string(),
+            server: broker.address("PLAINTEXT://"),
+            broker,
+            _dir: dir,
+        }
+    }
+
+    fn call_with(&self, headers: &str, name: &str, body: &Value) -> (u16, Value) {
+        let (mut stream, body) = (TcpStream::connect(&self.http).unwrap(), body.to_string());
+        let head =
+            format!("POST /console/{name} HTTP/1.1\r\nContent-Type: application/json\r\n{headers}");
+        let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        (
+            head[9..12].parse().unwrap(),
+            serde_json::from_str(body).unwrap_or(body.into()),
+        )
+    }
+
+    fn call(&self, name: &str, body: Value) -> (u16, Value) {
+        self.call_with("Host: localhost", name, &body)
+    }
+
+    #[track_caller]
+    fn ok(&self, name: &str, body: Value) -> Value {
+        let (status, answer) = self.call(name, body);
+        assert_eq!(status, 200, "{name}: {answer}");
+        answer
+    }
+
+    #[track_caller]
+    fn refuses(&self, name: &str, body: Value, status: u16, reason: &str) {
+        let answer = self.call(name, body);
+        assert!(
+            answer.0 == status && answer.1.to_string().contains(reason),
+            "{name}: {answer:?}"
+        );
+    }
+
+    fn produce(&self, partition: i32, count: usize) {
+        for _ in 0..count {
+            self.ok(
+                "produce",
+                json!({"topic": "t", "partition": partition, "value": "dg=="}),
+            );
+        }
+    }
+}
+
+#[test]
+fn nothing_is_read_or_changed_until_a_setting_allows_it() {
+    for (access, closed) in [
+        ("", [&READS[..], &WRITES].concat()),
+        (" http.console.access=read", WRITES.into()),
+    ] {
+        let console = Console::start(&format!("http.listeners=127.0.0.1:PORT{access}"));
+        assert_eq!(console.ok("topic", json!({"name": "t"}))["partitions"], 2);
+        for name in [&READS[..], &WRITES].concat() {
+            let (status, answer) = console.call(name, json!({}));
+            assert_eq!(
+                status == 403,
+                closed.contains(&name),
+                "{name}{access}: {answer}"
+            );
+        }
+        // Looking creates nothing, not even an internal topic.
+        console.refuses("group", json!({"name": "g"}), 404, "no group g");
+        console.refuses(
+            "transaction",
+            json!({"name": "x"}),
+            404,
+            "no transactional id x",
+        );
+        console.refuses("topic", json!({"name": "u"}), 404, "no topic u");
+        assert_eq!(tool(&console.server, "topics --list").unwrap().trim(), "t");
+    }
+}
+
+#[test]
+fn a_start_that_would_be_more_open_than_it_says_is_refused() {
+    let on = "--console=0";
+    for (words, reason) in [
+        (
+            "--console http.listeners=0.0.0.0:0".to_owned(),
+            "needs http.listeners to be on 127.0.0.1",
+        ),
+        (
+            format!("{on} http.listeners=127.0.0.1:0"),
+            "change the port there",
+        ),
+        (format!("{on} {AUTHORIZER}"), "needs http.console.principal"),
+        (
+            format!("{on} http.console.principal=User:a"),
+            "restricts nothing without authorizer",
+        ),
+        (
+            format!("{on} {AUTHORIZER} http.console.principal=a"),
+            "User:NAME is expected",
+        ),
+        (
+            format!("{on} http.console.access=all"),
+            "http.console.access",
+        ),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let output = command(dir.path(), &words).output().unwrap();
+        assert!(
+            !output.status.success() && stderr(&output).contains(reason),
+            "{words}: {}",
+            stderr(&output)
+        );
+    }
+}
+
+#[test]
+fn other_origins_and_foreign_host_names_are_refused() {
+    let console = Console::start("--console=PORT");
+    let topic = json!({"name": "u"});
+    for headers in [
+        "Host: localhost:1\r\nOrigin: http://localhost:2",
+        "Host: localhost\r\nSec-Fetch-Site: cross-site",
+        "Host: rebound.test\r\nOrigin: http://rebound.test\r\nSec-Fetch-Site: same-origin",
+    ] {
+        assert_eq!(
+            console.call_with(headers, "create-topic", &topic).0,
+            403,
+            "{headers}"
+        );
+    }
+    assert_eq!(tool(&console.server, "topics --list").unwrap().trim(), "t");
+    console.ok("create-topic", topic);
+}
+
+#[test]
+fn with_an_authorizer_each_call_needs_the_principals_right() {
+    let console = Console::start(&format!(
+        "--console=PORT {AUTHORIZER} super.users=User:ANONYMOUS http.console.principal=User:c"
+    ));
+    let allow = |what: &str| {
+        tool(
+            &console.server,
+            &format!("acls --add --allow-principal User:c --operation {what}"),
+        )
+        .unwrap()
+    };
+    tool(
+        &console.server,
+        "consumer-groups --reset-offsets --group g --topic t --to-earliest --execute",
+    )
+    .unwrap();
+    let id = console.ok("topic", json!({"name": "t"}))["id"].clone();
+    for (right, calls) in [
+        (
+            "Write --topic t",
+            vec![(
+                "produce",
+                json!({"topic": "t", "partition": 0, "value": ""}),
+            )],
+        ),
+        (
+            "Read --topic t",
+            vec![
+                ("records", json!({"topic": "t", "start": "newest"})),
+                ("record", json!({"topic": "t", "partition": 0, "offset": 0})),
+                (
+                    "download",
+                    json!({"topic": "t", "partition": 0, "offset": 0}),
+                ),
+            ],
+        ),
+        (
+            "Describe --group g",
+            vec![("members", json!({"name": "g"}))],
+        ),
+        (
+            "Read --group g",
+            vec![
+                (
+                    "plan-offsets",
+                    json!({"group": "g", "topic": "t", "to": "latest"}),
+                ),
+                (
+                    "reset-offsets",
+                    json!({"group": "g", "topic": "t", "offsets": {"0": 1}}),
+                ),
+            ],
+        ),
+        (
+            "DescribeConfigs --topic t",
+            vec![("settings", json!({"topic": "t"}))],
+        ),
+        (
+            "Describe --cluster",
+            vec![
+                ("acls", json!({})),
+                ("users", json!({})),
+                ("log-dirs", json!({"name": "1"})),
+            ],
+        ),
+        (
+            "DescribeConfigs --cluster",
+            vec![("quotas", json!({})), ("settings", json!({"broker": "1"}))],
+        ),
+        (
+            "Create --topic u",
+            vec![("create-topic", json!({"name": "u"}))],
+        ),
+        (
+            "Delete --topic t",
+            vec![("delete-topic", json!({"name": "t", "id": id}))],
+        ),
+    ] {
+        for (name, body) in &calls {
+            // The console's own sentence: it has not left the decision to the broker that would get the request.
+            console.refuses(name, body.clone(), 403, "The ACLs do not allow");
+        }
+        allow(right);
+        for (name, body) in calls {
+            console.ok(name, body);
+        }
+    }
+}
+
+#[test]
+fn cursors_follow_retention_and_the_tail_never_falls_behind() {
+    let console = Console::start("--console=PORT");
+    let read = |start: Value, cursors: &Value| {
+        let page = console.ok(
+            "records",
+            json!({"topic": "t", "partition": 0, "start": start, "cursors": cursors}),
+        );
+        let offsets = page["records"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|record| record["offset"].as_i64().unwrap());
+        (
+            Vec::from_iter(offsets),
+            page["left"].as_i64().unwrap(),
+            page["cursors"].clone(),
+        )
+    };
+    console.produce(0, 3);
+    let (nothing, _, at_three) = read(json!("tail"), &json!({}));
+    assert_eq!((nothing, &at_three), (vec![], &json!({"0": 3})));
+    console.produce(0, 60);
+    assert_eq!(
+        read(json!("tail"), &at_three),
+        ((13..63).rev().collect(), 10, json!({"0": 63}))
+    );
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("offsets.json");
+    std::fs::write(
+        &file,
+        r#"{"partitions": [{"topic": "t", "partition": 0, "offset": 60}], "version": 1}"#,
+    )
+    .unwrap();
+    tool(
+        &console.server,
+        &format!("delete-records --offset-json-file {}", file.display()),
+    )
+    .unwrap();
+    assert_eq!(read(json!({"from": "earliest"}), &at_three).0, [60, 61, 62]);
+    assert_eq!(
+        read(json!("newest"), &json!({"0": i64::MAX})).0,
+        [62, 61, 60]
+    );
+    assert_eq!(
+        read(json!({"from": {"offset": i64::MIN}}), &json!({})).0,
+        [60, 61, 62]
+    );
+    assert_eq!(
+        read(json!({"from": {"time": u64::MAX}}), &json!({})).0,
+        [0; 0]
+    );
+    console.refuses(
+        "record",
+        json!({"topic": "t", "partition": 0, "offset": 59}),
+        404,
+        "no record at offset 59",
+    );
+}
+
+#[test]
+fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
+    let mut console = Console::start("--console=PORT");
+    tool(
+        &console.server,
+        "consumer-groups --reset-offsets --group g --topic t --to-earliest --execute",
+    )
+    .unwrap();
+    for (name, body, status, reason) in [
+        (
+            "produce",
+            json!({"topic": "t", "partition": 2}),
+            404,
+            "no partition t-2",
+        ),
+        (
+            "produce",
+            json!({"topic": "t", "value": "A".repeat(1_500_000)}),
+            409,
+            "MESSAGE_TOO_LARGE",
+        ),
+        (
+            "produce",
+            json!({"topic": "t", "valeu": ""}),
+            400,
+            "unknown field `valeu`",
+        ),
+        (
+            "produce",
+            json!({"topic": "__consumer_offsets", "key": ""}),
+            409,
+            "INVALID_TOPIC_EXCEPTION",
+        ),
+        (
+            "create-topic",
+            json!({"name": "t"}),
+            409,
+            "TOPIC_ALREADY_EXISTS",
+        ),
+        (
+            "create-topic",
+            json!({"name": "u", "replicas": 3}),
+            409,
+            "INVALID_REPLICATION_FACTOR",
+        ),
+        (
+            "delete-topic",
+            json!({"name": "t", "id": "of an earlier one"}),
+            409,
+            "created anew",
+        ),
+        (
+            "delete-topic",
+            json!({"name": "__consumer_offsets", "id": ""}),
+            400,
+            "no internal topic",
+        ),
+        (
+            "reset-offsets",
+            json!({"group": "g", "topic": "t", "offsets": {"0": -1}}),
+            400,
+            "no offset -1",
+        ),
+    ] {
+        console.refuses(name, body, status, reason);
+    }
+    console.produce(1, 1);
+    console.broker.signal("TERM");
+    assert_eq!(
+        console.broker.wait().1.matches("the console has ").count(),
+        1
+    );
+}

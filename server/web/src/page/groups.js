@@ -1,0 +1,70 @@
+// The list of groups, the page of one, and the reset of its offsets.
+
+const groupsPage = () => [title('Groups', null), list('Consumer groups', 'groups', groupColumns, 'No group here.')];
+
+const assignmentView = topics => Object.entries(topics).map(([topic, numbers]) => h('div', null, topicLink(topic), h('span', {class: 'number'}, ` ${numbers.join(', ')}`)));
+
+const memberColumns = [
+  ['Member', row => [mono(row.id), row.instance_id === null ? null : note('instance ', named(row.instance_id))]],
+  ['Client', row => [named(row.client_id), note(row.host)]],
+  ['Assigned partitions', row => [
+    ...Object.keys(row.assigned).length ? assignmentView(row.assigned) : [h('span', {class: 'quiet'}, 'none')],
+    row.target && JSON.stringify(row.target) !== JSON.stringify(row.assigned) ? note('moving to ', Object.keys(row.target).length ? assignmentView(row.target) : 'none') : null], 'wide'],
+];
+
+const lagColumns = [
+  ['Partition', partitionLink],
+  ['Committed', row => row.committed === null ? h('span', {class: 'quiet'}, 'nothing yet') : figure(row.committed)],
+  ['High watermark', row => figure(row.end)],
+  ['Lag', row => h('b', null, figure(row.lag))],
+];
+
+function groupPage(query) {
+  const name = query.get('group');
+  const [glance, problem, done] = [tiles(), problemLine(), h('p', {id: 'done', class: 'done', role: 'status'})];
+  const lag = chart('lag', `group ${name}`, 'Lag');
+  let group = null;
+  const reset = button('reset', 'Reset offsets', async () => say(done, await resetOffsets(group) ? 'The offsets are reset.' : ''), 'danger');
+  const draw = answer => {
+    group = answer;
+    reset.hidden = !group;
+    glance.show(group ? [
+      ['State', groupState(group)],
+      ['Members', numberText(group.members)],
+      ['Type', group.type, group.protocol && named(group.protocol)],
+      ['Coordinator', brokerLink(group.coordinator)],
+    ] : []);
+    if (group && group.lag !== null) lag.add(Date.now(), group.lag);
+  };
+  draw(null);
+  return [
+    title('Group', name, reset), problem, done, h('div', {class: 'glance'}, glance, lag),
+    list('Lag by partition', 'group', lagColumns, 'Nothing is committed or assigned.', {id: 'lags', of: name, draw, problem}),
+    about.no_read ? closed('Members') : list('Members', 'members', memberColumns, 'The group has no members.', {of: name}),
+    settingsCard({group: name}),
+  ];
+}
+
+function resetOffsets(group) {
+  const topic = input('reset-topic', {required: true, list: 'reset-topics', value: group.topics[0]});
+  const partition = wholeInput('reset-partition', {placeholder: 'all'});
+  const [offset, time] = [wholeInput('reset-offset', {required: true, value: 0}), timeInput('reset-time', Date.now() - 60 * 60 * 1000)];
+  const offerFields = () => { offer(offset, to.value === 'offset'); offer(time, to.value === 'time'); };
+  const to = select('reset-to', [['earliest', 'The oldest record'], ['latest', 'The end'], ['offset', 'An offset'], ['time', 'A time']], null, offerFields);
+  const preview = async () => {
+    const which = {group: group.group, topic: topic.value.trim()};
+    const position = {offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[to.value] || to.value;
+    const {rows} = await call('plan-offsets', {...which, partition: numberIn(partition), to: position});
+    const plan = table('plan', [['Partition', row => `${which.topic}-${row.partition}`], ['Now', row => figure(row.committed)], ['Then', row => h('b', null, figure(row.offset))]]);
+    plan.show(rows);
+    const commit = () => call('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
+    return dialog('Reset these offsets?', [h('p', null, 'The group will read again what lies after an earlier offset, and never read what lies before a later one.'), plan], 'Reset', commit, true);
+  };
+  const content = [
+    h('div', {class: 'pair'}, field('Topic', topic), field('Partition', partition)),
+    h('datalist', {id: 'reset-topics'}, group.topics.map(value => h('option', {value}))),
+    field('Go on from', to), field('Offset', offset), field('Time', time),
+  ];
+  offerFields();
+  return dialog('Reset offsets', content, 'Preview', preview);
+}

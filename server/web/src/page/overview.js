@@ -1,0 +1,146 @@
+// The first page, and the columns that it shares with the others.
+
+const troubleBadge = (count, kind) => count ? badge(kind, '▲', numberText(count)) : badge('good', '✓', 'none');
+
+function replicaItem(replica, leader) {
+  const leads = replica.id === leader;
+  const state = leads ? badge('info', '★', 'leader') : replica.in_sync ? badge('good', '✓', 'in sync') : badge('warn', '▲', 'out of sync');
+  const offsets = replica.error
+    ? h('span', {class: 'offsets'}, replica.error)
+    : h('span', {class: 'offsets'},
+      h('span', null, h('abbr', {title: 'log end offset'}, 'LEO'), ' ', h('b', null, numberText(replica.log_end_offset))),
+      h('span', null, h('abbr', {title: 'high watermark'}, 'HW'), ' ', h('b', null, numberText(replica.high_watermark))));
+  return h('li', {class: `replica${leads ? ' leads' : ''}${replica.in_sync ? '' : ' out'}`},
+    h('strong', null, `Broker ${replica.id} `, state), offsets);
+}
+
+const partitionColumns = [
+  ['Partition', partitionLink],
+  ['Leader', row => row.leader === null ? badge('bad', '✕', 'none') : [brokerLink(row.leader), note(`epoch ${row.leader_epoch}`)], 'whole'],
+  ['ISR', row => [
+    h('span', {class: 'number'}, row.isr.join(', ') || 'empty'),
+    row.out_of_sync.length ? note(`out of sync: ${row.out_of_sync.join(', ')}`) : null,
+    row.eligible_leader_replicas.length ? note(`eligible to lead: ${row.eligible_leader_replicas.join(', ')}`) : null]],
+  ['Replicas: log end offset (LEO) and high watermark (HW)', row => h('ul', {class: 'replicas'}, row.replicas.map(replica => replicaItem(replica, row.leader))), 'wide'],
+];
+const partitionColumnsWithStart = [...partitionColumns.slice(0, 3), ['First offset', row => figure(row.log_start_offset)], partitionColumns[3]];
+
+function brokerState(row) {
+  if (row.state === 'active') return row.no_answer ? [badge('warn', '▲', 'no answer'), note(row.no_answer)] : badge('good', '✓', 'active');
+  return row.state === 'fenced' ? badge('bad', '✕', 'fenced') : badge('warn', '▲', row.state);
+}
+
+const brokerColumns = [
+  ['Broker', row => [brokerLink(row.id, 'Broker'), row.rack ? h('span', {class: 'small quiet'}, ' rack ', named(row.rack)) : null]],
+  ['State', brokerState],
+  ['Address', row => mono(row.address || '–')],
+  ['Leads', row => figure(row.leads)],
+  ['Replicas', row => figure(row.replicas)],
+  ['Broker epoch', row => figure(row.broker_epoch)],
+];
+
+const controllerColumns = [
+  ['Controller', row => `Controller ${row.id}`],
+  ['Role', row => row.active ? badge('info', '★', 'active') : badge('', '', 'standby')],
+  ['Address', row => row.address ? mono(row.address) : 'inside this process; it opens no port'],
+];
+
+const topicColumns = [
+  ['Topic', row => topicLink(row.topic)],
+  ['Partitions', row => figure(row.partitions)],
+  ['Replicas', row => figure(row.replication_factor)],
+  ['Under-replicated', row => troubleBadge(row.under_replicated, 'warn')],
+  ['Own settings', row => Object.keys(row.configs).length
+    ? Object.entries(row.configs).map(([key, value]) => h('div', {class: 'small'}, mono(`${key}=${value}`)))
+    : h('span', {class: 'quiet'}, 'none')],
+];
+
+const groupState = row => row.state === 'Stable' ? badge('good', '✓', row.state) : badge('', '', row.state);
+const groupLag = row => row.partition_count ? numberText(row.lag) : 'none committed';
+
+const groupColumns = [
+  ['Group', row => link({group: row.group}, row.group)],
+  ['Type', row => row.type, 'whole'],
+  ['State', groupState],
+  ['Members', row => figure(row.members)],
+  ['Lag', row => h('span', {class: 'number'}, groupLag(row))],
+  ['Partitions with the most lag', row => [
+    ...row.partitions.slice(0, 3).map(each => h('div', {class: 'small'}, `${each.topic}-${each.partition}: `, h('b', null, figure(each.lag)),
+      h('span', {class: 'quiet'}, ` (${numberText(each.committed)} of ${numberText(each.end)})`))),
+    row.partition_count > 3 ? note(`and ${row.partition_count - 3} more`) : null], 'wide'],
+];
+
+const openFor = row => `${numberText(row.open_seconds)} s of ${numberText(row.timeout_ms / 1000)}`;
+
+const openTransactionColumns = [
+  ['Transactional id', row => link({transaction: row.id}, row.id)],
+  ['State', row => badge('', '', row.state)],
+  ['Producer', row => h('span', {class: 'number'}, `${row.producer_id}, epoch ${row.producer_epoch}`)],
+  ['Open for', row => h('span', {class: 'number'}, openFor(row))],
+  ['Partitions', row => h('span', {class: 'small'}, row.partitions.join(', '),
+    row.partition_count > row.partitions.length ? ` and ${row.partition_count - row.partitions.length} more` : null), 'wide'],
+];
+
+/** The tiles count what the tables show. Internal topics that are hidden are named apart, so that their trouble shows. */
+function clusterTiles(cluster, brokers, withInternal) {
+  const count = (label, key, show, kind) => {
+    const hidden = withInternal ? 0 : cluster.internal?.[key] || 0;
+    const rest = `and ${numberText(hidden)} internal`;
+    return [label, show(cluster[key] - hidden, kind), hidden && (kind ? badge(kind, '▲', rest) : rest)];
+  };
+  return [
+    ['Brokers active', numberText(brokers.filter(broker => broker.state === 'active').length), `of ${brokers.length}`],
+    ['Active controller', cluster.controller === null ? 'none' : String(cluster.controller), `epoch ${cluster.controller_epoch}`],
+    count('Topics', 'topics', numberText),
+    count('Partitions', 'partitions', numberText),
+    count('Under-replicated', 'under_replicated', troubleBadge, 'warn'),
+    count('Offline', 'offline', troubleBadge, 'bad'),
+  ];
+}
+
+function overviewPage(query) {
+  const shown = {topic: query.get('filter') || '', skip: Math.max(0, parseInt(query.get('skip')) || 0), internal: query.get('internal') === '1'};
+  const [glance, alarm] = [tiles(), h('p', {class: 'hidden', 'aria-live': 'polite'})];
+  const tables = {
+    partition: table('partitions', partitionColumns, 'No partition here.'),
+    broker: table('brokers', brokerColumns, 'No broker has registered.'),
+    controller: table('controllers', controllerColumns, 'No controller is known.'),
+    topic: table('topics', topicColumns, 'No topic here.'),
+    group: table('groups', groupColumns, 'No group has committed an offset or has members.'),
+    transaction: table('transactions', openTransactionColumns, 'No transaction is open.'),
+  };
+  const draw = rows => {
+    const cluster = rows.get('cluster');
+    if (!cluster) return;
+    for (const [kind, element] of Object.entries(tables)) {
+      const entries = rowsOf(rows, `${kind}/`);
+      element.show(entries.map(([, row]) => row), (_, at) => entries[at][0]);
+    }
+    glance.show(clusterTiles(cluster, rowsOf(rows, 'broker/').map(([, row]) => row), shown.internal));
+    say(alarm, `${cluster.under_replicated} partitions are under-replicated, ${cluster.offline} have no leader.`);
+    pages.show(cluster);
+  };
+  let stop = () => {};
+  const watch = changes => {
+    Object.assign(shown, changes);
+    remember({filter: shown.topic || null, skip: shown.skip || null, internal: shown.internal ? 1 : null});
+    stop();
+    if (!document.hidden) stop = follow(`/events?${new URLSearchParams({...shown, internal: Number(shown.internal)})}`, draw, showState);
+  };
+  const pages = pager('partitions', skip => watch({skip}));
+  visit.signal.addEventListener('abort', () => stop());
+  document.addEventListener('visibilitychange', () => watch({}), {signal: visit.signal});
+  watch({});
+  return [
+    title('Overview', null, button('create', 'Create a topic', createTopic)),
+    h('div', {class: 'glance'}, glance, trafficChart({})), alarm,
+    card('Partitions', h('div', {class: 'bar'},
+      filterBox('topic', 'Topics whose name contains', shown.topic, topic => watch({topic, skip: 0})),
+      checkbox('internal', 'internal topics', shown.internal, internal => watch({internal, skip: 0}))), tables.partition, pages),
+    card('Brokers', null, tables.broker),
+    card('Controllers', null, tables.controller),
+    card('Topics on this page', link({view: 'topics'}, 'All topics'), tables.topic),
+    card('Consumer groups', link({view: 'groups'}, 'All groups'), tables.group),
+    card('Open transactions', link({view: 'transactions'}, 'All transactional ids'), tables.transaction),
+  ];
+}

@@ -1,0 +1,187 @@
+// The records of a topic, and the page of one record.
+
+/** A search pauses after so many matches, or after so long. */
+const SEARCH_MATCHES = 50;
+const SEARCH_MS = 60 * 1000;
+const TAIL_MS = 500;
+/** Rows that are kept; those that came first make room. */
+const MAX_ROWS = 500;
+
+const STARTS = [['newest', 'Newest first'], ['oldest', 'Oldest first'], ['offset', 'From an offset'], ['time', 'From a time'], ['tail', 'Live tail']];
+const PLACES = [['anywhere', 'Anywhere'], ['key', 'Key'], ['value', 'Value'], ['headers', 'Headers']];
+const KINDS = {
+  committed: ['good', '✓', 'committed'], aborted: ['bad', '✕', 'aborted'], unstable: ['warn', '▲', 'not stable yet'],
+  'commit marker': ['info', '', 'commit marker'], 'abort marker': ['info', '', 'abort marker'], control: ['info', '', 'control'],
+};
+
+/** A time in the browser's zone, as a datetime-local field takes it; null if no calendar has it. */
+function localTime(ms) {
+  const date = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
+  return ms < 0 || !(date.getUTCFullYear() <= 9999) ? null : date.toISOString().slice(0, -1);
+}
+
+const timeText = ms => localTime(ms)?.replace('T', ' ') ?? (ms === -1 ? 'none' : String(ms));
+const timeInput = (id, ms) => input(id, {type: 'datetime-local', step: 'any', value: localTime(ms)?.slice(0, 19), required: true});
+const timeIn = element => Math.max(0, new Date(element.value).getTime());
+
+/** Shows a labelled field or takes it out of its form. */
+function offer(control, isOffered) {
+  control.parentElement.hidden = control.disabled = !isOffered;
+}
+
+const recordMarks = record => [KINDS[record.kind] && badge(...KINDS[record.kind]), record.value === null && badge('warn', '', 'tombstone')].filter(Boolean);
+const headerText = ([name, value]) => [name, value].map(each => {
+  const bytes = fromBase64(each?.base64 || '');
+  const isCut = bytes.length < each?.size;
+  return each === null ? 'null' : (textOf(bytes, isCut) ?? hex(bytes)) + (isCut ? '…' : '');
+}).join('=');
+
+function recordColumns(topic, format) {
+  return [
+    ['Partition and offset', record => link({topic, partition: record.partition, offset: record.offset}, `${record.partition} @ ${record.offset}`)],
+    ['Time', record => [h('span', {class: 'number'}, timeText(record.timestamp)), h('div', {class: 'marks'}, recordMarks(record))], 'whole'],
+    ['Key', record => record.key === undefined ? null : bytesView(record.key, format), 'key'],
+    ['Value', record => [
+      record.error ? h('p', {class: 'problem'}, record.error) : null,
+      record.value === undefined ? null : bytesView(record.value, format),
+      ...(record.headers || []).map(header => note(mono(headerText(header)))),
+      record.header_count > record.headers?.length ? note(`and ${plural(record.header_count - record.headers.length, 'more header')}`) : null], 'wide value'],
+  ];
+}
+
+function recordsCard(topic, query) {
+  if (about.no_read) return closed('Records');
+  const at = query.has('at') ? Number(query.get('at')) : null;
+  const start = select('start', STARTS, query.get('start'), () => offerFields());
+  const offset = wholeInput('from-offset', {value: start.value === 'offset' ? at : 0, required: true});
+  const time = timeInput('from-time', start.value === 'time' && at !== null ? at : Date.now() - CHART_MS);
+  const partition = wholeInput('partition', {placeholder: 'all', value: query.get('partition')});
+  const search = input('search', {type: 'search', value: query.get('search')});
+  const place = select('place', PLACES, query.get('in'));
+  const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); makeTable(); });
+  const [problem, status, progress] = [problemLine(), h('span', {id: 'status', class: 'small quiet', role: 'status'}), h('progress', {hidden: true, 'aria-label': 'Progress of the search'})];
+  const step = button('step', 'Stop', () => running ? running.abort() : read());
+  const holder = h('div');
+  let rows, records = [], asked, passed = 0, left = 0, found = 0, running = null;
+
+  const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
+  const draw = () => rows.show(records, record => `${record.partition}/${record.offset}`);
+  const makeTable = () => {
+    holder.replaceChildren(rows = table('records', recordColumns(topic, format.value), 'No record here.'));
+    if (records.length) draw();
+  };
+  const tell = state => {
+    const isTail = asked.start === 'tail';
+    const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} passed over to keep up` : ''}`
+      : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
+        : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
+    say(status, `${state}${counts}`);
+    progress.hidden = !asked.search || isTail;
+    progress.max = passed + left || 1;
+    progress.value = passed + left ? passed : Number(!running);
+    say(step, running ? 'Stop' : isTail ? 'Go on' : asked.search ? 'Search on' : 'More');
+    const isOver = !running && !isTail && !left && !problem.textContent;
+    if (isOver && document.activeElement === step) byId('show').focus();
+    step.hidden = isOver;
+  };
+
+  /** Makes calls until there is a page of records, or until it is stopped. */
+  async function read() {
+    const own = running = withinVisit();
+    const [isTail, began, before] = [asked.start === 'tail', Date.now(), found];
+    const doing = isTail ? 'Following: ' : asked.search ? 'Searching: ' : 'Reading: ';
+    tell(doing);
+    while (!own.signal.aborted) {
+      try {
+        const answer = await call('records', asked, own.signal);
+        asked.cursors = answer.cursors;
+        const problems = Object.entries(answer.problems);
+        say(problem, problems.length ? `${plural(problems.length, 'partition')} could not be read. Partition ${problems[0].join(': ')}` : '');
+        records = isTail ? [...answer.records, ...records].slice(0, MAX_ROWS) : [...records, ...answer.records].slice(-MAX_ROWS);
+        [found, passed, left] = [found + answer.records.length, passed + answer.passed, answer.left + (isTail ? left : 0)];
+        if (records.length || isTail || !left) draw();
+        const isEnough = found - before >= (asked.search ? SEARCH_MATCHES : 1) || Date.now() - began >= SEARCH_MS;
+        if (!isTail && (isEnough || !left || !answer.passed)) break;
+        tell(doing);
+      } catch (error) {
+        if (own.signal.aborted) break;
+        say(problem, error.message);
+        if (!isTail || error.status < 500) break;
+      }
+      if (isTail) await pause(TAIL_MS).then(untilVisible);
+    }
+    if (running !== own) return;
+    running = null;
+    tell(own.signal.aborted ? 'Stopped: ' : '');
+    own.abort();
+  }
+
+  const begin = event => {
+    event?.preventDefault();
+    const from = {oldest: 'earliest', offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[start.value];
+    asked = {
+      topic, partition: numberIn(partition), start: from ? {from} : start.value,
+      search: search.value ? toBase64(utf8(search.value)) : null, search_in: place.value,
+    };
+    if (event) {
+      remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null});
+    }
+    running?.abort();
+    [records, passed, left, found] = [[], 0, 0, 0];
+    say(problem, '');
+    makeTable();
+    read();
+  };
+  const form = h('form', {class: 'controls', onsubmit: begin},
+    field('Start', start), field('Offset', offset), field('Time', time), field('Partition', partition),
+    field('Contains', search), field('Look in', place), field('Show as', format),
+    h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'));
+  offerFields();
+  begin();
+  const element = card('Records', null, form, h('div', {class: 'bar progress'}, step, progress, status), problem, holder);
+  element.refresh = () => asked.start === 'tail' || begin();
+  return element;
+}
+
+function recordPage(query) {
+  const address = {topic: query.get('topic'), partition: Number(query.get('partition')), offset: Number(query.get('offset'))};
+  const heading = title('Record', `${address.topic}-${address.partition} @ ${address.offset}`);
+  if (about.no_read) return [heading, closed('Record')];
+  const [facts, problem, fields] = [tiles(), problemLine(), h('div', {class: 'sections'})];
+  const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); draw(); });
+  let record;
+  const download = async part => {
+    try {
+      const blob = await (await send('download', {...address, key: part === 'key'})).blob();
+      const href = URL.createObjectURL(blob);
+      h('a', {href, download: `${address.topic}-${address.partition}-${address.offset}.${part}`}).click();
+      setTimeout(() => URL.revokeObjectURL(href), 60 * 1000);
+    } catch (error) {
+      say(problem, error.message);
+    }
+  };
+  const part = (name, label) => card(label, record[name]?.size ? button(`download-${name}`, `Download ${sizeText(record[name].size)}`, () => download(name)) : null,
+    h('div', {id: name}, bytesView(record[name], format.value, true)));
+  const draw = () => {
+    if (!record?.headers) return;
+    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, format.value)]], 'No header.');
+    headers.show(record.headers);
+    const more = record.header_count - record.headers.length;
+    fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, more ? note(`and ${numberText(more)} more`) : null));
+  };
+  call('record', address, visit.signal).then(answer => {
+    record = answer;
+    say(problem, record.error || '');
+    const marks = recordMarks(record);
+    facts.show([
+      ['Time', h('small', null, timeText(record.timestamp)), record.timestamp_type],
+      marks.length && ['Kind', marks],
+      ['Producer', record.producer_id ?? 'none', record.producer_id && `epoch ${record.producer_epoch}`],
+      ['Leader epoch', numberText(record.leader_epoch)],
+      ['Compression', record.compression ?? 'unknown'],
+    ]);
+    draw();
+  }, error => say(problem, error.message));
+  const from = {topic: address.topic, partition: address.partition, start: 'offset', at: address.offset};
+  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'The records from here on'), h('label', {class: 'small push'}, 'Show as', format)), problem, facts, fields];
+}

@@ -1,0 +1,93 @@
+// The list of topics, the page of one, and what changes them.
+
+const topicsPage = () => [
+  title('Topics', null, button('create', 'Create a topic', createTopic)),
+  list('Topics', 'topics', topicColumns, 'No topic here.', {hasInternal: true}),
+];
+
+function topicPage(query) {
+  if (query.has('offset')) return recordPage(query);
+  const name = query.get('topic');
+  const tabs = [['records', 'Records'], ['partitions', 'Partitions'], ['settings', 'Settings']];
+  const [tab] = tabs.find(([id]) => id === query.get('tab')) || tabs[about.no_read ? 1 : 0];
+  const [glance, problem, done] = [tiles(), problemLine(), h('p', {id: 'done', class: 'done', role: 'status'})];
+  let topic = null;
+  const actions = [
+    button('produce', 'Produce a record', () => produce(name, written => {
+      done.replaceChildren('Written: ', link({topic: name, ...written}, `partition ${written.partition}, offset ${written.offset}`));
+      content.refresh?.();
+    })),
+    button('delete', 'Delete the topic', () => deleteTopic(topic), 'danger'),
+  ];
+  const draw = answer => {
+    topic = answer;
+    for (const action of actions) action.hidden = !topic || topic.internal;
+    glance.show(topic ? [
+      ['Partitions', numberText(topic.partitions)],
+      ['Replicas', numberText(topic.replication_factor)],
+      ['Under-replicated', troubleBadge(topic.under_replicated, 'warn')],
+      ['Offline', troubleBadge(topic.offline, 'bad')],
+    ] : []);
+  };
+  draw(null);
+  let content;
+  if (tab === 'partitions') {
+    content = list('Partitions', 'topic', partitionColumnsWithStart, 'No partition here.', {id: 'partitions', of: name, draw, problem});
+  } else {
+    // Beyond the last partition, so that no broker is asked for offsets that are not shown.
+    poll('topic', {name, skip: 2 ** 31}, draw, problem);
+    content = tab === 'records' ? recordsCard(name, query) : settingsCard({topic: name});
+  }
+  return [
+    title('Topic', name, ...actions), problem, done,
+    h('div', {class: 'glance'}, glance, trafficChart({topic: name})),
+    h('nav', {class: 'tabs', 'aria-label': 'Topic'}, tabs.map(([id, text]) => link({topic: name, tab: id}, text, id === tab))),
+    content,
+  ];
+}
+
+async function createTopic() {
+  const [name, settings] = [input('new-name', {required: true}), area('new-settings', 3)];
+  const partitions = wholeInput('new-partitions', {min: 1, placeholder: 'default'});
+  const replicas = wholeInput('new-replicas', {min: 1, placeholder: 'default'});
+  const create = () => call('create-topic', {
+    name: name.value.trim(), partitions: numberIn(partitions), replicas: numberIn(replicas),
+    settings: pairsIn(settings, 'Settings').map(([key, value]) => [key, value.trim()]),
+  });
+  const content = [field('Name', name), h('div', {class: 'pair'}, field('Partitions', partitions), field('Replicas', replicas)),
+    field('Settings', settings, 'one a line, as cleanup.policy=compact')];
+  if (await dialog('Create a topic', content, 'Create', create)) go({topic: name.value.trim()});
+}
+
+async function deleteTopic(topic) {
+  const typed = input('confirm-name');
+  const remove = () => {
+    if (typed.value.trim() !== topic.topic) throw new Error('That is not the name of this topic.');
+    return call('delete-topic', {name: topic.topic, id: topic.id});
+  };
+  const content = [h('p', null, `This deletes all records of ${topic.topic}, in ${plural(topic.partitions, 'partition')}, and the offsets that groups have committed for it. It cannot be undone.`),
+    field('Type the name to confirm', typed)];
+  if (await dialog('Delete the topic?', content, 'Delete', remove, true)) go({view: 'topics'});
+}
+
+function produce(topic, onWritten) {
+  const [key, value, headers] = [input('new-key'), area('new-value', 6), area('new-headers', 2)];
+  const partition = wholeInput('new-partition', {placeholder: 'by the key'});
+  const encoding = select('new-encoding', [['text', 'Text'], ['hex', 'Hex']]);
+  const bytes = (element, what) => toBase64(encoding.value === 'hex' ? fromHex(element.value, what) : utf8(element.value));
+  const write = async () => {
+    const record = {
+      topic, partition: numberIn(partition), key: key.value ? bytes(key, 'Key') : null, value: value.disabled ? null : bytes(value, 'Value'),
+      headers: pairsIn(headers, 'Headers').map(([name, text]) => [name, toBase64(utf8(text))]),
+    };
+    const produceIt = async () => onWritten(await call('produce', record));
+    if (!value.disabled) return produceIt();
+    return dialog('Write a tombstone?', h('p', null, 'In a compacted topic, a tombstone deletes all earlier records with its key.'), 'Write the tombstone', produceIt, true);
+  };
+  dialog('Produce a record', [
+    field('Key', key, 'empty for none'), field('Value', value),
+    checkbox('new-tombstone', 'A tombstone: no value', false, isTombstone => { value.disabled = isTombstone; }),
+    field('Headers', headers, 'one a line, as name=value'),
+    h('div', {class: 'pair'}, field('Partition', partition), field('Key and value are', encoding)),
+  ], 'Produce', write);
+}

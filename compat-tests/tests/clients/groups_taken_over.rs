@@ -304,6 +304,10 @@ fn pass_through(middle: BrokerKind) {
 /// The groups are as they were described, before and after heartbeats that change nothing.
 fn go_on(script: &mut GroupScript, broker: &Broker, described: &str, heartbeats: &str) {
     script.move_to(broker.address()).unwrap();
+    if !broker.is_highwater() {
+        // Just after its start, Apache Kafka may say that a group is not found which it describes a moment later.
+        until_seen(|| description(script), described.to_owned());
+    }
     for steps in ["", heartbeats] {
         run(script, steps);
         let now = description(script);

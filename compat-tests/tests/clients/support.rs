@@ -235,7 +235,11 @@ impl Member {
                 .map_while(Result::ok)
                 .filter(|line| line.starts_with('{'))
             {
-                let value: Value = serde_json::from_str(&line).unwrap();
+                let value: Value = match serde_json::from_str(&line) {
+                    // The member was killed in the middle of its last line.
+                    Err(error) if error.is_eof() => break,
+                    parsed => parsed.unwrap(),
+                };
                 let mut said = shared.lock().unwrap();
                 if let Some(assigned) = value["assigned"].as_array() {
                     said.assigned = Some(assigned.iter().map(|p| p.as_i64().unwrap()).collect());

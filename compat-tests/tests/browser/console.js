@@ -75,7 +75,7 @@ async function refused(page, selector, text) {
 
 async function overview(page) {
   await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics4 and 2 internal', 'Partitions6 and ');
-  await shows(page, '#controllers', '127.0.0.1:');
+  await shows(page, '#controllers', brokers === '1' ? 'inside this process' : '127.0.0.1:');
   await shows(page, '#groups', MARKUP);
   await shows(page, '#transactions', MARKUP);
   await look(page, 'overview');
@@ -103,8 +103,8 @@ async function records(page) {
   await until(page, 'the last minutes in the chart', () => !document.getElementById('traffic').textContent.includes('at most 0now')
     && document.querySelector('#traffic .line').points.length > 1);
   await look(page, 'topic');
-  for (const count of [100, 120]) {
-    await press(page, '#step', 'More');
+  for (const [count, button] of [[100, '#step'], [120, '#more']]) {
+    await press(page, button, 'More');
     await shows(page, '#status', `${count} records`);
   }
   check(await page.$$eval('#records th', all => new Set(all.map(cell => cell.textContent)).size) === 120, 'a record is missing or doubled');

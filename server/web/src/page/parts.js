@@ -195,7 +195,7 @@ function settingsCard(owner) {
   const problem = problemLine();
   const rows = table('settings', [
     ['Setting', row => mono(row.name)],
-    ['Value', row => row.secret ? badge('', '', 'secret') : row.value === null ? h('span', {class: 'quiet'}, 'not set') : mono(row.value)],
+    ['Value', row => row.secret && row.source !== 'default' ? badge('', '', 'secret') : row.value === null ? h('span', {class: 'quiet'}, 'not set') : mono(row.value)],
     ['Source', row => row.source === 'default' ? h('span', {class: 'quiet'}, row.source) : badge('info', '', row.source)],
   ], 'All settings here have their defaults.');
   const shown = {all: [], filter: '', defaults: false};

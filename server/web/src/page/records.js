@@ -61,6 +61,7 @@ function recordsCard(topic, query) {
   const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); makeTable(); });
   const [problem, status, progress] = [problemLine(), h('span', {id: 'status', class: 'small quiet', role: 'status'}), h('progress', {hidden: true, 'aria-label': 'Progress of the search'})];
   const step = button('step', 'Stop', () => running ? running.abort() : read());
+  const more = button('more', 'More', () => running || read());
   const holder = h('div');
   let rows, records = [], asked, passed = 0, left = 0, found = 0, running = null;
 
@@ -78,11 +79,12 @@ function recordsCard(topic, query) {
     say(status, `${state}${counts}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;
-    progress.value = passed + left ? passed : Number(!running);
+    progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
     say(step, running ? 'Stop' : isTail ? 'Go on' : asked.search ? 'Search on' : 'More');
-    const isOver = !running && !isTail && !left && !problem.textContent;
-    if (isOver && document.activeElement === step) byId('show').focus();
-    step.hidden = isOver;
+    const isOver = !running && !isTail && asked.cursors && !left && !problem.textContent;
+    if (isOver && [step, more].includes(document.activeElement)) byId('show').focus({preventScroll: true});
+    more.hidden = Boolean(isOver) || isTail || !records.length;
+    step.hidden = Boolean(isOver);
   };
 
   /** Makes calls until there is a page of records, or until it is stopped. */
@@ -138,7 +140,7 @@ function recordsCard(topic, query) {
     h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'));
   offerFields();
   begin();
-  const element = card('Records', null, form, h('div', {class: 'bar progress'}, step, progress, status), problem, holder);
+  const element = card('Records', null, form, h('div', {class: 'bar progress'}, step, progress, status), problem, holder, more);
   element.refresh = () => asked.start === 'tail' || begin();
   return element;
 }

@@ -1,5 +1,7 @@
 //! Groups of every kind pass from Apache Kafka to Highwater and back in one log directory, and their members go on.
 
+use std::cell::RefCell;
+
 use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerKind};
 use compat_tests::each_broker::{selected_brokers, turn};
@@ -306,7 +308,8 @@ fn go_on(script: &mut GroupScript, broker: &Broker, described: &str, heartbeats:
     script.move_to(broker.address()).unwrap();
     if !broker.is_highwater() {
         // Just after its start, Apache Kafka may say that a group is not found which it describes a moment later.
-        until_seen(|| description(script), described.to_owned());
+        let script = RefCell::new(&mut *script);
+        until_seen(|| description(&mut script.borrow_mut()), described);
     }
     for steps in ["", heartbeats] {
         run(script, steps);

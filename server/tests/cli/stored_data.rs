@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
+use highwater_storage::{LogConfig, LogManager, LogManagerSettings, TopicPartition};
 use tempfile::TempDir;
 
 use super::process::{self, highwater, reserve_port, run, stderr};
@@ -234,20 +235,50 @@ fn assert_transactions_kept(broker: SocketAddr) {
                 .map(move |record| format!("kept-{transaction}-{record}\n"))
         });
         assert_eq!(tool(broker, &line), kept.collect::<String>());
-
-        let producers = tool(broker, &format!("transactions describe-producers {from}"));
-        let row = last_row(&producers);
-        // Producer id, its epoch, its last sequence, and no open transaction.
-        assert_eq!(
-            [row[0], row[1], row[3], row[5]],
-            ["1000", "0", "99", "None"]
-        );
     }
     let books = tool(broker, "transactions describe --transactional-id books");
     assert_eq!(
         last_row(&books)[1..6],
         ["books", "1000", "0", "CompleteAbort", "60000"]
     );
+}
+
+/// A broker forgets a producer after 25 days at most. So the logs are opened here, as on the day on which they were written.
+#[test]
+fn the_producers_of_c3dabff_are_known_until_they_expire() {
+    const WRITTEN_MS: i64 = 1_798_261_200_000;
+    for (archive, log_dir) in [
+        ("one-c3dabff.tar.gz", "one"),
+        ("three-c3dabff.tar.gz", "three/broker-1"),
+    ] {
+        let dir = unpack(archive);
+        let settings = LogManagerSettings {
+            log_dirs: vec![dir.path().join(log_dir)],
+            ..LogManagerSettings::default()
+        };
+        let logs = LogManager::open(settings).expect("opened");
+        let in_doubt = logs.load_logs(&|_| LogConfig::default(), WRITTEN_MS);
+        assert!(in_doubt.is_empty());
+        for partition in [0, 1] {
+            let log = logs
+                .get(&TopicPartition::new("ledger", partition))
+                .expect("a log");
+            let producers = log.active_producers().into_iter();
+            let producers = producers.map(|it| {
+                (
+                    it.producer_id,
+                    it.producer_epoch,
+                    it.last_sequence,
+                    it.current_txn_start_offset,
+                )
+            });
+            assert_eq!(
+                Vec::from_iter(producers),
+                [(1000, 0, 99, None)],
+                "{archive}"
+            );
+        }
+    }
 }
 
 fn last_row(table: &str) -> Vec<&str> {

@@ -9,7 +9,7 @@ use highwater_web::host::{is_own_host, requested_host};
 use highwater_web::{Body, Handler, response};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
+use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
 use hyper::{Method, Request, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -167,6 +167,16 @@ fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) ->
         )));
     }
     let config = config.current();
+    let scheme = headers
+        .get(AUTHORIZATION)
+        .and_then(|value| value.as_bytes().get(..5));
+    if config.http_security.basic.is_some()
+        && !scheme.is_some_and(|it| it.eq_ignore_ascii_case(b"basic"))
+    {
+        return Err(Failure::forbidden(
+            "This needs the password. Beside one, the bearer token opens only the overview and the metrics.",
+        ));
+    }
     let mut listeners = config.http_listeners.iter();
     match config.http_security.needs_login() || listeners.any(|own| is_own_host(headers, &own.host))
     {

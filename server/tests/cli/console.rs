@@ -193,6 +193,30 @@ fn other_origins_and_foreign_host_names_are_refused() {
 }
 
 #[test]
+fn a_scrapers_token_reads_no_record_where_there_is_a_password() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "token").unwrap();
+    let token = format!(
+        "--console=PORT http.bearer.token.file={}",
+        file.path().display()
+    );
+    let status = |console: &Console, login: &str| {
+        let headers = format!("Host: localhost\r\nAuthorization: {login}");
+        console
+            .call_with(
+                &headers,
+                "records",
+                &json!({"topic": "t", "start": "newest"}),
+            )
+            .0
+    };
+    assert_eq!(status(&Console::start(&token), "Bearer token"), 200);
+    let both = Console::start(&format!("{token} http.username=a http.password=b"));
+    let logins = ["Bearer token", "Basic YTpi", "Basic YTpj"];
+    assert_eq!(logins.map(|login| status(&both, login)), [403, 200, 401]);
+}
+
+#[test]
 fn with_an_authorizer_each_call_needs_the_principals_right() {
     let console = Console::start(&format!(
         "--console=PORT {AUTHORIZER} super.users=User:ANONYMOUS http.console.principal=User:c"

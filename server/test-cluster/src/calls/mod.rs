@@ -43,7 +43,11 @@ impl Cluster {
                         .is_some_and(|id| self.reachable().iter().any(|node| node.id == id.0))
                 {
                     let name = TopicPartition::new(Arc::clone(&topic.name), index);
-                    self.until_committed_everywhere(&name, partition).await?;
+                    match self.until_committed_everywhere(&name, partition).await {
+                        // Another call has stopped the new leader too.
+                        Err(CallError::Conflict(_)) => {}
+                        waited => waited?,
+                    }
                 }
             }
         }
@@ -63,16 +67,23 @@ impl Cluster {
         let is_following = |id: &BrokerId| {
             self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, leader)
         };
-        let committed = log(leader).map_or(0, |log| {
-            let needed = partition
+        let log_end_offset = log(leader).map_or(0, |log| log.log_end_offset());
+        // Judged anew at each look, since another call may cause such a fault meanwhile.
+        let committed = || {
+            let image = self.image().ok()?;
+            let (log, now) = (log(leader)?, image.partition(&name.topic, name.partition)?);
+            let needed = now
                 .replicas
                 .len()
                 .min(log.config().min_insync_replicas as usize);
-            match partition.isr.len() >= needed && partition.isr.iter().all(is_following) {
-                true => log.log_end_offset(),
-                false => log.high_watermark(),
-            }
-        });
+            let can_commit = now.leader == partition.leader
+                && now.isr.len() >= needed
+                && now.isr.iter().all(is_following);
+            Some(match can_commit {
+                true => log_end_offset,
+                false => log_end_offset.min(log.high_watermark()),
+            })
+        };
         let has_caught_up = |id: &BrokerId| {
             let image = self.image();
             let is_in_sync = image.is_ok_and(|image| {
@@ -82,7 +93,7 @@ impl Cluster {
             });
             !is_in_sync
                 || !is_following(id)
-                || log(id.0).is_none_or(|log| log.high_watermark() >= committed)
+                || log(id.0).is_none_or(|log| Some(log.high_watermark()) >= committed())
         };
         until("not all replicas have committed the records", || {
             partition.isr.iter().all(has_caught_up)

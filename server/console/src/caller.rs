@@ -100,9 +100,10 @@ impl<'a> Caller<'a> {
         broker: BrokerId,
         request: R,
     ) -> Result<R::Response> {
+        self.check_is_broker()?;
         let (node, version) = (&self.console.node, version(R::KEY));
         let answer = async {
-            if broker == node.controller.broker_id() {
+            if broker == self.own_broker() {
                 let answer = node
                     .local
                     .call_as(self.ctx.clone(), version, &request)
@@ -121,6 +122,16 @@ impl<'a> Caller<'a> {
         answer.map_err(|reason| Failure::unavailable(format!("broker {broker}: {reason}")))
     }
 
+    /// A node that is only a controller has neither a listener nor a login by which to reach brokers.
+    pub(crate) fn check_is_broker(&self) -> Result<()> {
+        match self.console.listener_name.is_empty() {
+            true => Err(Failure::forbidden(
+                "This node is only a controller, and asks no broker. Open a broker's console.",
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// The browser's.
     pub(crate) fn address(&self) -> SocketAddr {
         self.ctx.peer
@@ -134,15 +145,9 @@ impl<'a> Caller<'a> {
             .map(|broker| broker.id)
     }
 
-    /// This node if it is a broker, else another one.
-    pub(crate) fn any_broker(&self) -> Result<BrokerId> {
-        let own = self.console.node.controller.broker_id();
-        let broker = self
-            .image
-            .broker(own)
-            .map(|_| own)
-            .or(self.active_brokers().next());
-        broker.ok_or_else(|| Failure::unavailable("No broker is active."))
+    /// This node.
+    pub(crate) fn own_broker(&self) -> BrokerId {
+        self.console.node.controller.broker_id()
     }
 
     pub(crate) fn topic(&self, name: &str) -> Result<&Arc<TopicImage>> {

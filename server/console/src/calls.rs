@@ -73,7 +73,8 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         check_access(console, &head.headers, needed)?;
         let browser =
             browser.ok_or_else(|| Failure::forbidden("The client's address is not known."))?;
-        Ok(Caller::of_principal(console, browser))
+        let caller = Caller::of_principal(console, browser);
+        caller.check_is_broker().map(|()| caller)
     };
     let (read, write) = (
         || allowed(ConsoleAccess::Read),

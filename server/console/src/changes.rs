@@ -14,6 +14,7 @@ use highwater_storage::BrokerId;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_wire::java::partition_of_key;
 use hyper::StatusCode;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::offset_commit_request::{
@@ -23,7 +24,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{
     ApiKey, CreateTopicsRequest, DeleteTopicsRequest, OffsetCommitRequest, ProduceRequest,
 };
-use kafka_protocol::protocol::Request;
+use kafka_protocol::protocol::{Request, StrBytes};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::timeout;
@@ -37,6 +38,8 @@ use crate::offsets::{self, Position};
 const TIMEOUT_MS: i32 = 8000;
 /// Time for a change to reach this node's metadata, from which the next page is drawn.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest string of the protocol.
+const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 const ACKS_ALL: i16 = -1;
 
 /// A record to write. Key, value and the values of headers are in Base64.
@@ -91,10 +94,10 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
         .with_acks(ACKS_ALL)
         .with_timeout_ms(TIMEOUT_MS)
         .with_topic_data(vec![data]);
-    let response = send(caller, caller.leader(topic, partition)?, request).await?;
+    let change = format!("produce a record to {topic}-{partition}");
+    let response = send(caller, &change, caller.leader(topic, partition)?, request).await?;
     let written = only(only(response.responses)?.partition_responses)?;
-    check(written.error_code, written.error_message.as_ref())?;
-    tracing::info!(browser = %caller.address(), topic, partition, offset = written.base_offset, "the console has produced a record");
+    check_change(written.error_code, written.error_message.as_ref())?;
     Ok(json!({"partition": partition, "offset": written.base_offset}))
 }
 
@@ -110,6 +113,15 @@ pub(crate) struct NewTopic {
 }
 
 pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
+    let texts = new.settings.iter().flat_map(|(name, value)| [name, value]);
+    if texts
+        .chain([&new.name])
+        .any(|text| text.len() > MAX_TEXT_BYTES)
+    {
+        return Err(Failure::invalid(format!(
+            "A name or a value has more than {MAX_TEXT_BYTES} bytes."
+        )));
+    }
     caller.permit(ApiKey::CreateTopics, Resource::Topic(&new.name))?;
     let settings = new.settings.iter();
     let settings = settings.map(|(name, value)| {
@@ -125,9 +137,13 @@ pub(crate) async fn create_topic(caller: &Caller<'_>, new: NewTopic) -> Result {
     let request = CreateTopicsRequest::default()
         .with_topics(vec![topic])
         .with_timeout_ms(TIMEOUT_MS);
-    let created = only(send(caller, caller.any_broker()?, request).await?.topics)?;
-    check(created.error_code, created.error_message.as_ref())?;
-    tracing::info!(browser = %caller.address(), topic = new.name, "the console has created a topic");
+    let change = format!("create the topic {:?}", new.name);
+    let created = only(
+        send(caller, &change, caller.own_broker(), request)
+            .await?
+            .topics,
+    )?;
+    check_change(created.error_code, created.error_message.as_ref())?;
     until_known(caller, |image| image.topic(&new.name).is_some()).await
 }
 
@@ -157,9 +173,13 @@ pub(crate) async fn delete_topic(caller: &Caller<'_>, shown: ShownTopic) -> Resu
     let request = DeleteTopicsRequest::default()
         .with_topics(vec![topic])
         .with_timeout_ms(TIMEOUT_MS);
-    let deleted = only(send(caller, caller.any_broker()?, request).await?.responses)?;
-    check(deleted.error_code, deleted.error_message.as_ref())?;
-    tracing::info!(browser = %caller.address(), topic = shown.name, "the console has deleted a topic");
+    let change = format!("delete the topic {}", shown.name);
+    let deleted = only(
+        send(caller, &change, caller.own_broker(), request)
+            .await?
+            .responses,
+    )?;
+    check_change(deleted.error_code, deleted.error_message.as_ref())?;
     until_known(caller, |image| {
         image.topic(&shown.name).is_none_or(|topic| topic.id != id)
     })
@@ -200,6 +220,10 @@ pub(crate) struct Plan {
 pub(crate) async fn reset_offsets(caller: &Caller<'_>, plan: Plan) -> Result {
     let group = idle_group(caller, &plan.group, &plan.topic).await?;
     let topic = caller.topic(&plan.topic)?;
+    let change = format!(
+        "reset the group {:?} in {} to {:?}",
+        plan.group, plan.topic, plan.offsets
+    );
     let mut partitions = Vec::new();
     for (partition, offset) in plan.offsets {
         if topic.partition(partition).is_none() || offset < 0 {
@@ -222,11 +246,10 @@ pub(crate) async fn reset_offsets(caller: &Caller<'_>, plan: Plan) -> Result {
         .with_group_id(text(&plan.group).into())
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let response = send(caller, group.coordinator(), request).await?;
+    let response = send(caller, &change, group.coordinator(), request).await?;
     for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
-        check(partition.error_code, None)?;
+        check_change(partition.error_code, None)?;
     }
-    tracing::info!(browser = %caller.address(), group = plan.group, topic = plan.topic, "the console has reset offsets");
     Ok(json!({}))
 }
 
@@ -244,18 +267,31 @@ async fn idle_group(caller: &Caller<'_>, group: &str, topic: &str) -> Result<Gro
     }
 }
 
+/// The line is written first: the call ends when its browser hangs up, but the change is made all the same.
 async fn send<R: Request>(
     caller: &Caller<'_>,
+    change: &str,
     broker: BrokerId,
     request: R,
 ) -> Result<R::Response> {
-    let response = caller.call(broker, request).await;
-    response.map_err(|failure| {
-        Failure::unavailable(format!(
-            "{}. The change may have been made all the same.",
-            failure.text
-        ))
+    tracing::info!(browser = %caller.address(), "the console asks broker {broker} to {change}");
+    caller.call(broker, request).await.map_err(in_doubt)
+}
+
+fn check_change(code: i16, message: Option<&StrBytes>) -> Result<()> {
+    check(code, message).map_err(|failure| match ResponseError::try_from_code(code) {
+        Some(ResponseError::RequestTimedOut | ResponseError::NotEnoughReplicasAfterAppend) => {
+            in_doubt(failure)
+        }
+        _ => failure,
     })
+}
+
+fn in_doubt(failure: Failure) -> Failure {
+    let text = failure.text.trim_end_matches('.');
+    Failure::unavailable(format!(
+        "{text}. The change may have been made all the same."
+    ))
 }
 
 /// Waits until this node's metadata have a change that the controller has made. The change holds whether they do or not.

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use highwater_wire::kafka_names::error_text;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
@@ -52,12 +51,11 @@ pub(crate) fn check(code: i16, message: Option<&StrBytes>) -> Result<()> {
         Some(error) if error.is_retriable() => StatusCode::SERVICE_UNAVAILABLE,
         Some(_) => StatusCode::CONFLICT,
     };
-    let message = message.filter(|message| !message.is_empty());
-    let message = message.map_or_else(|| error_text(code), StrBytes::to_string);
-    Err(Failure::new(
-        status,
-        format!("{}: {message}", error_name(code)),
-    ))
+    let text = match message.filter(|message| !message.is_empty()) {
+        Some(message) => format!("{}: {message}", error_name(code)),
+        None => error_name(code),
+    };
+    Err(Failure::new(status, text))
 }
 
 /// The one entry of a response to a request for one thing.

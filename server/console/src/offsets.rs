@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use highwater_authorizer::Resource;
 use highwater_client::{Client, ClientError};
 use highwater_storage::BrokerId as NodeId;
 use highwater_wire::kafka_names;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
-    BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
+    ApiKey, BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
 };
 
 use crate::caller::{Caller, topic_name};
@@ -153,6 +154,9 @@ pub(crate) async fn locate(
     partition: Option<i32>,
     position: Position,
 ) -> failure::Result<Vec<(i32, failure::Result<Located>)>> {
+    caller.permit(ApiKey::ListOffsets, Resource::Topic(topic))?;
+    // It gives up on a silent broker sooner. Only a search by time may have to wait for a disk.
+    let quick = &Caller::of_node(caller.console);
     let topic = caller.topic(topic)?;
     let numbers = (0..)
         .take(topic.partitions.len())
@@ -173,7 +177,7 @@ pub(crate) async fn locate(
                 _ => Offsets::new(),
             }
         },
-        at(caller, &partitions, EARLIEST)
+        at(quick, &partitions, EARLIEST)
     );
     // Last, so that a record that the search by time has found lies before the end.
     let answered = Vec::from_iter(
@@ -182,7 +186,7 @@ pub(crate) async fn locate(
             .filter(|it| known(&starts, it).is_some())
             .cloned(),
     );
-    let ends = at(caller, &answered, LATEST).await;
+    let ends = at(quick, &answered, LATEST).await;
     let located = |partition| {
         let of = |offsets: &Offsets| failure::only(offsets.get(partition))?.clone();
         let start = of(&starts)?;

@@ -35,7 +35,7 @@ pub(crate) async fn acls(caller: &Caller<'_>, asked: Named) -> Result {
         .with_host_filter(None)
         .with_operation(Operation::Any.code())
         .with_permission_type(Permission::Any.code());
-    let response = caller.call(caller.any_broker()?, request).await?;
+    let response = caller.call(caller.own_broker(), request).await?;
     check(response.error_code, response.error_message.as_ref())?;
     let rows = response.resources.iter().flat_map(|resource| {
         resource.acls.iter().map(|acl| {
@@ -58,7 +58,7 @@ pub(crate) async fn acls(caller: &Caller<'_>, asked: Named) -> Result {
 pub(crate) async fn users(caller: &Caller<'_>, asked: Named) -> Result {
     caller.permit(ApiKey::DescribeUserScramCredentials, Resource::Cluster)?;
     let request = DescribeUserScramCredentialsRequest::default().with_users(None);
-    let response = caller.call(caller.any_broker()?, request).await?;
+    let response = caller.call(caller.own_broker(), request).await?;
     check(response.error_code, response.error_message.as_ref())?;
     let rows = response.results.iter().flat_map(|result| {
         result.credential_infos.iter().map(|credential| {
@@ -81,7 +81,7 @@ pub(crate) async fn users(caller: &Caller<'_>, asked: Named) -> Result {
 pub(crate) async fn quotas(caller: &Caller<'_>, asked: Named) -> Result {
     caller.permit(ApiKey::DescribeClientQuotas, Resource::Cluster)?;
     let response = caller
-        .call(caller.any_broker()?, DescribeClientQuotasRequest::default())
+        .call(caller.own_broker(), DescribeClientQuotasRequest::default())
         .await?;
     check(response.error_code, response.error_message.as_ref())?;
     let rows = response.entries.iter().flatten().flat_map(|entry| {

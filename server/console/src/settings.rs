@@ -28,13 +28,13 @@ pub(crate) async fn settings(caller: &Caller<'_>, owner: Owner) -> Result {
             ResourceType::Topic,
             name,
             Resource::Topic(name),
-            caller.any_broker()?,
+            caller.own_broker(),
         ),
         Owner::Group(name) => (
             ResourceType::Group,
             name,
             Resource::Group(name),
-            caller.any_broker()?,
+            caller.own_broker(),
         ),
         Owner::Broker(name) => (
             ResourceType::Broker,

@@ -367,6 +367,20 @@ fn cursors_follow_retention_and_the_tail_never_falls_behind() {
 }
 
 #[test]
+fn cursors_of_an_earlier_topic_of_the_same_name_are_refused() {
+    let console = Console::start("--console=PORT");
+    let id = console.ok("records", json!({"topic": "t", "start": "tail"}))["topic_id"].clone();
+    console.ok("delete-topic", json!({"name": "t", "id": id}));
+    console.ok("create-topic", json!({"name": "t"}));
+    console.refuses(
+        "records",
+        json!({"topic": "t", "start": "tail", "topic_id": id}),
+        409,
+        "created anew",
+    );
+}
+
+#[test]
 fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
     let mut console = Console::start("--console=PORT");
     tool(
@@ -398,6 +412,12 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
             json!({"topic": "__consumer_offsets", "key": ""}),
             409,
             "INVALID_TOPIC_EXCEPTION",
+        ),
+        (
+            "create-topic",
+            json!({"name": "u".repeat(70_000)}),
+            400,
+            "more than 32767 bytes",
         ),
         (
             "create-topic",
@@ -435,7 +455,12 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
     console.produce(1, 1);
     console.broker.signal("TERM");
     assert_eq!(
-        console.broker.wait().1.matches("the console has ").count(),
+        console
+            .broker
+            .wait()
+            .1
+            .matches("to produce a record to t-1")
+            .count(),
         1
     );
 }

@@ -13,6 +13,9 @@ use serde::Deserialize;
 
 use super::scan::Direction;
 
+/// Headers of a record that are counted and searched.
+pub(super) const MAX_HEADERS: usize = 1000;
+
 /// The answer to a fetch.
 pub(super) struct Chunk {
     /// The offset that was asked for.
@@ -149,7 +152,9 @@ impl Batch {
     ) -> Result<VecDeque<Record>, BatchError> {
         verify_crc(&self.bytes)?;
         let mut found = VecDeque::new();
-        for record in decode_records(&self.bytes, DecompressLimits::default())? {
+        for record in
+            decode_records(&self.bytes, DecompressLimits::default())?.with_max_headers(MAX_HEADERS)
+        {
             let record = record?;
             let is_match = |search: &Search| !self.header.is_control() && search.matches(&record);
             if !range.contains(&record.offset) || !search.is_none_or(is_match) {
@@ -299,6 +304,18 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn countless_headers_are_not_all_kept() {
+        let mut builder = RecordBatchBuilder::new();
+        builder.append_with_headers(1, None, None, &vec![(&b""[..], None); 5 * MAX_HEADERS]);
+        let batches = chunk(&[builder.build().unwrap()], None).batches();
+        let entries = batches[0].entries(&(0..1), None, Direction::Forward, 1);
+        assert_eq!(
+            entries[0].record.as_ref().unwrap().headers.len(),
+            MAX_HEADERS
+        );
     }
 
     #[test]

@@ -38,7 +38,8 @@ impl Merged {
             });
             self.first.push((rank, partition, found));
         }
-        self.first.sort_by_key(|(rank, ..)| *rank);
+        self.first
+            .sort_by_key(|(rank, partition, _)| (*rank, *partition));
         for (_, partition, found) in self.first.drain(self.limit.min(self.first.len())..) {
             self.rests
                 .entry(partition)

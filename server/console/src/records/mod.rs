@@ -17,7 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use highwater_authorizer::Resource;
-use highwater_host::{clock, task};
+use highwater_host::{clock, random, task};
 use highwater_storage::BrokerId;
 use hyper::StatusCode;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -39,7 +39,7 @@ use crate::offsets::{self, Position};
 const PAGE: usize = 50;
 /// How long a call reads on. The partitions share this time, but each gets its first records.
 const READ_TIME: Duration = Duration::from_millis(500);
-/// After so long a call leaves the remaining partitions to the next one.
+/// After so long a call begins no further partition.
 const MAX_READ_TIME: Duration = Duration::from_secs(5);
 const READ_UNCOMMITTED: i8 = 0;
 const READ_COMMITTED: i8 = 1;
@@ -66,6 +66,8 @@ pub(crate) struct Wanted {
     /// From the last answer. A partition without one begins at `start`.
     #[serde(default)]
     cursors: BTreeMap<i32, i64>,
+    /// From the last answer: the topic that the cursors are of.
+    topic_id: Option<String>,
     /// The bytes that a record must contain, in Base64.
     search: Option<String>,
     #[serde(default)]
@@ -73,9 +75,15 @@ pub(crate) struct Wanted {
 }
 
 /// Up to [`PAGE`] records, the cursors for the next call, how many offsets were `passed` and are `left`, and the
-/// `problems` of partitions that could not be read.
+/// `problems` of partitions that could not be read. They are not `in_order` if time ran out before every partition had
+/// given its first records.
 pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
-    let reader = Reader::new(caller, &wanted.topic).await?;
+    caller.permit(ApiKey::Fetch, Resource::Topic(&wanted.topic))?;
+    let topic_id = caller.topic(&wanted.topic)?.id.to_string();
+    if wanted.topic_id.is_some_and(|earlier| earlier != topic_id) {
+        let text = "The topic has been created anew since these records were read.";
+        return Err(Failure::new(StatusCode::CONFLICT, text));
+    }
     let needle = wanted.search.map(|text| STANDARD.decode(text)).transpose();
     let needle =
         needle.map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))?;
@@ -84,7 +92,12 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         Start::Newest | Start::Tail => (Direction::Backward, Position::Latest),
         Start::From(position) => (Direction::Forward, position),
     };
-    let located = offsets::locate(caller, &wanted.topic, wanted.partition, position).await?;
+    let mut located = offsets::locate(caller, &wanted.topic, wanted.partition, position).await?;
+    // So that it is not always the same partitions for which no time is left.
+    let first = random::u32() as usize % located.len();
+    located.rotate_left(first);
+    let reader = Reader::new(caller, &wanted.topic).await?;
+    let mut is_in_order = true;
     let (began, share) = (clock::now(), READ_TIME.div_f64(located.len() as f64));
     let (mut merged, mut asked, mut problems) = (
         Merged::new(direction, PAGE),
@@ -110,25 +123,36 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
             let read = reader.read(partition, &mut scan, &search, clock::now() + share);
             problems.extend(read.await.err().map(|failure| (partition, failure.text)));
         }
+        is_in_order &= scan.next_fetch().is_none() || problems.contains_key(&partition);
         asked.insert(partition, range);
         merged.add(partition, scan);
     }
     let (records, rests) = merged.finish();
     let (mut cursors, mut passed, mut left) = (wanted.cursors, 0, 0);
     for ((partition, asked), rest) in asked.into_iter().zip(rests.into_values()) {
-        let is_tried = !problems.contains_key(&partition);
+        let is_tail = wanted.start == Start::Tail;
+        if is_tail && rest == asked && problems.contains_key(&partition) {
+            cursors.insert(partition, asked.start);
+            continue;
+        }
         let cursor = match wanted.start {
             Start::Newest => rest.end,
-            Start::Tail if is_tried || rest != asked => asked.end,
-            Start::Tail | Start::From(_) => rest.start,
+            Start::Tail => asked.end,
+            Start::From(_) => rest.start,
         };
         cursors.insert(partition, cursor);
         passed += (asked.end - asked.start) - (rest.end - rest.start);
-        left += if is_tried { rest.end - rest.start } else { 0 };
+        left += rest.end - rest.start;
     }
-    Ok(
-        json!({"records": records, "cursors": cursors, "passed": passed, "left": left, "problems": problems}),
-    )
+    Ok(json!({
+        "records": records,
+        "topic_id": topic_id,
+        "cursors": cursors,
+        "passed": passed,
+        "left": left,
+        "in_order": is_in_order,
+        "problems": problems,
+    }))
 }
 
 /// The address of one record.
@@ -167,7 +191,7 @@ async fn one<T: Send + 'static>(
     address: &Address,
     take: impl Fn(&Entry) -> T + Send + 'static,
 ) -> Result<T> {
-    let reader = Reader::new(caller, &address.topic).await?;
+    caller.permit(ApiKey::Fetch, Resource::Topic(&address.topic))?;
     let missing = || {
         Failure::missing(format!(
             "record at offset {} of {}-{}",
@@ -186,6 +210,7 @@ async fn one<T: Send + 'static>(
     if !located?.readable.contains(&address.offset) {
         return Err(missing());
     }
+    let reader = Reader::new(caller, &address.topic).await?;
     let chunk = reader.fetch(address.partition, address.offset, 1).await?;
     let range = address.offset..address.offset + 1;
     let found = reader.blocking(move || {
@@ -210,7 +235,6 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     async fn new(caller: &'a Caller<'a>, topic: &str) -> Result<Self> {
-        caller.permit(ApiKey::Fetch, Resource::Topic(topic))?;
         let place = timeout(
             MAX_READ_TIME,
             Arc::clone(&caller.console.readers).acquire_owned(),

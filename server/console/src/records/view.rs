@@ -9,7 +9,7 @@ use highwater_record_formats::{CoordinatorKind, Json};
 use highwater_storage::record_batch::Record;
 use serde_json::{Value, json};
 
-use super::batches::{Entry, Kind};
+use super::batches::{Entry, Kind, MAX_HEADERS};
 
 /// How much of a record is sent.
 #[derive(Clone, Copy)]
@@ -56,6 +56,7 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
     row["key"] = field(record.key.as_deref(), max_bytes);
     row["value"] = field(record.value.as_deref(), max_bytes);
     row["header_count"] = record.headers.len().into();
+    row["header_count_is_cut"] = (record.headers.len() == MAX_HEADERS).into();
     let headers = record.headers.iter().take(max_headers);
     row["headers"] = headers
         .map(|header| {

@@ -96,6 +96,12 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         overrides: arguments.overrides()?,
     };
     let mut nodes = plan.nodes().map_err(anyhow::Error::msg)?;
+    let console_ports = Vec::from_iter((1..=plan.brokers).filter_map(|id| plan.console_port(id)));
+    if let Some(port) = plan.ports().find(|port| console_ports.contains(port)) {
+        bail!(
+            "port {port} is needed by a broker and by a console: choose others with --console=PORT"
+        );
+    }
     let secured = secure_nodes(arguments, &mut nodes)?;
     let cluster_id = cluster_id(&nodes)?;
     // Before anything is written: the files say where the nodes that run now are.
@@ -105,10 +111,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         }
     }
     check_ports(plan.ports(), "--port")?;
-    check_ports(
-        (1..=plan.brokers).filter_map(|id| plan.console_port(id)),
-        "--console=PORT",
-    )?;
+    check_ports(console_ports.into_iter(), "--console=PORT")?;
     std::fs::create_dir_all(&plan.data_dir)
         .with_context(|| format!("cannot make {}", plan.data_dir.display()))?;
     secured.as_ref().map(Secured::write_files).transpose()?;

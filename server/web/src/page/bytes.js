@@ -52,9 +52,9 @@ function indented(text) {
   });
 }
 
-/** Confluent's serializers write a zero byte and the schema's id in four bytes before the data. */
+/** Confluent's serializers write a zero byte and the schema's id in four bytes before the data. Eight bytes are more likely a number. */
 function schemaId(bytes) {
-  const id = bytes.length >= 5 && bytes[0] === 0 ? new DataView(bytes.buffer).getInt32(1) : 0;
+  const id = bytes.length >= 5 && bytes.length !== 8 && bytes[0] === 0 ? new DataView(bytes.buffer).getInt32(1) : 0;
   return id > 0 ? id : null;
 }
 

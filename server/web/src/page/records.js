@@ -36,6 +36,9 @@ const headerText = ([name, value]) => [name, value].map(each => {
   return each === null ? 'null' : (textOf(bytes, isCut) ?? hex(bytes)) + (isCut ? '…' : '');
 }).join('=');
 
+const moreHeaders = record => record.header_count > record.headers?.length
+  && note(`and ${record.header_count_is_cut ? 'at least ' : ''}${plural(record.header_count - record.headers.length, 'more header')}`);
+
 function recordColumns(topic, format) {
   return [
     ['Partition and offset', record => link({topic, partition: record.partition, offset: record.offset}, `${record.partition} @ ${record.offset}`)],
@@ -45,7 +48,7 @@ function recordColumns(topic, format) {
       record.error ? h('p', {class: 'problem'}, record.error) : null,
       record.value === undefined ? null : bytesView(record.value, format),
       ...(record.headers || []).map(header => note(mono(headerText(header)))),
-      record.header_count > record.headers?.length ? note(`and ${plural(record.header_count - record.headers.length, 'more header')}`) : null], 'wide value'],
+      moreHeaders(record)], 'wide value'],
   ];
 }
 
@@ -63,7 +66,7 @@ function recordsCard(topic, query) {
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
   const holder = h('div');
-  let rows, records = [], asked, passed = 0, left = 0, found = 0, running = null;
+  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, running = null;
 
   const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
   const draw = () => rows.show(records, record => `${record.partition}/${record.offset}`);
@@ -76,7 +79,7 @@ function recordsCard(topic, query) {
     const counts = isTail ? `${plural(found, 'record')}${left ? `, ${numberText(left)} passed over to keep up` : ''}`
       : asked.search ? `${numberText(found)} found in ${numberText(passed)} of ${plural(passed + left, 'offset')}`
         : `${plural(found, 'record')}${left ? `, ${plural(left, 'offset')} to go` : ''}`;
-    say(status, `${state}${counts}`);
+    say(status, `${state}${counts}${isInOrder ? '' : '. They are in the order found, not in that of their times.'}`);
     progress.hidden = !asked.search || isTail;
     progress.max = passed + left || 1;
     progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
@@ -96,7 +99,8 @@ function recordsCard(topic, query) {
     while (!own.signal.aborted) {
       try {
         const answer = await call('records', asked, own.signal);
-        asked.cursors = answer.cursors;
+        Object.assign(asked, {cursors: answer.cursors, topic_id: answer.topic_id});
+        isInOrder &&= answer.in_order || isTail || answer.records.length === 0 || Object.keys(answer.cursors).length === 1;
         const problems = Object.entries(answer.problems);
         say(problem, problems.length ? `${plural(problems.length, 'partition')} could not be read. Partition ${problems[0].join(': ')}` : '');
         records = isTail ? [...answer.records, ...records].slice(0, MAX_ROWS) : [...records, ...answer.records].slice(-MAX_ROWS);
@@ -129,7 +133,7 @@ function recordsCard(topic, query) {
       remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null});
     }
     running?.abort();
-    [records, passed, left, found] = [[], 0, 0, 0];
+    [records, passed, left, found, isInOrder] = [[], 0, 0, 0, true];
     say(problem, '');
     makeTable();
     read();
@@ -168,8 +172,7 @@ function recordPage(query) {
     if (!record?.headers) return;
     const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, format.value)]], 'No header.');
     headers.show(record.headers);
-    const more = record.header_count - record.headers.length;
-    fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, more ? note(`and ${numberText(more)} more`) : null));
+    fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, moreHeaders(record)));
   };
   call('record', address, visit.signal).then(answer => {
     record = answer;

@@ -14,7 +14,7 @@ const TARGETS: &[(&str, &str)] = &[
     ("api", "highwater_wire"),
     ("broker", "highwater_broker::broker"),
     ("config", "highwater_config"),
-    ("console", "highwater_broker::console"),
+    ("console", "highwater_console"),
     ("controller", "highwater_controller"),
     ("coordinator::group", "highwater_coordinator"),
     ("coordinator::group", "highwater_groups"),

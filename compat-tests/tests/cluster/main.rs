@@ -19,6 +19,7 @@ mod holes;
 mod isr_proposals;
 mod librdkafka;
 mod markers;
+mod metrics;
 mod mixed;
 mod other_systems;
 mod producers;

@@ -11,6 +11,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/replication.md", "cargo test ", "a part of the `cluster` suite"),
     ("docs/benchmarks.md", "bench", "measurements of many minutes, beside Apache Kafka"),
     ("docs/from-apache-kafka.md", "docker build ", "a build of minutes, which the `docker` suite makes"),
+    ("docs/monitoring.md", "", "images of other makers, and measurements; the `cluster` suite runs Prometheus"),
     ("docs/test-cluster.md", "", "a build of the wheel; `python/check` makes it, and runs the page's other examples"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];

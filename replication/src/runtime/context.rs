@@ -15,6 +15,7 @@ use super::metrics::ReplicationMetrics;
 use super::partition::flush::FlushQueues;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
+use super::traffic::TrafficByTopic;
 use crate::cluster::ClusterImage;
 use crate::state::leadership::{BrokerDirectory, BrokerStanding, Moment};
 
@@ -31,6 +32,7 @@ pub struct ReplicaContext {
     proposals: AlterPartitionQueue,
     flushes: Arc<FlushQueues>,
     metrics: ReplicationMetrics,
+    pub(super) traffic: TrafficByTopic,
     leader_throttle: Throttle,
     follower_throttle: Throttle,
     /// Something may have changed in where replicas lie, or whether they can be used there.
@@ -51,6 +53,7 @@ impl ReplicaContext {
             proposals: AlterPartitionQueue::default(),
             flushes: Arc::default(),
             metrics: ReplicationMetrics::default(),
+            traffic: TrafficByTopic::default(),
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
             places: Notify::new(),

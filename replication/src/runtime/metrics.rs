@@ -8,6 +8,7 @@ pub struct Counter(AtomicU64);
 
 impl Counter {
     /// Adds to it.
+    #[inline]
     pub fn add(&self, count: u64) {
         self.0.fetch_add(count, Ordering::Relaxed);
     }

@@ -19,6 +19,8 @@ pub mod replica_manager;
 pub mod settings;
 pub mod throttle;
 pub mod topic_settings;
+#[doc(hidden)]
+pub mod traffic;
 
 #[cfg(test)]
 mod testing;

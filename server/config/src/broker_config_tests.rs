@@ -81,6 +81,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .chain(READ_BY_HAND)
         .chain(synonyms)
         .chain(crate::authorizer::KEYS)
+        .chain(crate::metrics::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)
         .collect();
     // Those of TLS and of the mechanisms are handed on.

@@ -27,6 +27,7 @@ pub mod keys;
 mod layers;
 mod listeners;
 mod memory_defaults;
+mod metrics;
 mod node;
 mod properties;
 mod property;
@@ -63,6 +64,8 @@ pub use initial_topics::InitialTopic;
 pub use java_options::{check_java_options, java_defaults};
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
+#[doc(hidden)]
+pub use metrics::MetricsConfig;
 pub use properties::{parse_properties, read_properties_file};
 pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_metadata::MetadataSubscriber;
-use highwater_replication::cluster::risky_elections::{RiskyElection, risky_elections};
+use highwater_replication::cluster::risky_elections::{Risk, RiskyElection, risky_elections};
 use highwater_replication::cluster::unclean_recovery::Overdue;
 use highwater_replication::log_at;
 use highwater_storage::TopicPartition;
@@ -19,7 +19,7 @@ use super::{BrokerSessions, ControllerHandle};
 /// Partitions that one line names.
 const PARTITIONS_PER_LINE: usize = 100;
 
-/// Logs the risky elections from now on, and then forgets the log ends that they were decided by.
+/// Logs and counts the risky elections from now on, and then forgets the log ends that they were decided by.
 pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSessions>) {
     let first = controller.image();
     let previous = Mutex::new(Arc::clone(&first));
@@ -31,6 +31,13 @@ pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSession
             recovery.forget_led(image);
             elections
         });
+        // On one node only, so that the sum over all is right. The other risks are no unclean elections for Kafka.
+        if quorum.is_active() {
+            let is_unclean =
+                |it: &&RiskyElection| matches!(it.risk, Risk::NotInSync | Risk::BeginsAnew);
+            let unclean = elections.iter().filter(is_unclean).count();
+            quorum.counters().unclean_elections.add(unclean as u64);
+        }
         // The other controllers note it too: the leader may die between the commit and its line.
         let follows = quorum.leader_id().is_some_and(|id| id != quorum.node_id());
         log(if follows { Level::INFO } else { Level::WARN }, elections);

@@ -14,6 +14,7 @@ mod background;
 mod bootstrap;
 mod broker_sessions;
 mod config_rules;
+mod counters;
 mod election_log;
 mod error;
 mod features;
@@ -40,6 +41,8 @@ mod tests;
 pub use background::ControllerBackground;
 pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults};
+#[doc(hidden)]
+pub use counters::QuorumCounters;
 pub use error::ControllerError;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use uuid::Uuid;
 
+use crate::counters::QuorumCounters;
 use crate::quorum::node_id;
 use crate::voter_set::VoterSet;
 
@@ -128,6 +129,7 @@ pub struct QuorumView {
     replicas: Mutex<Replicas>,
     /// `None` where no consensus runs behind this view.
     is_seated_voter: Mutex<Option<bool>>,
+    counters: QuorumCounters,
 }
 
 impl QuorumView {
@@ -144,7 +146,14 @@ impl QuorumView {
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_seated_voter: Mutex::default(),
+            counters: QuorumCounters::default(),
         }
+    }
+
+    /// What this node counts of its part in the quorum.
+    #[doc(hidden)]
+    pub fn counters(&self) -> &QuorumCounters {
+        &self.counters
     }
 
     /// `node.id` of this node.

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -65,6 +66,8 @@ pub(super) enum Activation {
 #[derive(Default)]
 pub(super) struct WriterState {
     role: Role,
+    /// Since when the role names no leader.
+    leaderless_since: Option<Instant>,
     /// The epoch whose first records this node has written.
     begun_epoch: Option<i32>,
     /// When it is tried again to write them, on a disk that was full, or to become active after them.
@@ -82,6 +85,7 @@ struct InFlight {
     number: u64,
     /// The epoch that it begins, if it does.
     begins: Option<i32>,
+    proposed_at: Instant,
     releases: Vec<Release>,
 }
 
@@ -160,6 +164,7 @@ impl Writer {
         mut events: mpsc::UnboundedReceiver<QuorumEvent>,
     ) {
         let mut reserve_due = clock::now() + RESERVE_PAUSE;
+        self.state.leaderless_since = Some(clock::now());
         let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
             let is_waiting = self.state.in_flight.is_some();
@@ -233,6 +238,12 @@ impl Writer {
             );
             self.write_quorum_state();
         }
+        if role.leader.is_none() {
+            self.state.leaderless_since.get_or_insert_with(clock::now);
+        } else if let Some(since) = self.state.leaderless_since.take() {
+            let longest = &self.view.counters().longest_election_ms;
+            longest.fetch_max(since.elapsed().as_millis() as u64, Relaxed);
+        }
         if !role.is_ready {
             self.release_in_flight(role.leader);
         }
@@ -265,6 +276,9 @@ impl Writer {
         };
         let outcome = match result {
             Ok(Applied::Appended) => {
+                let (counters, time) = (self.view.counters(), in_flight.proposed_at.elapsed());
+                counters.commits.add(1);
+                counters.commit_time_us.add(time.as_micros() as u64);
                 if let Some(epoch) = in_flight.begins {
                     self.state.begun_epoch = Some(epoch);
                 }
@@ -435,6 +449,7 @@ impl Writer {
                 Ok(()) => group.releases.push(release),
                 Err(error) => {
                     tracing::error!(%error, "request for a metadata change failed");
+                    self.view.counters().failed_changes.add(1);
                     release(Err(error.into()));
                 }
             }
@@ -452,6 +467,10 @@ impl Writer {
             Ok(()) => self.propose(group, None),
             Err(error) => {
                 tracing::error!(%error, requests = group.releases.len(), "metadata changes were not written");
+                self.view
+                    .counters()
+                    .failed_changes
+                    .add(group.releases.len() as u64);
                 for release in group.releases {
                     release(Err(error.clone().into()));
                 }
@@ -462,10 +481,13 @@ impl Writer {
     fn propose(&mut self, mut group: Group, begins: Option<i32>) {
         self.state.last_number += 1;
         let number = self.state.last_number;
-        self.quorum.propose(number, group.entry());
+        let (entry, proposed_at) = (group.entry(), clock::now());
+        self.view.counters().appended_records.add(entry.records());
+        self.quorum.propose(number, entry);
         self.state.in_flight = Some(InFlight {
             number,
             begins,
+            proposed_at,
             releases: group.releases,
         });
     }

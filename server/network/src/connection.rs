@@ -33,7 +33,7 @@ use super::memory::Grant;
 use super::opening::Opening;
 use super::registry::OpenConnection;
 use super::response_queue::{RequestStamp, ResponseFailed, ResponseQueue, SlotId};
-use crate::RequestContext;
+use crate::{ListenerKind, RequestContext};
 
 /// Requests whose response is outstanding; at so many the connection reads no further.
 const MAX_IN_FLIGHT: usize = 128;
@@ -387,6 +387,10 @@ impl Connection {
         let mut stamp = RequestStamp {
             api_key: self.ctx.api_key,
             received_at: self.last_active,
+            handled_at: self.ctx.metrics.times_stages().then(clock::now),
+            // Those who fetch from a controller follow the metadata log.
+            is_of_follower: self.ctx.session.is_follower()
+                || self.ctx.listener.kind == ListenerKind::Controller,
             bytes,
         };
         match dispatched {
@@ -395,7 +399,7 @@ impl Connection {
                 stamp.bytes = parked_bytes.unwrap_or(bytes);
                 self.queue.push_parked(stamp, future);
             }
-            Dispatched::Done(Reply::Nothing) => self.record_time(stamp),
+            Dispatched::Done(Reply::Nothing) => self.ctx.metrics.on_answered(&stamp),
             Dispatched::Done(Reply::Close(reason)) => self.close(reason),
             Dispatched::Running(future) => {
                 stamp.bytes = parked_bytes.unwrap_or(0).max(bytes);
@@ -409,12 +413,6 @@ impl Connection {
         if self.queue.push_ready(stamp, body, &self.ctx.metrics) == Err(ResponseFailed) {
             self.close_without_response(CloseReason::Internal);
         }
-    }
-
-    fn record_time(&self, stamp: RequestStamp) {
-        self.ctx
-            .metrics
-            .record_request_time(stamp.api_key, stamp.received_at.elapsed());
     }
 
     /// Drives the asynchronous handler, also while an earlier response is still outstanding. When it ends, the frames

@@ -4,6 +4,7 @@
 
 mod acceptor;
 mod audit;
+mod census;
 mod channel;
 mod connection;
 mod connection_rates;
@@ -26,12 +27,16 @@ mod stop_flag;
 #[cfg(test)]
 mod in_memory_tests;
 
+#[doc(hidden)]
+pub use census::{Census, ListenerTotals};
 pub use connection_rates::AddressRates;
 pub use context::RequestContext;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 #[doc(hidden)]
 pub use memory::process_memory;
+#[doc(hidden)]
+pub use metrics::Stages;
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
 pub use registry::NetworkSettings;
 pub use security::{ListenerSasl, ListenerSecurity, OfferedMechanism};

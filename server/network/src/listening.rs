@@ -67,6 +67,7 @@ impl Acceptors {
 
     fn start(&mut self, bound: Bound) {
         let (handler, shared) = (Arc::clone(&self.handler), Arc::clone(&self.shared));
+        shared.metrics.census().on_listening(&bound.listener);
         let accepting = acceptor::accept(bound.socket, bound.listener, handler, shared);
         self.running.push((bound.config, task::spawn(accepting)));
     }

@@ -1,13 +1,17 @@
-//! What the network layer counts. Plain atomics: counting looks nothing up and takes no lock.
+//! What the network layer counts. Plain atomics: counting a request looks nothing up and takes no lock.
 
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::time::Duration;
 
+use highwater_host::clock;
 use highwater_wire::{API_KEYS, CloseReason};
+use kafka_protocol::messages::ApiKey;
 
+use crate::census::Census;
 use crate::memory::Shortage;
+use crate::response_queue::RequestStamp;
 
 /// Error codes from -1 to 255 have a counter each.
 const ERROR_CODES: usize = 257;
@@ -26,10 +30,33 @@ pub struct ApiCounters {
     pub time_buckets: [AtomicU64; TIME_BUCKETS],
 }
 
+impl ApiCounters {
+    fn add_time(&self, time: Duration) {
+        let time_us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        let bucket = (u64::BITS - time_us.leading_zeros()) as usize;
+        self.total_time_us.fetch_add(time_us, Relaxed);
+        self.time_buckets[bucket.min(TIME_BUCKETS - 1)].fetch_add(1, Relaxed);
+    }
+}
+
+/// The two parts of the time of requests.
+#[derive(Debug, Default)]
+pub struct Stages {
+    /// From a request's arrival until its handler has returned or has begun to wait.
+    pub local: ApiCounters,
+    /// From then until its response is handed to the socket.
+    pub remote: ApiCounters,
+}
+
 /// What the network layer counts, by api key, error code and refusal reason.
 #[derive(Debug)]
 pub struct NetworkMetrics {
     apis: Box<[ApiCounters]>,
+    /// The fetches that were answered: those of consumers, then those of followers.
+    fetches: [ApiCounters; 2],
+    /// By api key, and then for the two of `fetches`. Only once somebody wants them.
+    stages: OnceLock<Box<[Stages]>>,
+    census: Census,
     /// By api key, then by error code plus one; a row is made at its first error.
     errors: Box<[OnceLock<Box<[AtomicU64]>>]>,
     refused: [AtomicU64; CloseReason::ALL.len()],
@@ -56,6 +83,9 @@ impl Default for NetworkMetrics {
     fn default() -> Self {
         NetworkMetrics {
             apis: (0..API_KEYS).map(|_| ApiCounters::default()).collect(),
+            fetches: Default::default(),
+            stages: OnceLock::new(),
+            census: Census::default(),
             errors: (0..API_KEYS).map(|_| OnceLock::new()).collect(),
             refused: Default::default(),
             bytes_in: AtomicU64::new(0),
@@ -87,11 +117,65 @@ impl NetworkMetrics {
     /// Records how long a request of `api_key` took, from its arrival to its response being handed to the socket.
     pub fn record_request_time(&self, api_key: i16, time: Duration) {
         if let Some(api) = self.api(api_key) {
-            let time_us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-            let bucket = (u64::BITS - time_us.leading_zeros()) as usize;
-            api.total_time_us.fetch_add(time_us, Relaxed);
-            api.time_buckets[bucket.min(TIME_BUCKETS - 1)].fetch_add(1, Relaxed);
+            api.add_time(time);
         }
+    }
+
+    /// Records the times of a request whose response is handed to the socket now, or that has none.
+    pub(crate) fn on_answered(&self, stamp: &RequestStamp) {
+        let now = clock::now();
+        let time = now.saturating_duration_since(stamp.received_at);
+        self.record_request_time(stamp.api_key, time);
+        let is_fetch = stamp.api_key == ApiKey::Fetch as i16;
+        if is_fetch {
+            let fetches = self.fetches(stamp.is_of_follower);
+            fetches.requests.fetch_add(1, Relaxed);
+            fetches.add_time(time);
+        }
+        if let Some(handled_at) = stamp.handled_at {
+            let remote = now.saturating_duration_since(handled_at);
+            let of_fetch = self.fetch_stages(stamp.is_of_follower).filter(|_| is_fetch);
+            for stages in self.stages(stamp.api_key).into_iter().chain(of_fetch) {
+                stages.local.add_time(time.saturating_sub(remote));
+                stages.remote.add_time(remote);
+            }
+        }
+    }
+
+    /// The fetches of followers, or of consumers, that were answered.
+    #[doc(hidden)]
+    pub fn fetches(&self, of_followers: bool) -> &ApiCounters {
+        &self.fetches[usize::from(of_followers)]
+    }
+
+    /// Times the [`Stages`] of requests from now on, which costs each another look at the clock.
+    #[doc(hidden)]
+    pub fn begin_timing_stages(&self) {
+        let rows = API_KEYS + self.fetches.len();
+        self.stages
+            .get_or_init(|| (0..rows).map(|_| Stages::default()).collect());
+    }
+
+    pub(crate) fn times_stages(&self) -> bool {
+        self.stages.get().is_some()
+    }
+
+    /// The stages of the requests of an api key, if they are timed.
+    #[doc(hidden)]
+    pub fn stages(&self, api_key: i16) -> Option<&Stages> {
+        self.stages.get()?[..API_KEYS].get(usize::try_from(api_key).ok()?)
+    }
+
+    /// The stages of [`fetches`](Self::fetches), if they are timed.
+    #[doc(hidden)]
+    pub fn fetch_stages(&self, of_followers: bool) -> Option<&Stages> {
+        self.stages.get()?.get(API_KEYS + usize::from(of_followers))
+    }
+
+    /// The connections by listener and client software.
+    #[doc(hidden)]
+    pub fn census(&self) -> &Census {
+        &self.census
     }
 
     /// Counts one error code in a response of `api_key`.

@@ -221,6 +221,7 @@ impl Shared {
         self.metrics
             .connections_accepted
             .fetch_add(1, Ordering::Relaxed);
+        self.metrics.census().on_opened(id, listener);
         Ok(OpenConnection::new(Arc::clone(self), id, signal))
     }
 
@@ -244,6 +245,7 @@ impl Shared {
             }
         }
         self.metrics.connections.fetch_sub(1, Ordering::Relaxed);
+        self.metrics.census().on_closed(id);
         self.changed.notify_waiters();
     }
 

@@ -24,6 +24,10 @@ pub(crate) struct RequestStamp {
     pub(crate) api_key: i16,
     /// When the request was received.
     pub(crate) received_at: Instant,
+    /// When its handler returned or began to wait, if the stages of requests are timed.
+    pub(crate) handled_at: Option<Instant>,
+    /// Whether it comes from a replica, if it is a Fetch.
+    pub(crate) is_of_follower: bool,
     /// The memory that the request takes while it is parked or running.
     pub(crate) bytes: usize,
 }
@@ -206,7 +210,7 @@ impl ResponseQueue {
             *of_last = memory;
             self.outgoing_memory += memory;
         }
-        metrics.record_request_time(stamp.api_key, stamp.received_at.elapsed());
+        metrics.on_answered(&stamp);
         Ok(())
     }
 

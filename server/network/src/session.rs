@@ -40,6 +40,8 @@ pub struct Session {
     muted_until: Mutex<Option<Instant>>,
     /// Zero for none.
     parked_bytes: AtomicUsize,
+    /// Whether its latest Fetch was a follower's.
+    is_follower: AtomicBool,
 }
 
 impl Session {
@@ -51,6 +53,7 @@ impl Session {
             is_muted: AtomicBool::new(false),
             muted_until: Mutex::new(None),
             parked_bytes: AtomicUsize::new(0),
+            is_follower: AtomicBool::new(false),
         }
     }
 
@@ -108,6 +111,17 @@ impl Session {
     /// What [`parks`](Self::parks) has said since the last call.
     pub(crate) fn take_parked_bytes(&self) -> Option<usize> {
         Some(self.parked_bytes.swap(0, Relaxed)).filter(|bytes| *bytes > 0)
+    }
+
+    /// Says whether the Fetch that is being handled is counted as a follower's or as a consumer's.
+    #[doc(hidden)]
+    #[inline]
+    pub fn fetches_as_follower(&self, is_follower: bool) {
+        self.is_follower.store(is_follower, Relaxed);
+    }
+
+    pub(crate) fn is_follower(&self) -> bool {
+        self.is_follower.load(Relaxed)
     }
 
     /// Whether the client has logged in with a delegation token, here or at the broker that forwards.

@@ -30,10 +30,20 @@ pub const PARTITIONS_PER_PAGE: usize = 50;
 /// The content type of the Prometheus text that prometheus-client writes.
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
+/// Writes all metrics as OpenMetrics text, on a thread that may block.
+type WriteMetrics = Box<dyn FnOnce() -> Result<String, std::fmt::Error> + Send>;
+
 /// What the pages are made of.
 pub trait Pages: Send + Sync + 'static {
     /// All metrics as OpenMetrics text; may take a while.
     fn metrics(&self) -> Result<String, std::fmt::Error>;
+    /// Gathers what has to be asked of other nodes, and returns what writes the metrics in place of
+    /// [`metrics`](Self::metrics).
+    #[doc(hidden)]
+    fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
+        let write: WriteMetrics = Box::new(move || self.metrics());
+        Box::pin(std::future::ready(write))
+    }
     /// Whether the process works; if it does not, a restart may help. The text says what is wrong.
     fn health(&self) -> BoxFuture<'_, Result<(), String>>;
     /// Whether clients are served now. The text says why not.
@@ -146,7 +156,7 @@ impl Handler for BrokerSite {
 
 /// Writes the metrics on a thread that may block: with many partitions it takes a while.
 async fn metrics(pages: Arc<dyn Pages>) -> Response<Body> {
-    match task::spawn_blocking(move || pages.metrics()).await {
+    match task::spawn_blocking(pages.scrape().await).await {
         Ok(Ok(body)) => {
             let mut response = text(StatusCode::OK, body);
             response

@@ -95,6 +95,7 @@ impl Partition {
             Ok([info])
         };
         let ([info], progress) = self.append_with(leader_epoch, acks, append)?;
+        self.traffic.on_appended(std::slice::from_ref(&info));
         let status = || self.commit_status(progress.led_since, info.last_offset + 1);
         if acks != Acks::All || info.is_flush_due && matches!(status(), Ok(CommitStatus::Committed))
         {
@@ -126,6 +127,7 @@ impl Partition {
             self.log
                 .append_validated(batches?, epoch, AppendOrigin::Client, check, now_ms)
         })?;
+        self.traffic.on_appended(&infos);
         for info in infos {
             on_appended(self.appended(info, acks, progress));
         }

@@ -14,6 +14,7 @@ use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
 use crate::runtime::offset_watch::OffsetWatch;
 use crate::runtime::topic_settings::TopicSettings;
+use crate::runtime::traffic::TopicTraffic;
 use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::LeaderEffects;
@@ -27,6 +28,7 @@ pub struct Partition {
     pub(super) topic_partition: TopicPartition,
     pub(super) topic_id: TopicId,
     pub(super) context: Arc<ReplicaContext>,
+    pub(super) traffic: Arc<TopicTraffic>,
     pub(super) log: Arc<Log>,
     pub(super) role: Mutex<Role>,
     pub(super) view: ArcSwap<PartitionView>,
@@ -103,6 +105,7 @@ impl Partition {
         let partition = Self {
             topic_partition,
             topic_id,
+            traffic: context.traffic.of(topic_id),
             context,
             log,
             role: Mutex::new(Role {
@@ -144,6 +147,13 @@ impl Partition {
     /// The id of its topic.
     pub fn topic_id(&self) -> TopicId {
         self.topic_id
+    }
+
+    /// The counters of its topic.
+    #[doc(hidden)]
+    #[inline]
+    pub fn traffic(&self) -> &TopicTraffic {
+        &self.traffic
     }
 
     /// Its log.

@@ -61,6 +61,9 @@ fn check_client_software(
     if !is_legal_software_text(software) || !is_legal_software_text(version) {
         return Err(ResponseError::InvalidRequest);
     }
+    ctx.metrics
+        .census()
+        .on_software(ctx.connection_id, software, version);
     tracing::debug!(
         client_id = ctx.client_id.as_deref(),
         software = software.as_str(),

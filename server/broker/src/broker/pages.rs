@@ -7,17 +7,15 @@ use futures_util::future::BoxFuture;
 use highwater_controller::{ControllerError, Decision};
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, Pages};
-use prometheus_client::encoding::text;
-use prometheus_client::registry::Registry;
 
 use crate::console::Console;
-use crate::metrics;
+use crate::metrics::{Metrics, WriteMetrics};
 use crate::node::Broker;
 
 /// The pages of the HTTP port, over a running broker.
 pub struct BrokerPages {
     broker: Arc<Broker>,
-    registry: Registry,
+    metrics: Arc<Metrics>,
     console: Console,
 }
 
@@ -31,7 +29,7 @@ impl BrokerPages {
             config.console_client(),
         );
         Self {
-            registry: metrics::registry(Arc::clone(&broker)),
+            metrics: Metrics::new(Arc::clone(&broker)),
             broker,
             console,
         }
@@ -40,9 +38,11 @@ impl BrokerPages {
 
 impl Pages for BrokerPages {
     fn metrics(&self) -> Result<String, fmt::Error> {
-        let mut page = String::new();
-        text::encode(&mut page, &self.registry)?;
-        Ok(page)
+        self.metrics.page(None)
+    }
+
+    fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
+        Box::pin(Arc::clone(&self.metrics).scrape())
     }
 
     /// The controller answers, and its log can be written, where this node is the active controller. Others work without

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Authorizer;
-use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_config::{BrokerConfig, DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_host::clock::now_ms;
 use highwater_host::task;
@@ -170,6 +170,7 @@ impl RunningBroker {
         }
         let topics = config.static_config().initial_topics();
         let topics = topics.map_err(refused)?;
+        let metrics_config = config.static_config().metrics().map_err(refused)?;
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
@@ -200,6 +201,7 @@ impl RunningBroker {
         );
         let broker = broker(
             network_metrics,
+            metrics_config,
             Arc::new(replicas),
             controller,
             channels,
@@ -398,6 +400,7 @@ fn serve(server: &mut SocketServer, kind: ListenerKind, broker: &Arc<Broker>) {
 /// The components of the node; a node without the broker role hosts nothing and coordinates nothing.
 fn broker(
     network_metrics: Arc<NetworkMetrics>,
+    metrics_config: MetricsConfig,
     replicas: Arc<ReplicaManager>,
     controller: ControllerHandle,
     controllers: ControllerChannels,
@@ -491,6 +494,7 @@ fn broker(
     };
     Arc::new(Broker {
         network_metrics,
+        metrics_config,
         authorizer,
         refusals,
         replicas,

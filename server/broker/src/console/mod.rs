@@ -31,7 +31,7 @@ use tokio::time::{Instant, timeout};
 use self::groups::GroupRow;
 use self::metadata::Page;
 use self::offsets::{Answer, TopicPartitions};
-use self::peers::Peers;
+pub(crate) use self::peers::Peers;
 use crate::node::Broker;
 
 /// Time for a broker to answer.

@@ -9,14 +9,14 @@ use highwater_storage::BrokerId;
 use parking_lot::Mutex;
 
 /// The brokers that were asked something.
-pub(super) struct Peers {
+pub(crate) struct Peers {
     listener_name: String,
     config: Arc<ClientConfig>,
     clients: Mutex<BTreeMap<BrokerId, Arc<Client>>>,
 }
 
 impl Peers {
-    pub(super) fn new(listener_name: String, config: ClientConfig) -> Self {
+    pub(crate) fn new(listener_name: String, config: ClientConfig) -> Self {
         Peers {
             listener_name,
             config: Arc::new(config),
@@ -25,7 +25,7 @@ impl Peers {
     }
 
     /// A client for where the broker is now; `None` when it has no such listener.
-    pub(super) fn client(&self, image: &ClusterImage, broker: BrokerId) -> Option<Arc<Client>> {
+    pub(crate) fn client(&self, image: &ClusterImage, broker: BrokerId) -> Option<Arc<Client>> {
         let end_point = image.broker(broker)?.end_point(&self.listener_name)?;
         let mut clients = self.clients.lock();
         // A broker that was unregistered is not asked again.

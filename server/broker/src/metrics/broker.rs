@@ -1,18 +1,25 @@
-//! Partitions, logs and the cluster as this broker sees it.
+//! A broker as a whole: its replicas, their replication and its log directories.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 use highwater_records::refusals::RefusalReason;
-use highwater_replication::runtime::partition::{Partition, RoleView};
+use highwater_replication::runtime::partition::Partition;
 
-use super::families::{Families, Labels, number};
+use super::families::{Families, number};
+use super::partitions::Health;
 use crate::node::Broker;
 
 /// Kafka's numbers of a broker's states.
 const RUNNING: i64 = 3;
 const STOPPING: i64 = 6;
 
-pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+pub(super) fn encode(
+    families: &mut Families<'_>,
+    broker: &Broker,
+    hosted: &[Arc<Partition>],
+) -> fmt::Result {
     let state = if broker.is_stopping() {
         STOPPING
     } else {
@@ -23,8 +30,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         "3 while running, 6 while stopping.",
         state,
     )?;
-    cluster(families, broker)?;
-    replicas(families, broker)?;
+    replicas(families, broker, hosted)?;
     families.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
         "Incremental fetch sessions that are remembered.",
@@ -34,90 +40,23 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictions",
         "Incremental fetch sessions that had to make room.",
         broker.fetch_sessions.evictions(),
-    )?;
-    logs(families, broker)
-}
-
-fn cluster(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
-    let image = broker.image();
-    let brokers = image.brokers().values();
-    let active = brokers.filter(|broker| broker.is_active()).count();
-    let prefix = "kafka_controller_kafkacontroller";
-    let is_active = broker.controller.is_active();
-    // Only the active controller counts them, so that the sum over all nodes is right.
-    let offline = match is_active {
-        true => image
-            .topics()
-            .flat_map(|topic| &topic.partitions)
-            .filter(|partition| partition.leader.is_none())
-            .count(),
-        false => 0,
-    };
-    for (name, help, value) in [
-        (
-            "activecontrollercount",
-            "1 on the active controller, else 0.",
-            i64::from(is_active),
-        ),
-        (
-            "offlinepartitionscount",
-            "Partitions without a leader, on the active controller.",
-            number(offline),
-        ),
-        (
-            "activebrokercount",
-            "Brokers that may lead.",
-            number(active),
-        ),
-        (
-            "fencedbrokercount",
-            "Brokers that may not lead.",
-            number(image.brokers().len() - active),
-        ),
-        (
-            "globaltopiccount",
-            "Topics of the cluster.",
-            number(image.topic_count()),
-        ),
-        (
-            "globalpartitioncount",
-            "Partitions of the cluster.",
-            number(image.partition_count()),
-        ),
-    ] {
-        families.gauge(&format!("{prefix}_{name}"), help, value)?;
-    }
-    families.gauge(
-        "kafka_server_raft_metrics_log_end_offset",
-        "End of the metadata that is in effect.",
-        image.offset() + 1,
-    )?;
-    families.gauge(
-        "kafka_server_raft_metrics_current_epoch",
-        "Epoch of the metadata that is in effect.",
-        i64::from(image.epoch()),
     )
 }
 
-fn replicas(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
-    let partitions = broker.replicas.partitions();
+fn replicas(
+    families: &mut Families<'_>,
+    broker: &Broker,
+    partitions: &[Arc<Partition>],
+) -> fmt::Result {
     let (mut led, mut under_replicated, mut under_min_isr, mut waiting) = (0, 0, 0, 0);
     let mut at_min_isr = 0;
-    for partition in &partitions {
+    for partition in partitions {
         waiting += partition.high_watermark_watch().waiting() + partition.log_end_watch().waiting();
-        let view = partition.view();
-        let RoleView::Leader {
-            effective_min_isr,
-            potential_isr,
-            ..
-        } = view.role
-        else {
-            continue;
-        };
-        led += 1;
-        under_replicated += usize::from(view.isr.len() < potential_isr);
-        under_min_isr += usize::from(view.isr.len() < effective_min_isr);
-        at_min_isr += usize::from(view.isr.len() == effective_min_isr);
+        let health = Health::of(&partition.view());
+        led += usize::from(health.is_led);
+        under_replicated += usize::from(health.is_under_replicated);
+        under_min_isr += usize::from(health.is_under_min_isr);
+        at_min_isr += usize::from(health.is_at_min_isr);
     }
     let prefix = "kafka_server_replicamanager";
     for (name, help, value) in [
@@ -194,14 +133,6 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
     ] {
         families.counter(name, help, counter.get())?;
     }
-    families.counters(
-        "highwater_replication_refused",
-        "What was refused for the sake of replication, by reason.",
-        RefusalReason::ALL.map(|reason| {
-            let count = broker.refusals.count(reason);
-            ([("reason", reason.as_str())], count)
-        }),
-    )?;
     let summary = broker.replicas.fetcher_summary();
     let prefix = "kafka_server_replicafetchermanager";
     for (name, help, value) in [
@@ -215,56 +146,58 @@ fn replication(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
             "Partitions that wait for a new leader epoch before they are fetched again.",
             number(summary.failed_partitions),
         ),
-        (
-            "maxlag",
-            "Most records that a follower here lacks.",
-            summary.max_lag,
-        ),
     ] {
         families.gauge(&format!("{prefix}_{name}"), help, value)?;
     }
-    Ok(())
+    let (name, help) = (
+        format!("{prefix}_maxlag"),
+        "Most records that a follower here lacks.",
+    );
+    if families.has_confluent_names {
+        families.gauges(&name, help, [([("clientid", "Replica")], summary.max_lag)])
+    } else {
+        families.gauge(&name, help, summary.max_lag)
+    }
 }
 
-fn logs(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
-    let partitions = Vec::from_iter(broker.replicas.partitions().into_iter().map(|partition| {
-        let number = partition.topic_partition().partition.to_string();
-        (partition, number)
-    }));
-    let mut family = |name: &str, help: &str, value: fn(&Partition) -> i64| {
-        families.gauges(
-            name,
-            help,
-            partitions.iter().map(|(partition, number)| {
-                let topic = &*partition.topic_partition().topic;
-                let labels: Labels<'_, 2> = [("topic", topic), ("partition", number)];
-                (labels, value(partition))
-            }),
-        )
-    };
-    family(
-        "kafka_log_log_size",
-        "Bytes of a partition's log.",
-        |partition| i64::try_from(partition.log().size_in_bytes()).unwrap_or(i64::MAX),
+/// What a node that is only a controller has too.
+pub(super) fn encode_for_any_role(families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+    families.counters(
+        "highwater_replication_refused",
+        "What was refused for the sake of replication, by reason.",
+        RefusalReason::ALL.map(|reason| {
+            let count = broker.refusals.count(reason);
+            ([("reason", reason.as_str())], count)
+        }),
     )?;
-    family(
-        "kafka_log_log_numlogsegments",
-        "Segments of a partition's log.",
-        |partition| number(partition.log().segment_count()),
+    let manager = broker.replicas.logs();
+    // As for DescribeLogDirs: one failed log is enough, though the others in the directory go on.
+    let failed = manager
+        .logs()
+        .into_iter()
+        .filter(|log| log.failure().is_some());
+    let unusable = manager.unusable_dirs().iter().map(|dir| dir.path.clone());
+    let offline = BTreeSet::from_iter(failed.map(|log| log.log_dir()).chain(unusable));
+    families.gauge(
+        "kafka_log_logmanager_offlinelogdirectorycount",
+        "Log directories that cannot be used, or in which a log has failed.",
+        number(offline.len()),
     )?;
-    family(
-        "kafka_log_log_logstartoffset",
-        "First offset of a partition.",
-        |partition| partition.log().log_start_offset(),
+    let measured = manager
+        .log_dirs()
+        .into_iter()
+        .filter(|dir| dir.total_bytes > 0);
+    let dirs = Vec::from_iter(measured.map(|dir| (dir.path.display().to_string(), dir)));
+    families.gauges(
+        "highwater_log_dir_total_bytes",
+        "Size of the file system of a log directory.",
+        dirs.iter()
+            .map(|(path, dir)| ([("log_dir", path.as_str())], number(dir.total_bytes))),
     )?;
-    family(
-        "kafka_log_log_logendoffset",
-        "Next offset of a partition.",
-        |partition| partition.log().log_end_offset(),
-    )?;
-    family(
-        "kafka_cluster_partition_laststableoffsetlag",
-        "Offsets between the last stable offset and the high watermark.",
-        |partition| partition.log().high_watermark() - partition.log().last_stable_offset(),
+    families.gauges(
+        "highwater_log_dir_usable_bytes",
+        "Bytes that can still be written to a log directory.",
+        dirs.iter()
+            .map(|(path, dir)| ([("log_dir", path.as_str())], number(dir.usable_bytes))),
     )
 }

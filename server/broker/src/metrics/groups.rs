@@ -3,6 +3,9 @@
 use std::fmt;
 
 use highwater_groups::GroupType;
+use highwater_groups::state::GroupState::{
+    self, CompletingRebalance, Empty, PreparingRebalance, Stable,
+};
 
 use super::families::{Families, number};
 use crate::node::Broker;
@@ -22,6 +25,17 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         "Groups that this broker coordinates.",
         number(groups.len()),
     )?;
+    for state in [Empty, PreparingRebalance, CompletingRebalance, Stable].map(GroupState::as_str) {
+        let in_state = of_type(GroupType::Classic).filter(|group| group.state == state);
+        families.gauge(
+            &format!(
+                "kafka_coordinator_group_groupmetadatamanager_numgroups{}",
+                state.to_lowercase()
+            ),
+            "Groups of the classic protocol in this state.",
+            number(in_state.count()),
+        )?;
+    }
     families.gauges(
         &format!("{PREFIX}_group_count"),
         "Groups that this broker coordinates, by protocol.",

@@ -1,53 +1,150 @@
 //! Metrics for Prometheus, under the names that the usual exporters give to Kafka's own.
 //!
-//! Nothing is kept here: the parts count with plain atomics, and what a scrape shows is read at the scrape.
+//! The parts count with plain atomics, and what a scrape shows is read at the scrape. Only [`recent`] keeps anything
+//! from one scrape to the next.
 
 mod authorizer;
 mod broker;
+mod cluster;
+mod confluent;
+mod connections;
 mod families;
 mod groups;
+mod lag;
 mod network;
+mod partitions;
 mod process;
+mod quorum;
+mod recent;
 mod security;
+mod threads;
+mod topics;
 mod transactions;
 
 use std::fmt;
 use std::sync::Arc;
 
+use highwater_host::task;
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::registry::Registry;
+use tokio::runtime::Handle;
 
 #[doc(hidden)]
 pub use self::process::LINES_LEFT_OUT;
 
 use self::families::Families;
+use self::lag::Lags;
+use self::recent::History;
+use crate::console::Peers;
 use crate::node::Broker;
 
-/// What a broker counts; it is read when the registry is encoded.
+/// What a broker counts; it is read when the registry is encoded. Encoding asks no other broker, so it has the lag of
+/// consumers only in the partitions that this one leads.
 pub fn registry(broker: Arc<Broker>) -> Registry {
-    let mut registry = Registry::default();
-    registry.register_collector(Box::new(BrokerCollector(broker)));
-    registry
+    Metrics::new(broker).registry(None)
 }
 
-struct BrokerCollector(Arc<Broker>);
+/// Writes the page of one scrape, on a thread that may block.
+pub(crate) type WriteMetrics = Box<dyn FnOnce() -> Result<String, fmt::Error> + Send>;
 
-impl fmt::Debug for BrokerCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BrokerCollector")
+/// The metrics of one node.
+pub(crate) struct Metrics {
+    broker: Arc<Broker>,
+    /// The runtime that serves the node's requests.
+    runtime: Option<Handle>,
+    history: Mutex<History>,
+    leaders: Peers,
+}
+
+impl Metrics {
+    /// The threads that it reports on are those of the runtime in which it is called.
+    pub(crate) fn new(broker: Arc<Broker>) -> Arc<Self> {
+        if broker.metrics_config.has_confluent_names {
+            broker.network_metrics.begin_timing_stages();
+        }
+        Arc::new(Metrics {
+            runtime: Handle::try_current().ok(),
+            history: Mutex::default(),
+            leaders: lag::leaders(&broker),
+            broker,
+        })
+    }
+
+    /// Asks other brokers where their partitions end, and returns what writes the page.
+    pub(crate) async fn scrape(self: Arc<Self>) -> WriteMetrics {
+        let broker = Arc::clone(&self.broker);
+        let mut lags = match task::spawn_blocking(move || Lags::read(&broker)).await {
+            Ok(lags) => lags,
+            Err(error) => {
+                tracing::error!(%error, "reading the offsets of groups failed");
+                return Box::new(|| Err(fmt::Error));
+            }
+        };
+        lags.ask(&self.leaders).await;
+        Box::new(move || self.page(Some(lags)))
+    }
+
+    /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
+    pub(crate) fn page(self: &Arc<Self>, lags: Option<Lags>) -> Result<String, fmt::Error> {
+        let mut page = String::new();
+        text::encode(&mut page, &Arc::clone(self).registry(lags))?;
+        Ok(page)
+    }
+
+    fn registry(self: Arc<Self>, lags: Option<Lags>) -> Registry {
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(Scrape {
+            metrics: self,
+            lags,
+        }));
+        registry
     }
 }
 
-impl Collector for BrokerCollector {
+struct Scrape {
+    metrics: Arc<Metrics>,
+    lags: Option<Lags>,
+}
+
+impl fmt::Debug for Scrape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Scrape")
+    }
+}
+
+impl Collector for Scrape {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let mut families = Families(encoder);
-        network::encode(&mut families, &self.0.network_metrics)?;
-        security::encode(&mut families, &self.0)?;
-        broker::encode(&mut families, &self.0)?;
-        authorizer::encode(&mut families, &self.0)?;
-        groups::encode(&mut families, &self.0)?;
-        transactions::encode(&mut families, &self.0)?;
-        process::encode(&mut families)
+        let (metrics, broker) = (&*self.metrics, &*self.metrics.broker);
+        let families = &mut Families::new(encoder, broker.metrics_config.has_confluent_names);
+        {
+            let mut history = metrics.history.lock();
+            let recent = &mut history.until(broker.replicas.context().now_ms());
+            network::encode(families, &broker.network_metrics, recent)?;
+            connections::encode(families, &broker.network_metrics, recent)?;
+            quorum::encode(families, broker, recent)?;
+            if let Some(runtime) = &metrics.runtime {
+                threads::encode(families, runtime, recent)?;
+            }
+        }
+        security::encode(families, broker)?;
+        authorizer::encode(families, broker)?;
+        cluster::encode(families, broker)?;
+        broker::encode_for_any_role(families, broker)?;
+        // Dashboards count the nodes that have these as brokers.
+        if broker.config.current().quorum.roles.broker {
+            let hosted = broker.replicas.partitions();
+            broker::encode(families, broker, &hosted)?;
+            topics::encode(families, broker, &hosted)?;
+            partitions::encode(families, broker, &hosted)?;
+            groups::encode(families, broker)?;
+            match &self.lags {
+                Some(lags) => lags.encode(families, broker)?,
+                None => Lags::read(broker).encode(families, broker)?,
+            }
+            transactions::encode(families, broker)?;
+        }
+        process::encode(families)
     }
 }

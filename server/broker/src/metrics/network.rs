@@ -1,53 +1,81 @@
-//! Requests, errors, bytes and connections.
+//! Requests, their times and their errors.
 
 use std::fmt;
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_network::NetworkMetrics;
-use highwater_wire::{API_KEYS, CloseReason, kafka_names};
+use highwater_network::{ApiCounters, NetworkMetrics, Stages, TIME_BUCKETS};
+use highwater_wire::{API_KEYS, kafka_names};
 use kafka_protocol::messages::ApiKey;
 
-use super::families::Families;
+use super::families::{Families, Histogram};
+use super::recent::Recent;
 
-/// Upper bound of a bucket of request times, in milliseconds.
-fn bucket_bound_ms(index: usize, buckets: usize) -> f64 {
-    if index + 1 == buckets {
-        f64::MAX
-    } else {
-        (1_u64 << index) as f64 / 1_000.0
-    }
+const TOTAL_TIME: &str = "kafka_network_requestmetrics_totaltimems";
+const TOTAL_TIME_HELP: &str =
+    "Milliseconds from a request's arrival to its response being handed to the socket, by API.";
+/// The quantiles that Kafka has, as the JMX exporter writes them.
+const QUANTILES: [(&str, f64); 6] = [
+    ("0.50", 0.5),
+    ("0.75", 0.75),
+    ("0.95", 0.95),
+    ("0.98", 0.98),
+    ("0.99", 0.99),
+    ("0.999", 0.999),
+];
+
+/// The requests that one value of the label `request` stands for.
+struct Requests<'a> {
+    name: String,
+    counters: &'a ApiCounters,
+    stages: Option<&'a Stages>,
 }
 
-pub(super) fn encode(families: &mut Families<'_>, metrics: &NetworkMetrics) -> fmt::Result {
-    let names = Vec::from_iter((0..API_KEYS as i16).filter_map(|key| {
-        let used = metrics
-            .api(key)
-            .filter(|api| api.requests.load(Relaxed) > 0)?;
-        Some((api_name(key)?, used))
+pub(super) fn encode(
+    families: &mut Families<'_>,
+    metrics: &NetworkMetrics,
+    recent: &mut Recent<'_>,
+) -> fmt::Result {
+    let mut all = Vec::from_iter((0..API_KEYS as i16).filter_map(|key| {
+        Some(Requests {
+            counters: metrics
+                .api(key)
+                .filter(|api| api.requests.load(Relaxed) > 0)?,
+            name: api_name(key)?,
+            stages: metrics.stages(key),
+        })
     }));
+    let api_count = all.len();
+    for (name, of_followers) in [("FetchConsumer", false), ("FetchFollower", true)] {
+        all.push(Requests {
+            name: name.to_owned(),
+            counters: metrics.fetches(of_followers),
+            stages: metrics.fetch_stages(of_followers),
+        });
+    }
+    // The two kinds of fetches have families of their own, so that a sum over the APIs counts no fetch twice.
+    let (apis, fetches) = all.split_at(api_count);
     families.counters(
         "kafka_network_requestmetrics_requests",
         "Requests, by API.",
-        names
-            .iter()
-            .map(|(name, api)| ([("request", name.as_str())], api.requests.load(Relaxed))),
+        counts(apis),
+    )?;
+    families.counters(
+        "highwater_fetch_requests",
+        "Fetches of consumers and of followers that were answered.",
+        counts(fetches),
     )?;
     families.histograms(
-        "kafka_network_requestmetrics_totaltimems",
-        "Milliseconds from a request's arrival to its response being handed to the socket, by API.",
-        names.iter().map(|(name, api)| {
-            let buckets = api.time_buckets.len();
-            let counts = api.time_buckets.iter().enumerate();
-            let counts = counts
-                .map(|(index, count)| (bucket_bound_ms(index, buckets), count.load(Relaxed)))
-                .collect();
-            (
-                [("request", name.as_str())],
-                api.total_time_us.load(Relaxed) as f64 / 1_000.0,
-                counts,
-            )
-        }),
+        "highwater_fetch_time_ms",
+        "Milliseconds from a fetch's arrival to its response being handed to the socket.",
+        "request",
+        &times(fetches),
     )?;
+    if families.has_confluent_names {
+        families.untyped_histograms(TOTAL_TIME, TOTAL_TIME_HELP, "request", &times(apis))?;
+        for_confluent(families, &all, recent)?;
+    } else {
+        families.histograms(TOTAL_TIME, TOTAL_TIME_HELP, "request", &times(apis))?;
+    }
     let errors: Vec<(String, String, u64)> = metrics
         .errors()
         .filter_map(|(key, code, count)| Some((api_name(key)?, error_name(code), count)))
@@ -61,34 +89,111 @@ pub(super) fn encode(families: &mut Families<'_>, metrics: &NetworkMetrics) -> f
                 *count,
             )
         }),
-    )?;
-    let refused = CloseReason::ALL.map(|reason| (reason.as_str(), metrics.refused(reason)));
-    let refused = refused.into_iter().chain(metrics.refused_for_memory());
-    families.counters(
-        "highwater_network_refused",
-        "Connections that the broker ended, by reason.",
-        refused.map(|(reason, count)| ([("reason", reason)], count)),
-    )?;
-    families.counter(
-        "kafka_server_socket_server_metrics_incoming_byte",
-        "Bytes of requests received.",
-        metrics.bytes_in.load(Relaxed),
-    )?;
-    families.counter(
-        "kafka_server_socket_server_metrics_outgoing_byte",
-        "Bytes of responses sent.",
-        metrics.bytes_out.load(Relaxed),
-    )?;
-    families.gauge(
-        "kafka_server_socket_server_metrics_connection_count",
-        "Connections that are open.",
-        metrics.connections.load(Relaxed),
-    )?;
-    families.counter(
-        "kafka_server_socket_server_metrics_connection_creation",
-        "Connections accepted.",
-        metrics.connections_accepted.load(Relaxed),
     )
+}
+
+fn counts<'a>(
+    all: &'a [Requests<'_>],
+) -> impl Iterator<Item = ([(&'static str, &'a str); 1], u64)> {
+    all.iter().map(|each| {
+        (
+            [("request", each.name.as_str())],
+            each.counters.requests.load(Relaxed),
+        )
+    })
+}
+
+fn times<'a>(all: &'a [Requests<'_>]) -> Vec<(&'a str, Histogram)> {
+    let histogram = |counters: &ApiCounters| {
+        let buckets = counters
+            .time_buckets
+            .iter()
+            .enumerate()
+            .map(|(index, count)| {
+                let bound = if index + 1 == TIME_BUCKETS {
+                    f64::MAX
+                } else {
+                    bucket_end_ms(index)
+                };
+                (bound, count.load(Relaxed))
+            });
+        (
+            counters.total_time_us.load(Relaxed) as f64 / 1_000.0,
+            buckets.collect(),
+        )
+    };
+    Vec::from_iter(
+        all.iter()
+            .map(|each| (each.name.as_str(), histogram(each.counters))),
+    )
+}
+
+/// Counts and quantiles as Kafka has them: a fetch is counted as `Fetch`, and also as that of a consumer or follower.
+fn for_confluent(
+    families: &mut Families<'_>,
+    all: &[Requests<'_>],
+    recent: &mut Recent<'_>,
+) -> fmt::Result {
+    families.untyped(
+        "kafka_network_requestmetrics_requestspersec",
+        "Requests, by API.",
+        counts(all),
+    )?;
+    type Part = for<'a> fn(&Requests<'a>) -> Option<&'a ApiCounters>;
+    let parts: [(&str, &str, Part); 3] = [
+        (TOTAL_TIME, TOTAL_TIME_HELP, |each| Some(each.counters)),
+        (
+            "kafka_network_requestmetrics_localtimems",
+            "Milliseconds from a request's arrival until it is handled or begins to wait.",
+            |each| Some(&each.stages?.local),
+        ),
+        (
+            "kafka_network_requestmetrics_remotetimems",
+            "Milliseconds that a request waits for replicas, records, other nodes or earlier responses.",
+            |each| Some(&each.stages?.remote),
+        ),
+    ];
+    for (name, help, part) in parts {
+        let mut samples = Vec::new();
+        for (request, counters) in all
+            .iter()
+            .filter_map(|each| Some((each.name.as_str(), part(each)?)))
+        {
+            let buckets = std::array::from_fn(|index| {
+                recent.gain(
+                    &format!("{name} {request} {index}"),
+                    counters.time_buckets[index].load(Relaxed),
+                )
+            });
+            samples.extend(QUANTILES.map(|(label, share)| {
+                (
+                    [("request", request), ("quantile", label)],
+                    quantile_ms(&buckets, share),
+                )
+            }));
+        }
+        families.gauges(name, help, samples)?;
+    }
+    Ok(())
+}
+
+/// The time in milliseconds that the requests of a bucket stay below.
+fn bucket_end_ms(index: usize) -> f64 {
+    (1_u64 << index) as f64 / 1_000.0
+}
+
+/// The time that `share` of the requests stay below, if those of a bucket are spread evenly over it. As in Kafka, it is
+/// 0 without requests.
+fn quantile_ms(buckets: &[u64; TIME_BUCKETS], share: f64) -> f64 {
+    let mut rank = share * buckets.iter().sum::<u64>() as f64;
+    for (index, count) in buckets.iter().map(|count| *count as f64).enumerate() {
+        if count > 0.0 && rank <= count {
+            let start = index.checked_sub(1).map_or(0.0, bucket_end_ms);
+            return start + (bucket_end_ms(index) - start) * rank / count;
+        }
+        rank -= count;
+    }
+    0.0
 }
 
 fn api_name(key: i16) -> Option<String> {
@@ -104,18 +209,22 @@ fn error_name(code: i16) -> String {
 mod tests {
     use std::time::Duration;
 
+    use highwater_wire::CloseReason;
     use prometheus_client::collector::Collector;
     use prometheus_client::encoding::{DescriptorEncoder, text};
     use prometheus_client::registry::Registry;
 
     use super::*;
+    use crate::metrics::recent::History;
 
     #[derive(Debug)]
-    struct NetworkCollector(NetworkMetrics);
+    struct NetworkCollector(NetworkMetrics, bool);
 
     impl Collector for NetworkCollector {
         fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-            super::encode(&mut Families(encoder), &self.0)
+            let (families, mut history) = (&mut Families::new(encoder, self.1), History::default());
+            super::encode(families, &self.0, &mut history.until(1))?;
+            crate::metrics::connections::encode(families, &self.0, &mut history.until(1))
         }
     }
 
@@ -127,7 +236,16 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_written_by_api_error_and_reason() {
+    fn a_quantile_lies_in_the_bucket_of_its_rank() {
+        let mut buckets = [0; TIME_BUCKETS];
+        assert_eq!(quantile_ms(&buckets, 0.5), 0.0);
+        (buckets[11], buckets[20]) = (100, 100);
+        assert_eq!(quantile_ms(&buckets, 0.25), 1.536);
+        assert_eq!(quantile_ms(&buckets, 0.5), 2.048);
+        assert_eq!(quantile_ms(&buckets, 1.0), 1048.576);
+    }
+
+    fn page(has_confluent_names: bool) -> String {
         let metrics = NetworkMetrics::default();
         metrics.count_request(0);
         metrics.count_request(0);
@@ -137,9 +255,23 @@ mod tests {
         metrics.count_refused(CloseReason::UnknownApi);
         metrics.bytes_in.fetch_add(7, Relaxed);
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(NetworkCollector(metrics)));
+        registry.register_collector(Box::new(NetworkCollector(metrics, has_confluent_names)));
         let mut page = String::new();
         text::encode(&mut page, &registry).expect("encoded");
+        page
+    }
+
+    #[test]
+    fn confluents_names_change_no_other_sample() {
+        let (plain, with_more) = (page(false), page(true));
+        for line in plain.lines().filter(|line| !line.starts_with('#')) {
+            assert!(with_more.lines().any(|found| found == line), "{line}");
+        }
+    }
+
+    #[test]
+    fn counts_are_written_by_api_error_and_reason() {
+        let page = page(false);
         for line in [
             "kafka_network_requestmetrics_requests_total{request=\"Produce\"} 2",
             "kafka_network_requestmetrics_errors_total{request=\"Produce\",error=\"UNKNOWN_TOPIC_OR_PARTITION\"} 1",
@@ -158,7 +290,7 @@ mod tests {
             );
         }
         assert!(
-            !page.contains("Fetch"),
+            !page.contains("\"Fetch\""),
             "what was never asked for is left out"
         );
     }

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use highwater_authorizer::Authorizer;
-use highwater_config::DynamicConfig;
+use highwater_config::{DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
@@ -62,6 +62,7 @@ pub struct Broker {
     pub forwarding: ControllerChannel,
     /// What clients may use, and have used.
     pub quotas: Arc<ClientQuotas>,
+    pub(crate) metrics_config: MetricsConfig,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,

@@ -350,6 +350,9 @@ settings! {
         "metrics.num.samples": Int = "2", at_least(1).no_counterpart("Prometheus does the sampling") => "Samples kept for a metric.";
         "metrics.sample.window.ms": Long = "30000", at_least(1).no_counterpart("Prometheus does the sampling") => "Length of one sample of a metric.";
         "metrics.recording.level": Text = "INFO", no_counterpart("every metric is kept") => "Least level of the metrics that are kept.";
+        "metrics.confluent.names.enable": Boolean = "false" => "Whether /metrics also has the names that Confluent's dashboards and alerts ask for. Highwater's own key.";
+        "metrics.per.partition.enable": Boolean = "true" => "Whether /metrics has series for each partition. Highwater's own key.";
+        "metrics.max.group.offsets": Int = "20000", at_least(0) => "The most committed offsets whose lag a broker shows in /metrics. Groups that do not fit are left out. Highwater's own key.";
     }
     not_supported_yet {
         "metric.reporters": List = "org.apache.kafka.common.metrics.JmxReporter", cluster_wide() => "Classes that report metrics.";

@@ -158,6 +158,7 @@ impl QuorumClient {
         };
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = request_frame(self.correlation_id, &body);
+        self.network.view.counters().on_request_sent(body.len());
         let answer = match exchange(&mut line.stream, &frame, self.correlation_id).await {
             Err(error) if is_reused && is_closed(&error) => {
                 // The other one has been started again meanwhile.
@@ -167,6 +168,7 @@ impl QuorumClient {
             result => result,
         };
         let answer = answer.map_err(CallError)?;
+        self.network.view.counters().on_response(answer.len());
         let (answer, responder) = postcard::take_from_bytes(&answer)
             .and_then(|(answer, rest)| Ok((answer, Responder::decode(rest)?)))
             .map_err(|error| CallError(io::Error::new(io::ErrorKind::InvalidData, error)))?;

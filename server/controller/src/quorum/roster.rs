@@ -30,7 +30,7 @@ pub(super) struct Roster {
     live_for: Duration,
     /// From the metadata at the start: the last resort, for the log of an earlier release.
     registered: BTreeMap<i32, Address>,
-    view: Arc<QuorumView>,
+    pub(super) view: Arc<QuorumView>,
     state: Mutex<State>,
 }
 

@@ -109,6 +109,12 @@ impl QuorumServer {
         self.initial_vote
     }
 
+    /// The vote that this node has saved last.
+    #[doc(hidden)]
+    pub fn saved_vote(&self) -> QuorumVote {
+        quorum_vote(self.electorate.store.vote().unwrap_or_default())
+    }
+
     /// Waits until a vote other than `known` is saved; `None` once the consensus has ended.
     pub async fn next_vote(&self, known: QuorumVote) -> Option<QuorumVote> {
         let mut raft = self.raft.clone();
@@ -186,7 +192,10 @@ impl QuorumServer {
         if is_ping {
             standing.addresses = roster.addresses();
         }
-        postcard::to_stdvec(&(answer, responder, standing)).map_err(|error| error.to_string())
+        let response = postcard::to_stdvec(&(answer, responder, standing))
+            .map_err(|error| error.to_string())?;
+        roster.view.counters().on_served(body.len(), response.len());
+        Ok(response)
     }
 
     async fn answer(
@@ -350,6 +359,12 @@ impl QuorumServer {
                 return Answer::Refused(error);
             }
             self.no_space.lock().end();
+        }
+        let counters = self.electorate.roster.view.counters();
+        for entry in &request.entries {
+            if let EntryPayload::Normal(entry) = &entry.payload {
+                counters.fetched_records.add(entry.records());
+            }
         }
         match raft.append_entries(request).await {
             Ok(response) => {

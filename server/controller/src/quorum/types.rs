@@ -23,6 +23,13 @@ pub(crate) struct MetadataEntry {
     pub(crate) batches: Bytes,
 }
 
+impl MetadataEntry {
+    /// How many records it has.
+    pub(crate) fn records(&self) -> u64 {
+        self.end_offset.abs_diff(self.base_offset)
+    }
+}
+
 impl fmt::Debug for MetadataEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

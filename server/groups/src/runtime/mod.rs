@@ -349,6 +349,19 @@ impl GroupCoordinator {
             .read(|groups| groups.describe(group_id))
     }
 
+    /// Each group of the partitions that are loaded, with the number of its members.
+    #[doc(hidden)]
+    pub fn member_counts(&self) -> Vec<(GroupId, usize)> {
+        let of_shard = |groups: &GroupShard| {
+            let ids = groups.list().map(|group| group.group_id);
+            Vec::from_iter(ids.map(|id| (id.clone(), groups.member_count(&id))))
+        };
+        let shards = self.shards.shards().into_iter();
+        shards
+            .flat_map(|shard| shard.read(of_shard).unwrap_or_default())
+            .collect()
+    }
+
     /// ListGroups.
     pub fn list(&self) -> Result<Vec<ListedGroup>, ResponseError> {
         let mut listed = Vec::new();

@@ -154,6 +154,15 @@ impl GroupShard {
         })
     }
 
+    /// How many members a group has.
+    pub(crate) fn member_count(&self, group_id: &str) -> usize {
+        match self.shown(group_id) {
+            Some(Shown::Classic(group)) => group.members.len(),
+            Some(Shown::Consumer(group)) => group.members.len(),
+            None => 0,
+        }
+    }
+
     /// Deletes groups without members. Results that are `Ok` hold once the answer under `token` says so.
     pub fn delete_groups(
         &mut self,

@@ -105,6 +105,8 @@ fn stamp() -> RequestStamp {
     RequestStamp {
         api_key: 0,
         received_at: Instant::now(),
+        handled_at: None,
+        is_of_follower: false,
         bytes: 1,
     }
 }

@@ -27,7 +27,7 @@ use highwater_metadata::{
 use highwater_replication::cluster::ClusterDelta;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::FetchResponse;
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::protocol::{Encodable, StrBytes};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -195,7 +195,16 @@ impl Observer {
         };
         let max_bytes = self.settings.fetch_max_bytes;
         let request = reply::fetch(&self.identity, position, MAX_WAIT_MS, max_bytes);
-        let response = client.call_within(reply::FETCH_VERSIONS, |_| request).await;
+        let counters = self.view.counters();
+        // A request without a size has no encoding either, which the call reports.
+        let counted = |version| {
+            counters.on_request_sent(request.compute_size(version).unwrap_or(0));
+            request
+        };
+        let response = client.call_within(reply::FETCH_VERSIONS, counted).await;
+        if let Ok((version, response)) = &response {
+            counters.on_response(response.compute_size(*version).unwrap_or(0));
+        }
         let (hint, fetched) = match response {
             Ok((_, response)) if self.shares_history(&client, &response)? => {
                 let voters = response.unknown_tagged_fields.get(&VOTERS_TAG).cloned();
@@ -369,11 +378,14 @@ impl Observer {
     ) -> Result<(), ObserverError> {
         self.high_watermark = high_watermark;
         let leader_epoch = self.quorum.epoch();
+        let end_before = self.uncommitted.end_offset();
         if let Err(refused) = self.uncommitted.push(records, leader_epoch) {
             tracing::error!(%refused, "what was fetched of the metadata log is not taken");
             sleep(FAILURE_BACKOFF).await;
             return Ok(());
         }
+        let fetched = self.uncommitted.end_offset().abs_diff(end_before);
+        self.view.counters().fetched_records.add(fetched);
         for batches in self.uncommitted.commit(high_watermark) {
             match self.replica.append(&batches, leader_epoch, now_ms()) {
                 Ok(delta) => self.publish(&delta),

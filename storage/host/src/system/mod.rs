@@ -29,6 +29,8 @@ pub(crate) use process::set_socket_buffer;
 pub use process::{continue_when_parent_ends, raise_open_file_limit};
 pub use process_stats::ProcessStats;
 #[doc(hidden)]
+pub use process_stats::ProcessWork;
+#[doc(hidden)]
 pub use sendfile::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, load_pages};
 #[cfg(feature = "tokio")]
 pub(crate) use sendfile::{prepare_sendfile, send_before_more, sendfile};

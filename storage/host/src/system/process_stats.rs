@@ -50,6 +50,48 @@ impl ProcessStats {
     }
 }
 
+/// What this process has done for its disks and its memory. Without Linux's `/proc` nothing of it is known.
+#[derive(Debug)]
+pub struct ProcessWork {
+    /// Bytes that it had read from a disk, which the page cache lacked.
+    pub disk_read_bytes: Option<i64>,
+    /// Bytes that it has caused to be written to a disk.
+    pub disk_write_bytes: Option<i64>,
+    /// How often the threads have run by which jemalloc returns free memory to the system, and for how many seconds.
+    /// `None` in a process without them.
+    pub purges: Option<(u64, f64)>,
+}
+
+impl ProcessWork {
+    /// Asks the system.
+    pub fn read() -> Self {
+        let io = use_linux().then(|| fs::read_to_string("/proc/self/io").ok());
+        let io = io.flatten().unwrap_or_default();
+        Self {
+            disk_read_bytes: field(&io, "read_bytes:"),
+            disk_write_bytes: field(&io, "write_bytes:"),
+            purges: use_linux().then(purges).flatten(),
+        }
+    }
+}
+
+/// These threads never end, so the sums never fall.
+fn purges() -> Option<(u64, f64)> {
+    let of_thread = |thread: fs::DirEntry| {
+        let read = |name| fs::read_to_string(thread.path().join(name)).ok();
+        read("comm").filter(|name| name.trim_end() == "jemalloc_bg_thd")?;
+        // Nanoseconds on a processor, nanoseconds waiting for one, and the number of runs.
+        let schedule = read("schedstat")?;
+        let mut numbers = schedule.split_whitespace().map(str::parse::<u64>);
+        let (nanoseconds, runs) = (numbers.next()?.ok()?, numbers.nth(1)?.ok()?);
+        Some((runs, nanoseconds as f64 / 1e9))
+    };
+    let threads = fs::read_dir("/proc/self/task").ok()?.flatten();
+    threads
+        .filter_map(of_thread)
+        .reduce(|sum, one| (sum.0 + one.0, sum.1 + one.1))
+}
+
 #[expect(unsafe_code)]
 fn cpu_seconds() -> Option<f64> {
     // SAFETY: all zeros is a valid `rusage`, and it outlives the call.

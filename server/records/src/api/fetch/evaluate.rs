@@ -14,6 +14,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::Denials;
+use crate::api::current_leader::means_another_leader;
 use crate::api::partitions;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
 use crate::part::RecordsPart;
@@ -150,12 +151,26 @@ impl Evaluation {
         }
     }
 
-    /// Counts what was read as sent to a follower.
-    pub(super) fn count_as_sent_to_follower(&self) {
+    /// Counts what was read as sent to a follower, or else to a consumer.
+    pub(super) fn count_as_sent(&self, to_follower: bool) {
         for entry in &self.entries {
-            if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome) {
-                partition.on_sent_to_follower(read);
+            let Some(partition) = &entry.partition else {
+                continue;
+            };
+            let traffic = partition.traffic();
+            match &entry.outcome {
+                Ok(read) if to_follower => partition.on_sent_to_follower(read),
+                Ok(read) => traffic.bytes_out.add(read.records_bytes() as u64),
+                // The two sides differ for a moment at each change of the leader.
+                Err(ReadFailure { error, .. })
+                    if means_another_leader(error.code())
+                        || *error == ResponseError::UnknownLeaderEpoch =>
+                {
+                    continue;
+                }
+                Err(_) => traffic.failed_fetches.add(1),
             }
+            traffic.fetches.add(1);
         }
     }
 

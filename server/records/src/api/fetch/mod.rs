@@ -69,6 +69,8 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         deadline: clock::now()
             + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into()),
     };
+    ctx.session
+        .fetches_as_follower(fetch.reader.follower.is_some());
     let wait = request.max_wait_ms > 0;
     let context = match part.fetch_sessions.begin(
         session_request(request, ctx.api_version),
@@ -259,9 +261,7 @@ impl Fetch {
         evaluation.start_read_ahead();
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
-        if from_follower {
-            evaluation.count_as_sent_to_follower();
-        }
+        evaluation.count_as_sent(from_follower);
         let answer = self.part.fetch_sessions.finish(
             context,
             &results,

@@ -9,6 +9,7 @@ use highwater_replication::runtime::partition::Partition;
 use highwater_storage::{AppendError, RecordError, TxnCheck};
 use kafka_protocol::ResponseError;
 
+use crate::api::current_leader::means_another_leader;
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
@@ -47,6 +48,11 @@ impl Refusal {
         part.refusals
             .on_partition_error(&error, topic_partition, &"a producer", clock::now_ms());
         let code = error.error_code();
+        // A client that is sent to the next leader has not failed.
+        if !means_another_leader(code.code()) {
+            partition.traffic().produces.add(1);
+            partition.traffic().failed_produces.add(1);
+        }
         let log_start_offset = if reports_log_start(&error) {
             partition.log().log_start_offset()
         } else {

@@ -1,0 +1,178 @@
+//! Prometheus scrapes three brokers: the dashboard has data, and each alert fires when its condition is caused.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::Command;
+
+use compat_tests::cluster::{ClusterOptions, SmallDisk, for_highwater_cluster};
+use compat_tests::raw::{Batch, code};
+use serde_json::Value;
+
+use super::prometheus::{Prometheus, shipped};
+use super::{commit, outsider, with_http};
+use crate::support::{LONG, elect, fetch, one, produce, produce_all};
+
+/// It has all that needs escaping in a label, and more.
+const GROUP: &str = "a \"group\"\\\n\0ü}";
+const UNCLEAN: i8 = 1;
+
+/// The alerts that are still to be seen firing.
+struct Unseen<'a>(&'a Prometheus, BTreeSet<String>);
+
+impl Unseen<'_> {
+    /// Waits until an alert fires with these labels.
+    #[track_caller]
+    fn fires(&mut self, name: &str, labels: &str) {
+        self.0.wait_for(&format!(
+            r#"ALERTS{{alertname="{name}", alertstate="firing", {labels}}}"#
+        ));
+        assert!(self.1.remove(name));
+    }
+}
+
+#[test]
+fn the_shipped_configuration_is_valid() {
+    let mut check = Command::new("promtool");
+    let output = check
+        .args(["check", "config"])
+        .arg(shipped("prometheus.yml"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn the_dashboard_has_data_and_each_alert_fires() {
+    let folder = tempfile::Builder::new()
+        .prefix("compat-alerts-")
+        .tempdir()
+        .unwrap();
+    let [first, second, small] = ["first", "second", "small"].map(|name| folder.path().join(name));
+    let may_mount = SmallDisk::may_be_mounted() || std::env::var_os("CI").is_some();
+    let disk = may_mount.then(|| SmallDisk::mount(&small, 64).unwrap());
+    let log_dirs = [&first, &second, &small.join("logs")].map(|dir| dir.display().to_string());
+    let options = ClusterOptions::new()
+        .set_on(3, "log.dirs", log_dirs.join(","))
+        .set_on(2, "metrics.confluent.names.enable", true);
+    let (options, ports) = with_http(options, &[1, 2, 3]);
+    let on = |id: i32| format!(r#"instance="127.0.0.1:{}""#, ports[&id]);
+    for_highwater_cluster(&options, |cluster| {
+        let prometheus = Prometheus::start(ports.values().copied());
+        let mut unseen = Unseen(&prometheus, prometheus.alerts());
+        cluster.create_topic("orders", &[&[1, 2, 3]], &[("min.insync.replicas", "3")]);
+        cluster.create_topic("risky", &[&[3, 2]], &[("min.insync.replicas", "1")]);
+        let mut connection = cluster.connect(1).unwrap();
+        produce_all(&mut connection, "orders", "first");
+        assert_eq!(
+            fetch(&mut connection, "orders", 9).error_code,
+            code::OFFSET_OUT_OF_RANGE
+        );
+        commit(cluster, &outsider(GROUP), "orders", &[0], 0);
+        prometheus.wait_for("count(up == 1) == 3");
+        dashboard_has_data(&prometheus);
+        let lag = prometheus.wait_for("kafka_consumergroup_lag == 1");
+        assert_eq!(lag[0]["metric"]["consumergroup"], GROUP);
+        // The disk of this machine may be nearly full.
+        prometheus.wait_for(r#"absent(ALERTS{alertname!="LogDirectoryAlmostFull"})"#);
+
+        let many = produce(
+            &mut connection,
+            "orders",
+            -1,
+            LONG,
+            Batch::small(10_000).encode(),
+        );
+        assert_eq!(many.error_code, code::NONE);
+        unseen.fires("ConsumerGroupLag", r#"topic="orders""#);
+
+        cluster.stop(2).unwrap();
+        cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 3]);
+        let refused = produce(&mut connection, "orders", -1, LONG, one("refused"));
+        assert_eq!(refused.error_code, code::NOT_ENOUGH_REPLICAS);
+        unseen.fires("NodeDown", &on(2));
+        unseen.fires("UnderReplicatedPartitions", &on(1));
+        unseen.fires("UnderMinIsrPartitions", &on(1));
+        unseen.fires("WritesRefused", r#"topic="orders""#);
+        prometheus.wait_for(r#"kafka_cluster_partition_underminisr{topic="orders"} == 1"#);
+
+        cluster.wait_for_leader_and_isr("risky", 0, 3, &[3]);
+        cluster.kill(3).unwrap();
+        unseen.fires("NoActiveController", "");
+        cluster.start_again(2).unwrap();
+        unseen.fires("OfflinePartitions", "");
+        prometheus.wait_for(r#"count(kafka_topic_partition_leader{topic="risky"} == -1) == 1"#);
+        assert_eq!(elect(cluster, "risky", UNCLEAN), code::NONE);
+        unseen.fires("UncleanLeaderElection", "");
+        prometheus
+            .wait_for("sum(kafka_controller_controllerstats_uncleanleaderelections_total) == 1");
+
+        fs::remove_dir_all(&second).unwrap();
+        fs::write(&second, "no directory").unwrap();
+        cluster.start_again(3).unwrap();
+        unseen.fires("OfflineLogDirectory", &on(3));
+        if let Some(disk) = &disk {
+            disk.fill().unwrap();
+            unseen.fires(
+                "LogDirectoryAlmostFull",
+                &format!("log_dir={:?}", log_dirs[2]),
+            );
+        } else {
+            compat_tests::report_skipped(
+                "LogDirectoryAlmostFull: only root may mount a small disk",
+            );
+            unseen.1.remove("LogDirectoryAlmostFull");
+        }
+        assert_eq!(unseen.1, BTreeSet::new());
+        for name in [
+            "append_records_rate",
+            "fetch_records_rate",
+            "commit_latency_avg",
+        ] {
+            prometheus.wait_for(&format!(
+                "max_over_time(kafka_server_raftmetrics_{name}[1h]) > 0"
+            ));
+        }
+        prometheus.wait_for(
+            r#"count(kafka_server_raftmetrics_current_state{current_state="follower"}) == 2"#,
+        );
+    });
+}
+
+/// Evaluates the queries of the panels and of the variables, as Grafana does with all values chosen.
+fn dashboard_has_data(prometheus: &Prometheus) {
+    let dashboard: Value =
+        serde_json::from_slice(&fs::read(shipped("dashboard.json")).unwrap()).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let targets = panels
+        .filter_map(|panel| panel["targets"].as_array())
+        .flatten();
+    let mut queries =
+        Vec::from_iter(targets.map(|target| target["expr"].as_str().unwrap().to_owned()));
+    assert!(queries.len() > 30);
+    for variable in dashboard["templating"]["list"].as_array().unwrap() {
+        if let Some(arguments) = variable["query"]
+            .as_str()
+            .unwrap()
+            .strip_prefix("label_values(")
+        {
+            let (series, label) = arguments.trim_end_matches(')').rsplit_once(", ").unwrap();
+            queries.push(format!(r#"{series} and on ({label}) {{{label}!=""}}"#));
+        }
+    }
+    let variables = [
+        ("$job", "highwater"),
+        ("$instance", ".*"),
+        ("$topic", ".*"),
+        // The id of the group has a line end.
+        ("$group", "(?s).*"),
+        ("$__rate_interval", "1m"),
+        ("$__range", "1h"),
+    ];
+    for query in queries {
+        prometheus.wait_for(
+            &variables
+                .iter()
+                .fold(query, |query, (name, value)| query.replace(name, value)),
+        );
+    }
+}

@@ -1,0 +1,96 @@
+//! A Prometheus that scrapes the nodes of a test, with the project's alerts.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use compat_tests::cluster::Cluster;
+use compat_tests::process::{ManagedProcess, eventually, free_port, poll};
+use regex::Regex;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::page::get;
+
+/// A file of `docker/monitoring`.
+pub(super) fn shipped(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../docker/monitoring")
+        .join(name)
+}
+
+pub(super) struct Prometheus {
+    process: ManagedProcess,
+    port: u16,
+    _folder: TempDir,
+}
+
+impl Prometheus {
+    /// Scrapes these ports and evaluates the alerts every second. No alert waits longer than that before it fires.
+    pub(super) fn start(targets: impl Iterator<Item = u16>) -> Self {
+        let folder = tempfile::Builder::new()
+            .prefix("compat-prometheus-")
+            .tempdir()
+            .unwrap();
+        let at = |name| folder.path().join(name);
+        let alerts = fs::read_to_string(shipped("alerts.yml")).unwrap();
+        let wait = Regex::new(r"(?m)^( +for:) .*$").unwrap();
+        fs::write(at("alerts.yml"), &*wait.replace_all(&alerts, "$1 1s")).unwrap();
+        let targets = Vec::from_iter(targets.map(|port| format!("127.0.0.1:{port}")));
+        let config = format!(
+            "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\n\
+             rule_files: [alerts.yml]\n\
+             scrape_configs: [{{job_name: highwater, static_configs: [{{targets: {targets:?}}}]}}]\n"
+        );
+        fs::write(at("prometheus.yml"), config).unwrap();
+        let port = free_port().unwrap();
+        let mut command = Command::new("prometheus");
+        command
+            .current_dir(folder.path())
+            .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
+            .arg(format!("--web.listen-address=127.0.0.1:{port}"));
+        let process = ManagedProcess::spawn(command, &at("log"), folder.path()).unwrap();
+        let is_ready = poll(Cluster::PATIENCE, || get(port, "/-/ready").ok()).is_some();
+        assert!(is_ready, "{}", process.log());
+        Prometheus {
+            process,
+            port,
+            _folder: folder,
+        }
+    }
+
+    fn ask(&self, path: &str) -> Value {
+        let answer = get(self.port, path)
+            .unwrap_or_else(|error| panic!("{path}: {error}\n{}", self.process.log()));
+        serde_json::from_str::<Value>(&answer).unwrap()["data"].take()
+    }
+
+    /// The series of a query's result.
+    pub(super) fn query(&self, query: &str) -> Vec<Value> {
+        let encoded = String::from_iter(query.bytes().map(|byte| format!("%{byte:02X}")));
+        let data = self.ask(&format!("/api/v1/query?query={encoded}"));
+        data["result"].as_array().unwrap().clone()
+    }
+
+    /// Waits until a query has a result.
+    #[track_caller]
+    pub(super) fn wait_for(&self, query: &str) -> Vec<Value> {
+        eventually(Cluster::PATIENCE, query, || {
+            Some(self.query(query)).filter(|result| !result.is_empty())
+        })
+    }
+
+    /// The names of all alerts.
+    pub(super) fn alerts(&self) -> BTreeSet<String> {
+        let data = self.ask("/api/v1/rules");
+        let rules = data["groups"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .flat_map(|group| group["rules"].as_array().unwrap());
+        rules
+            .map(|rule| rule["name"].as_str().unwrap().to_owned())
+            .collect()
+    }
+}

@@ -1,0 +1,77 @@
+# Alerts for Prometheus. They take the nodes of one job for one cluster, and only the first needs that job to be
+# called "highwater". docs/monitoring.md says what to do about each.
+groups:
+  - name: highwater
+    rules:
+      - alert: NodeDown
+        expr: up{job="highwater"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+
+      - alert: NoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No controller is active, so no leader can be elected.
+
+      - alert: OfflinePartitions
+        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader, and can be neither written nor read."
+
+      - alert: UnderMinIsrPartitions
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions that {{ $labels.instance }} leads refuse writes with acks=all."
+
+      - alert: UnderReplicatedPartitions
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions that {{ $labels.instance }} leads have a replica that is not in sync."
+
+      # The second half is for a controller that has elected before it was first scraped.
+      - alert: UncleanLeaderElection
+        expr: >
+          increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+          or (kafka_controller_controllerstats_uncleanleaderelections_total > 0
+              unless kafka_controller_controllerstats_uncleanleaderelections_total offset 15m)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has elected a leader that may lack acknowledged records."
+
+      - alert: OfflineLogDirectory
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a log directory that has failed."
+
+      - alert: LogDirectoryAlmostFull
+        expr: highwater_log_dir_usable_bytes / highwater_log_dir_total_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
+
+      - alert: WritesRefused
+        expr: sum by (job, topic) (rate(kafka_server_brokertopicmetrics_failedproducerequests_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes to {{ $labels.topic }} keep being refused."
+
+      # Also for groups without members: their consumers may have crashed.
+      - alert: ConsumerGroupLag
+        expr: kafka_consumergroup_lag_sum > 10000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.consumergroup }} is {{ $value }} offsets behind in {{ $labels.topic }}."

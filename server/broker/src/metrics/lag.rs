@@ -1,0 +1,252 @@
+//! How far the groups that this broker coordinates are behind, under the names of kafka_exporter.
+//!
+//! The committed offsets are read first and the ends of the partitions after them, so a lag is never too small. Where
+//! the end is not known there is no lag at all, and no sum that would lack it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use highwater_client::ClientConfig;
+use highwater_groups::GroupId;
+use highwater_groups::state::{CommittedOffset, TopicOffsets};
+use highwater_host::task;
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::BrokerId;
+use tokio::time::timeout;
+
+use super::families::{Families, number};
+use super::partitions::end_for_consumers;
+use crate::console::Peers;
+use crate::console::offsets::{TopicPartitions, for_consumers};
+use crate::node::Broker;
+
+/// How long a scrape waits for the leaders, which are all asked at once.
+const SCRAPE_PATIENCE: Duration = Duration::from_secs(1);
+/// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest id of a group that is shown. An id may have 32 KiB, and each of the group's series repeats it.
+const MAX_ID_BYTES: usize = 255;
+
+/// The connections over which [`Lags::ask`] asks.
+pub(super) fn leaders(broker: &Broker) -> Peers {
+    let config = broker.config.current();
+    let client = ClientConfig {
+        client_id: format!("broker-{}-metrics", config.node_id).into(),
+        // Before the call is given up: only a request that times out closes a dead connection.
+        request_timeout: CALL_TIMEOUT / 2,
+        ..config.console_client()
+    };
+    Peers::new(config.inter_broker_listener_name.clone(), client)
+}
+
+struct Group {
+    id: GroupId,
+    members: usize,
+    /// For each topic, the partitions with their committed offsets.
+    topics: Vec<(Arc<str>, Vec<(i32, i64)>)>,
+}
+
+/// The groups of one scrape, and the ends of their partitions.
+pub(crate) struct Lags {
+    image: Arc<ClusterImage>,
+    groups: Vec<Group>,
+    left_out: usize,
+    /// By topic and partition; `None` where it is not known.
+    ends: BTreeMap<Arc<str>, BTreeMap<i32, Option<i64>>>,
+    /// What other brokers have to be asked for.
+    elsewhere: BTreeMap<BrokerId, TopicPartitions>,
+}
+
+impl Lags {
+    /// Reads the groups, and the ends of the partitions that this broker leads. It takes the coordinator's locks.
+    pub(super) fn read(broker: &Broker) -> Self {
+        let mut lags = Lags {
+            image: broker.image(),
+            groups: Vec::new(),
+            left_out: 0,
+            ends: BTreeMap::new(),
+            elsewhere: BTreeMap::new(),
+        };
+        lags.read_groups(broker);
+        lags.read_ends(broker);
+        lags
+    }
+
+    fn read_groups(&mut self, broker: &Broker) {
+        let mut all = broker.groups.member_counts();
+        // Groups that somebody has left behind must not crowd out those at work.
+        all.sort_unstable_by(|(a, in_a), (b, in_b)| (*in_a == 0, a).cmp(&(*in_b == 0, b)));
+        let mut room = broker.metrics_config.max_group_offsets;
+        for (id, members) in all {
+            let if_it_fits = |offsets: Option<&TopicOffsets>| {
+                let count: usize = offsets
+                    .iter()
+                    .flat_map(|it| it.values())
+                    .map(BTreeMap::len)
+                    .sum();
+                // A group without offsets still has a series.
+                room = room.checked_sub(count.max(1))?;
+                Some(offsets.map_or_else(Vec::new, |offsets| current(&self.image, offsets)))
+            };
+            let read =
+                (id.len() <= MAX_ID_BYTES).then(|| broker.groups.with_offsets(&id, if_it_fits));
+            match read {
+                Some(Ok(Some(topics))) => self.groups.push(Group {
+                    id,
+                    members,
+                    topics,
+                }),
+                // It has moved to another coordinator, which shows it.
+                Some(Err(_)) => {}
+                Some(Ok(None)) | None => self.left_out += 1,
+            }
+        }
+    }
+
+    fn read_ends(&mut self, broker: &Broker) {
+        for (topic, offsets) in self.groups.iter().flat_map(|group| &group.topics) {
+            let ends = self.ends.entry(Arc::clone(topic)).or_default();
+            ends.extend(offsets.iter().map(|(index, _)| (*index, None)));
+        }
+        let own = broker.controller.broker_id();
+        for (name, ends) in &mut self.ends {
+            let topic = self.image.topic(name);
+            for (&index, end) in ends {
+                match topic.and_then(|topic| topic.partition(index)?.leader) {
+                    Some(leader) if leader == own => {
+                        let partition = broker.replicas.partition(name, index).ok();
+                        *end = partition.and_then(|it| end_for_consumers(&it.view(), it.log()));
+                    }
+                    Some(leader) => self
+                        .elsewhere
+                        .entry(leader)
+                        .or_default()
+                        .push((Arc::clone(name), index)),
+                    None => {}
+                }
+            }
+        }
+    }
+
+    /// Asks the leaders of the other partitions for their ends.
+    pub(super) async fn ask(&mut self, leaders: &Peers) {
+        let calls =
+            std::mem::take(&mut self.elsewhere)
+                .into_iter()
+                .filter_map(|(leader, partitions)| {
+                    let client = leaders.client(&self.image, leader)?;
+                    let call = task::spawn(async move {
+                        timeout(CALL_TIMEOUT, for_consumers(&client, &partitions)).await
+                    });
+                    Some(async move { (leader, timeout(SCRAPE_PATIENCE, call).await) })
+                });
+        for (leader, answer) in join_all(Vec::from_iter(calls)).await {
+            let Ok(Ok(Ok(Ok(ends)))) = answer else {
+                tracing::debug!(%leader, ?answer, "no ends of partitions for the lag of groups");
+                continue;
+            };
+            for ((topic, index), end) in ends {
+                if let Some(known) = self
+                    .ends
+                    .get_mut(&topic)
+                    .and_then(|ends| ends.get_mut(&index))
+                {
+                    *known = Some(end);
+                }
+            }
+        }
+    }
+
+    pub(super) fn encode(&self, families: &mut Families<'_>, broker: &Broker) -> fmt::Result {
+        // The labels, the committed offset and the lag: of partitions, and of whole topics.
+        let (mut partitions, mut sums) = (Vec::new(), Vec::new());
+        let mut unknown = 0;
+        for group in &self.groups {
+            for (topic, offsets) in &group.topics {
+                let (labels, ends) = (
+                    [("consumergroup", &*group.id), ("topic", &**topic)],
+                    self.ends.get(topic),
+                );
+                let (mut offset_sum, mut lag_sum) = (0_i64, Some(0_i64));
+                for &(index, offset) in offsets {
+                    // Clients may commit any number.
+                    let lag = ends
+                        .and_then(|ends| *ends.get(&index)?)
+                        .map(|end| end.saturating_sub(offset).max(0));
+                    offset_sum = offset_sum.saturating_add(offset);
+                    lag_sum = lag_sum.zip(lag).map(|(sum, lag)| sum.saturating_add(lag));
+                    unknown += usize::from(lag.is_none());
+                    if broker.metrics_config.is_per_partition {
+                        partitions.push((labels, index.to_string(), offset, lag));
+                    }
+                }
+                sums.push((labels, offset_sum, lag_sum));
+            }
+        }
+        let partitions = partitions
+            .iter()
+            .map(|([group, topic], index, offset, lag)| {
+                (
+                    [*group, *topic, ("partition", index.as_str())],
+                    *offset,
+                    *lag,
+                )
+            });
+        families.gauges(
+            "kafka_consumergroup_current_offset",
+            "The offset that a group has committed.",
+            partitions
+                .clone()
+                .map(|(labels, offset, _)| (labels, offset)),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_lag",
+            "Offsets from a group's committed one to the high watermark.",
+            partitions.filter_map(|(labels, _, lag)| Some((labels, lag?))),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_current_offset_sum",
+            "The sum of the offsets that a group has committed in a topic.",
+            sums.iter().map(|(labels, offset, _)| (*labels, *offset)),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_lag_sum",
+            "The lag of a group in all partitions of a topic.",
+            sums.iter()
+                .filter_map(|(labels, _, lag)| Some((*labels, (*lag)?))),
+        )?;
+        families.gauges(
+            "kafka_consumergroup_members",
+            "Members of a group.",
+            self.groups
+                .iter()
+                .map(|group| ([("consumergroup", &*group.id)], number(group.members))),
+        )?;
+        families.gauge(
+            "highwater_consumergroup_unknown_lags",
+            "Committed offsets without a lag, because no leader has said where their partition ends.",
+            number(unknown),
+        )?;
+        families.gauge(
+            "highwater_consumergroups_left_out",
+            "Groups without series: beyond metrics.max.group.offsets, or with an id that is too long.",
+            number(self.left_out),
+        )
+    }
+}
+
+/// The offsets that were committed for topics which exist. Those of a deleted topic stay for a moment.
+fn current(image: &ClusterImage, offsets: &TopicOffsets) -> Vec<(Arc<str>, Vec<(i32, i64)>)> {
+    let of_topic = |(name, partitions): (&Arc<str>, &BTreeMap<_, CommittedOffset>)| {
+        let id = image.topic(name)?.id.0;
+        let current = partitions
+            .iter()
+            .filter(|(_, it)| it.offset >= 0 && (it.topic_id.is_nil() || it.topic_id == id));
+        let current = Vec::from_iter(current.map(|(index, it)| (*index, it.offset)));
+        (!current.is_empty()).then(|| (Arc::clone(name), current))
+    };
+    offsets.iter().filter_map(of_topic).collect()
+}

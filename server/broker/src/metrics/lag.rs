@@ -42,11 +42,13 @@ pub(super) fn leaders(broker: &Broker) -> Peers {
     Peers::new(config.inter_broker_listener_name.clone(), client)
 }
 
+/// A topic, and its partitions with their committed offsets.
+type Commits = (Arc<str>, Vec<(i32, i64)>);
+
 struct Group {
     id: GroupId,
     members: usize,
-    /// For each topic, the partitions with their committed offsets.
-    topics: Vec<(Arc<str>, Vec<(i32, i64)>)>,
+    topics: Vec<Commits>,
 }
 
 /// The groups of one scrape, and the ends of their partitions.
@@ -239,7 +241,7 @@ impl Lags {
 }
 
 /// The offsets that were committed for topics which exist. Those of a deleted topic stay for a moment.
-fn current(image: &ClusterImage, offsets: &TopicOffsets) -> Vec<(Arc<str>, Vec<(i32, i64)>)> {
+fn current(image: &ClusterImage, offsets: &TopicOffsets) -> Vec<Commits> {
     let of_topic = |(name, partitions): (&Arc<str>, &BTreeMap<_, CommittedOffset>)| {
         let id = image.topic(name)?.id.0;
         let current = partitions

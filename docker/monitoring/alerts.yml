@@ -1,17 +1,18 @@
 # Alerts for Prometheus. They take the nodes of one job for one cluster, and only the first needs that job to be
-# called "highwater". docs/monitoring.md says what to do about each.
+# called "highwater". Confluent's two jobs, "kafka-broker" and "kafka-controller", work too.
+# docs/monitoring.md says what to do about each.
 groups:
   - name: highwater
     rules:
       - alert: NodeDown
-        expr: up{job="highwater"} == 0
+        expr: up{job=~"highwater|kafka-broker|kafka-controller"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
 
       - alert: NoActiveController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job!="kafka-broker"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -43,7 +44,7 @@ groups:
         expr: >
           increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
           or (kafka_controller_controllerstats_uncleanleaderelections_total > 0
-              unless kafka_controller_controllerstats_uncleanleaderelections_total offset 15m)
+              and on (job, instance) time() - process_start_time_seconds < 15 * 60)
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has elected a leader that may lack acknowledged records."
@@ -61,17 +62,28 @@ groups:
         annotations:
           summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
 
+      # Not the errors by which a client is sent to another leader.
       - alert: WritesRefused
-        expr: sum by (job, topic) (rate(kafka_server_brokertopicmetrics_failedproducerequests_total[2m])) > 0
+        expr: >
+          sum by (job, error) (rate(kafka_network_requestmetrics_errors_total{request="Produce",
+              error!~"NONE|NOT_LEADER_OR_FOLLOWER|FENCED_LEADER_EPOCH"}[2m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Writes to {{ $labels.topic }} keep being refused."
+          summary: "Writes keep being refused with {{ $labels.error }}."
 
-      # Also for groups without members: their consumers may have crashed.
+      # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
+      # answer, and moves with its coordinator; neither may restart the wait.
       - alert: ConsumerGroupLag
-        expr: kafka_consumergroup_lag_sum > 10000
+        expr: max by (job, consumergroup, topic) (last_over_time(kafka_consumergroup_lag_sum[5m])) > 10000
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.consumergroup }} is {{ $value }} offsets behind in {{ $labels.topic }}."
+
+      - alert: ConsumerGroupLagUnknown
+        expr: highwater_consumergroup_unknown_lags + highwater_consumergroups_left_out > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot show the lag of all its groups, so ConsumerGroupLag may stay silent."

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use compat_tests::cluster::{ClusterOptions, SmallDisk, for_highwater_cluster};
@@ -30,15 +31,24 @@ impl Unseen<'_> {
     }
 }
 
-#[test]
-fn the_shipped_configuration_is_valid() {
-    let mut check = Command::new("promtool");
-    let output = check
-        .args(["check", "config"])
-        .arg(shipped("prometheus.yml"))
+fn promtool(arguments: [&str; 2], file: &Path) {
+    let output = Command::new("promtool")
+        .args(arguments)
+        .arg(file)
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn the_shipped_configuration_is_valid() {
+    promtool(["check", "config"], &shipped("prometheus.yml"));
+}
+
+#[test]
+fn alerts_begin_and_end_after_their_shipped_waits() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/metrics/alerts_test.yml");
+    promtool(["test", "rules"], &file);
 }
 
 #[test]
@@ -84,15 +94,27 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         );
         assert_eq!(many.error_code, code::NONE);
         unseen.fires("ConsumerGroupLag", r#"topic="orders""#);
+        commit(
+            cluster,
+            &outsider(&"too long ".repeat(30)),
+            "orders",
+            &[0],
+            0,
+        );
+        unseen.fires("ConsumerGroupLagUnknown", "");
 
         cluster.stop(2).unwrap();
         cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 3]);
-        let refused = produce(&mut connection, "orders", -1, LONG, one("refused"));
-        assert_eq!(refused.error_code, code::NOT_ENOUGH_REPLICAS);
+        // A rate needs two samples.
+        for count in [1, 2] {
+            let refused = produce(&mut connection, "orders", -1, LONG, one("refused"));
+            assert_eq!(refused.error_code, code::NOT_ENOUGH_REPLICAS);
+            prometheus.wait_for(&format!(r#"kafka_network_requestmetrics_errors_total{{request="Produce", error="NOT_ENOUGH_REPLICAS"}} >= {count}"#));
+        }
         unseen.fires("NodeDown", &on(2));
         unseen.fires("UnderReplicatedPartitions", &on(1));
         unseen.fires("UnderMinIsrPartitions", &on(1));
-        unseen.fires("WritesRefused", r#"topic="orders""#);
+        unseen.fires("WritesRefused", r#"error="NOT_ENOUGH_REPLICAS""#);
         prometheus.wait_for(r#"kafka_cluster_partition_underminisr{topic="orders"} == 1"#);
 
         cluster.wait_for_leader_and_isr("risky", 0, 3, &[3]);

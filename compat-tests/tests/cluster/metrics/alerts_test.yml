@@ -1,0 +1,68 @@
+# For `promtool test rules`: when the alerts begin and end, with the waits that they are shipped with.
+rule_files: [../../../../docker/monitoring/alerts.yml]
+tests:
+  - name: an election before the first scrape is told once, whatever scrapes fail later
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="highwater", instance="a"}'
+        values: 1x59 stale 1x30
+      - series: 'process_start_time_seconds{job="highwater", instance="a"}'
+        values: 0x90
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="UncleanLeaderElection", alertstate="firing"}) or vector(0)
+        eval_time: 1m
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="UncleanLeaderElection", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{value: 0}]
+      - expr: count(ALERTS{alertname="UncleanLeaderElection", alertstate="firing"}) or vector(0)
+        eval_time: 75m
+        exp_samples: [{value: 0}]
+
+  - name: lag outlasts a gap and a move of the coordinator, and ends
+    interval: 1m
+    input_series:
+      - series: 'kafka_consumergroup_lag_sum{job="highwater", instance="a", consumergroup="g", topic="t"}'
+        values: 20000x7 stale
+      - series: 'kafka_consumergroup_lag_sum{job="highwater", instance="b", consumergroup="g", topic="t"}'
+        values: _x10 20000x9 0x10
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
+        eval_time: 14m
+        exp_samples: [{value: 0}]
+      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
+        eval_time: 16m
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
+        eval_time: 22m
+        exp_samples: [{value: 0}]
+
+  - name: a job of brokers needs no active controller
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka-broker", instance="a"}'
+        values: 0x20
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka-controller", instance="b"}'
+        values: 1x9 0x10
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="NoActiveController", alertstate="firing"}) or vector(0)
+        eval_time: 5m
+        exp_samples: [{value: 0}]
+      - expr: count(ALERTS{alertname="NoActiveController", alertstate="firing"}) or vector(0)
+        eval_time: 15m
+        exp_samples: [{value: 1}]
+
+  - name: only lasting refusals count, and no redirections
+    interval: 1m
+    input_series:
+      - series: 'kafka_network_requestmetrics_errors_total{job="highwater", request="Produce", error="NOT_LEADER_OR_FOLLOWER"}'
+        values: 0+9x40
+      - series: 'kafka_network_requestmetrics_errors_total{job="highwater", request="Produce", error="KAFKA_STORAGE_ERROR"}'
+        values: 0 1x18 2+1x20
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="WritesRefused", alertstate="firing"}) or vector(0)
+        eval_time: 7m
+        exp_samples: [{value: 0}]
+      - expr: count(ALERTS{alertname="WritesRefused", alertstate="firing"}) or vector(0)
+        eval_time: 30m
+        exp_samples: [{value: 1}]

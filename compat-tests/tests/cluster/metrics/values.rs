@@ -335,3 +335,23 @@ fn each_lag_comes_from_one_broker_and_none_from_a_leader_that_does_not_answer() 
         expect(&port, LAG_SUM, &[], &[48.0]);
     });
 }
+
+#[test]
+fn a_failed_log_of_a_broker_alone_has_no_leader() {
+    let (options, ports) = with_http(alone(), &[1]);
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic("orders", &[&[1]], &[("segment.ms", "1")]);
+        let mut connection = cluster.connect(1).unwrap();
+        let folder = cluster.data(1).unwrap().join("orders-0");
+        std::fs::rename(&folder, folder.with_file_name("moved")).unwrap();
+        std::fs::write(&folder, "no directory").unwrap();
+        eventually(Cluster::PATIENCE, "a roll that fails", || {
+            (produce(&mut connection, "orders", 1, LONG, one("x")).error_code != code::NONE)
+                .then_some(())
+        });
+        eventually(Cluster::PATIENCE, "no leader", || {
+            (Page::of(ports[&1]).all("kafka_topic_partition_leader", &[ORDERS]) == [-1.0])
+                .then_some(())
+        });
+    });
+}

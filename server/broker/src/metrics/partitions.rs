@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
 use highwater_storage::Log;
 
@@ -159,21 +160,31 @@ fn placements<'a>(
     if !speaks_for_cluster(broker, image) {
         return placements;
     }
+    // A single broker stays the leader of a log that has failed.
+    let has_failed = |topic: &str, index| {
+        matches!(
+            broker.replicas.partition(topic, index),
+            Err(PartitionError::Offline(_))
+        )
+    };
+    let any_has_failed = broker.replicas.offline_count() > 0;
     let mut leaderless = Vec::new();
     for topic in image.topics() {
-        let partitions = topic.partitions.iter().enumerate();
-        leaderless.extend(partitions.filter(|(_, it)| it.leader.is_none()).map(
-            |(index, partition)| {
-                let placement = Placement {
-                    leader: -1,
-                    is_preferred: false,
-                    replicas: partition.replicas.len(),
-                    in_sync: partition.isr.len(),
-                    is_under_replicated: true,
-                };
-                (&*topic.name, index.to_string(), placement)
-            },
-        ));
+        let partitions = (0..).zip(&topic.partitions).filter(|(index, it)| {
+            it.leader.is_none_or(|leader| {
+                leader == own && any_has_failed && has_failed(&topic.name, *index)
+            })
+        });
+        leaderless.extend(partitions.map(|(index, partition)| {
+            let placement = Placement {
+                leader: -1,
+                is_preferred: false,
+                replicas: partition.replicas.len(),
+                in_sync: partition.isr.len(),
+                is_under_replicated: true,
+            };
+            (&*topic.name, index.to_string(), placement)
+        }));
     }
     if !leaderless.is_empty() {
         // The roles and the image were read one after the other, and no series may come twice.

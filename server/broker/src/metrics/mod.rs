@@ -1,6 +1,6 @@
 //! Metrics for Prometheus, under the names that the usual exporters give to Kafka's own.
 //!
-//! The parts count with plain atomics, and what a scrape shows is read at the scrape. Only [`recent`] keeps anything
+//! The parts count with plain atomics, and what a scrape shows is read at the scrape. Only `recent.rs` keeps anything
 //! from one scrape to the next.
 
 mod authorizer;

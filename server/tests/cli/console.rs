@@ -397,7 +397,7 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
         ),
         (
             "produce",
-            json!({"topic": "t", "value": "A".repeat(1_500_000)}),
+            json!({"topic": "t", "partition": 0, "value": "A".repeat(1_500_000)}),
             409,
             "MESSAGE_TOO_LARGE",
         ),

@@ -1,0 +1,54 @@
+//! The five calls to the share coordinator, as a share partition and the group coordinator see them.
+
+use std::pin::Pin;
+
+use kafka_protocol::ResponseError;
+
+use crate::stored::{SharePartitionKey, StateSummary, StoredState};
+
+/// Why a request, or its part for one partition, is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Failure {
+    /// Kafka's error.
+    pub error: ResponseError,
+    /// The cause, for a person.
+    pub message: String,
+}
+
+impl Failure {
+    /// An error with its cause.
+    pub fn new(error: ResponseError, message: impl Into<String>) -> Self {
+        let message = message.into();
+        Self { error, message }
+    }
+}
+
+/// A call that is made when it is first polled. It ends within a bounded time.
+pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
+
+/// Stores the state of share partitions, at whichever broker coordinates each.
+///
+/// A call finds the coordinator and tries again while that moves or loads, and then fails with
+/// COORDINATOR_NOT_AVAILABLE. A change that has failed in this way may still take effect, at any later time.
+pub trait Persister: Send + Sync + 'static {
+    /// Begins the state anew at `start_offset`, unless it has a higher state epoch.
+    fn initialize(
+        &self,
+        key: &SharePartitionKey,
+        state_epoch: i32,
+        start_offset: i64,
+    ) -> Call<'_, ()>;
+
+    /// Returns the state, and fences the leaders of lower epochs.
+    fn read(&self, key: &SharePartitionKey, leader_epoch: i32) -> Call<'_, StoredState>;
+
+    /// Has `change` [merged](StoredState::merge) into the state, unless one of its epochs is fenced.
+    fn write(&self, key: &SharePartitionKey, change: StoredState) -> Call<'_, ()>;
+
+    /// Removes the state, if there is any.
+    fn delete(&self, key: &SharePartitionKey) -> Call<'_, ()>;
+
+    /// Returns the state without its batches, and fences nobody.
+    fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary>;
+}

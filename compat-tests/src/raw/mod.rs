@@ -8,8 +8,10 @@ mod batch;
 pub mod code;
 mod connection;
 mod group_script;
+mod newer;
 mod patch;
 mod requests;
+mod share_consumer;
 mod txn_producer;
 
 pub use batch::{
@@ -20,9 +22,11 @@ pub use connection::{
     Connection, Frame, encode_frame, frame_of, read_frame, request_header_version,
 };
 pub use group_script::GroupScript;
+pub use newer::{newer_request, older_reply};
 pub use patch::replaced;
 pub use requests::{
     create_topic_request, fetch_partition, fetch_request, group_id, list_offsets_request,
     produce_request, s, topic_name,
 };
+pub use share_consumer::{Acknowledgement, ShareMember, SharePartition, ShareSession};
 pub use txn_producer::TxnProducer;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
@@ -25,12 +25,19 @@ const GROUP_RESOURCE: i8 = 32;
 const DYNAMIC_GROUP_CONFIG: i8 = 8;
 
 impl GroupScript {
-    /// `topic NAME COUNT` makes the topic, or gives it more partitions, unless it has that many.
+    /// `topic NAME COUNT` makes the topic, or gives it more partitions, unless it has that many. Each field is a setting
+    /// of a new topic.
     pub(super) fn topic(&mut self, step: &mut Step) -> Result<String> {
         let (name, count) = (step.word()?, step.word()?.parse()?);
         let (_, present) = self.look_up(&name)?;
         if present == 0 {
+            let configs = step.other_fields().into_iter().map(|(key, value)| {
+                CreatableTopicConfig::default()
+                    .with_name(s(&key))
+                    .with_value(Some(s(&value)))
+            });
             let topic = CreatableTopic::default()
+                .with_configs(configs.collect())
                 .with_name(topic_name(&name))
                 .with_num_partitions(count)
                 .with_replication_factor(1);
@@ -181,7 +188,7 @@ impl GroupScript {
             .collect())
     }
 
-    /// `feature NAME LEVEL`, up or down. The broker acts on it a moment later.
+    /// `feature NAME LEVEL`, up, or down to 0 or with the word `down`. The broker acts on it a moment later.
     pub(super) fn feature(&mut self, step: &mut Step) -> Result<String> {
         const UPGRADE: i8 = 1;
         const SAFE_DOWNGRADE: i8 = 2;
@@ -189,7 +196,11 @@ impl GroupScript {
         let update = FeatureUpdateKey::default()
             .with_feature(s(&name))
             .with_max_version_level(level)
-            .with_upgrade_type(if level == 0 { SAFE_DOWNGRADE } else { UPGRADE });
+            .with_upgrade_type(if level == 0 || step.flag("down") {
+                SAFE_DOWNGRADE
+            } else {
+                UPGRADE
+            });
         let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
         Ok(text::error(self.connection.call(2, &request)?.error_code))
     }

@@ -70,7 +70,7 @@ impl GroupScript {
             text::nullable(reply.member_id.as_ref()),
             reply.member_epoch,
             reply.heartbeat_interval_ms,
-            assigned.as_ref().map_or("null".to_owned(), bracketed),
+            assigned.as_ref().map_or("null".to_owned(), text::bracketed),
         );
         if reply.error_code == code::NONE {
             self.learn_id(member, &id, reply.member_id.as_deref().unwrap_or_default());
@@ -111,7 +111,7 @@ impl GroupScript {
                 };
                 (name, topic.partitions.clone())
             });
-            bracketed(&text::sorted(topics))
+            text::bracketed(&text::sorted(topics))
         };
         let members = group.members.iter().map(|member| {
             format!(
@@ -172,14 +172,14 @@ impl GroupScript {
         bail!("it does not become stable: {}", self.ask("describe")?)
     }
 
-    fn heartbeating(&self) -> impl Iterator<Item = &Member> {
+    pub(super) fn heartbeating(&self) -> impl Iterator<Item = &Member> {
         let members = self.members.iter();
         members
             .filter(|((group, _), member)| *group == self.group && member.sends_heartbeats)
             .map(|(_, member)| member)
     }
 
-    fn sizes(&self, named: bool) -> String {
+    pub(super) fn sizes(&self, named: bool) -> String {
         let sizes = Vec::from_iter(self.heartbeating().map(|member| {
             let size = each(&member.assigned).count();
             if named {
@@ -214,8 +214,4 @@ impl GroupScript {
 fn each(partitions: &Partitions) -> impl Iterator<Item = (&str, i32)> {
     let topics = partitions.iter();
     topics.flat_map(|(topic, numbers)| numbers.iter().map(|number| (topic.as_str(), *number)))
-}
-
-fn bracketed(partitions: &Partitions) -> String {
-    format!("[{}]", text::partitions(partitions))
 }

@@ -13,9 +13,16 @@
 //! | `commit`, `txn-commit`, `fetch` | a member | `offsets.rs` |
 //! | `delete-offsets` | nobody | `offsets.rs` |
 //! | `group`, `topic`, `delete-topic`, `set`, `feature`, `list`, `delete` | nobody | `admin.rs` |
+//! | `share-join`, `share-beat`, `share-leave` | a member, as ShareGroupHeartbeat | `share_members.rs` |
+//! | `queue`, `share-settle`, `share-describe`, `share-offsets`, `share-alter`, `share-delete` | nobody | `share_members.rs` |
+//! | `ShareFetch`, `fetched`, `ShareAcknowledge` | a member | `share_session.rs` |
+//! | `state-find`, `state-initialize`, `state-read`, `state-write`, `state-delete`, `state-summary` | nobody | `share_state.rs` |
+//! | `produce`, `end`, `delete-records`, `read`, `quota` | nobody | `records.rs` |
+//! | `disconnect` | a member, whose next step connects again | |
 //!
 //! A member remembers its id, epoch, instance id, topics and partitions, and sends them unless a field says otherwise.
 //! Its name is its client id. An id that the broker made is shown as `<name>`. Every request takes its version from `v`.
+//! A group's own topic is the one that has its name.
 //!
 //! Values: `null`; `a,b` for a list; `t:0,1+u:2` for partitions; `\s` for a space; `x*300` for that many `x`.
 
@@ -23,6 +30,10 @@ mod admin;
 mod classic;
 mod consumer;
 mod offsets;
+mod records;
+mod share_members;
+mod share_session;
+mod share_state;
 mod step;
 mod text;
 
@@ -36,7 +47,7 @@ use kafka_protocol::protocol::Request;
 use uuid::Uuid;
 
 use self::step::{Partitions, Step};
-use super::{Connection, code, group_id, s};
+use super::{Connection, ShareSession, TxnProducer, code, group_id, s};
 use crate::broker::BrokerOptions;
 use crate::process::poll;
 
@@ -54,8 +65,12 @@ struct Member {
     instance: Option<String>,
     topics: Vec<String>,
     assigned: Partitions,
-    /// Whether it has joined by ConsumerGroupHeartbeat and not left.
+    /// Whether it has joined by a heartbeat and not left.
     sends_heartbeats: bool,
+    /// Of its share session.
+    session_epoch: i32,
+    /// What its unanswered ShareFetch was sent with.
+    fetching: Option<ShareSession>,
 }
 
 /// Runs steps against one broker, which must have a single partition of `__consumer_offsets`.
@@ -71,6 +86,8 @@ pub struct GroupScript {
     aliases: BTreeMap<String, String>,
     /// What each member had at the last `settle`, by group and name.
     settled: BTreeMap<(String, String), Partitions>,
+    /// Those that are open, by name.
+    transactions: BTreeMap<String, TxnProducer>,
 }
 
 impl GroupScript {
@@ -91,6 +108,22 @@ impl GroupScript {
             .set("group.consumer.max.session.timeout.ms", LONG_MS)
     }
 
+    /// As [`broker_options`](Self::broker_options), for share groups too. No lock ends unless a group's setting shortens it.
+    #[must_use]
+    pub fn share_broker_options() -> BrokerOptions {
+        Self::broker_options()
+            .set("share.coordinator.state.topic.num.partitions", 1)
+            .set("group.share.assignment.interval.ms", 0)
+            .set("group.share.heartbeat.interval.ms", 5000)
+            .set("group.share.min.heartbeat.interval.ms", 1)
+            .set("group.share.session.timeout.ms", LONG_MS)
+            .set("group.share.min.session.timeout.ms", 1)
+            .set("group.share.max.session.timeout.ms", LONG_MS)
+            .set("group.share.record.lock.duration.ms", LONG_MS)
+            .set("group.share.min.record.lock.duration.ms", 1000)
+            .set("group.share.max.record.lock.duration.ms", LONG_MS)
+    }
+
     /// Connects, and waits until the groups are loaded.
     pub fn new(address: SocketAddr) -> Result<Self> {
         Ok(Self {
@@ -101,6 +134,7 @@ impl GroupScript {
             topics: BTreeMap::new(),
             aliases: BTreeMap::new(),
             settled: BTreeMap::new(),
+            transactions: BTreeMap::new(),
         })
     }
 
@@ -179,6 +213,23 @@ impl GroupScript {
             "LeaveGroup" => self.leave_group(step),
             "DescribeGroups" => self.describe_groups(step),
             "delete-offsets" => self.delete_offsets(step),
+            "queue" => self.queue(step),
+            "share-settle" => self.share_settle(),
+            "share-describe" => self.share_describe(step),
+            "share-offsets" => self.share_offsets(step),
+            "share-alter" => self.share_alter(step),
+            "share-delete" => self.share_delete(step),
+            "state-find" => self.state_find(step),
+            "state-initialize" => self.state_initialize(step),
+            "state-read" => self.state_read(step),
+            "state-write" => self.state_write(step),
+            "state-delete" => self.state_delete(step),
+            "state-summary" => self.state_summary(step),
+            "produce" => self.produce(step),
+            "end" => self.end_transaction(step),
+            "delete-records" => self.delete_records(step),
+            "read" => self.read(step),
+            "quota" => self.quota(step),
             _ => {
                 let key = (self.group.clone(), first);
                 let mut member = self.members.remove(&key).unwrap_or_default();
@@ -203,6 +254,16 @@ impl GroupScript {
             "commit" => self.commit(member, step),
             "txn-commit" => self.txn_commit(member, step),
             "fetch" => self.fetch(member, step),
+            verb @ ("share-join" | "share-beat" | "share-leave") => {
+                self.share_beat(member, verb, step)
+            }
+            "ShareFetch" => self.share_fetch(member, step),
+            "fetched" => self.fetched(member, step),
+            "ShareAcknowledge" => self.share_acknowledge(member, step),
+            "disconnect" => {
+                member.connection = None;
+                Ok(String::new())
+            }
             other => bail!("there is no verb {other}"),
         }
     }
@@ -217,6 +278,12 @@ impl GroupScript {
         let groups = step.list("groups");
         let groups = groups.unwrap_or_else(|| vec![self.group.clone()]);
         groups.iter().map(|group| group_id(group)).collect()
+    }
+
+    /// This field, or the first partition of the group's own topic.
+    fn partitions_or_own(&self, step: &mut Step, key: &str) -> Result<Partitions> {
+        let own = || [(self.group.clone(), vec![0])].into();
+        Ok(step.partitions(key)?.unwrap_or_else(own))
     }
 
     /// The id of the member of this name; any other word stands for itself.

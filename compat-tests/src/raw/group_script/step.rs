@@ -45,6 +45,13 @@ impl Step {
         self.words.drain(..).collect()
     }
 
+    pub(super) fn words_with(&mut self, mark: char) -> Vec<String> {
+        let (with, others): (Vec<_>, _) =
+            self.words.drain(..).partition(|word| word.contains(mark));
+        self.words = others.into();
+        with
+    }
+
     pub(super) fn other_fields(&mut self) -> BTreeMap<String, String> {
         std::mem::take(&mut self.fields)
     }

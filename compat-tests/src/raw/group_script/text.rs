@@ -1,5 +1,7 @@
 //! Parts of answers as text.
 
+use std::fmt::Display;
+
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
@@ -46,6 +48,37 @@ pub(super) fn partitions(partitions: &Partitions) -> String {
         format!("{topic}:{}", numbers.join(","))
     });
     Vec::from_iter(topics).join("+")
+}
+
+pub(super) fn bracketed(assigned: &Partitions) -> String {
+    format!("[{}]", partitions(assigned))
+}
+
+/// Reads `0-9` or `4`.
+pub(super) fn range(text: &str) -> Option<(i64, i64)> {
+    if let Ok(offset) = text.parse() {
+        return Some((offset, offset));
+    }
+    let (first, last) = text.rsplit_once('-')?;
+    Some((first.parse().ok()?, last.parse().ok()?))
+}
+
+/// Writes `0-9,12`, each range with its own ending.
+pub(super) fn ranges(ranges: impl IntoIterator<Item = ((i64, i64), impl Display)>) -> String {
+    let ranges = ranges
+        .into_iter()
+        .map(|((first, last), ending)| match first == last {
+            true => format!("{first}{ending}"),
+            false => format!("{first}-{last}{ending}"),
+        });
+    Vec::from_iter(ranges).join(",")
+}
+
+/// In order, with line breaks.
+pub(super) fn lines(lines: impl IntoIterator<Item = String>) -> String {
+    let mut lines = Vec::from_iter(lines);
+    lines.sort();
+    lines.join("\n")
 }
 
 /// In order, with commas.

@@ -8,6 +8,8 @@ mod decode;
 mod flexible;
 pub mod java;
 pub mod kafka_names;
+#[doc(hidden)]
+pub mod messages;
 pub mod re2;
 mod repeats;
 pub mod reply;

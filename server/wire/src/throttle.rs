@@ -57,6 +57,12 @@ fn place(api_key: ApiKey) -> Place {
         | ListConfigResources
         | DescribeTopicPartitions
         | AddRaftVoter
+        | ShareGroupHeartbeat
+        | ShareGroupDescribe
+        | ShareAcknowledge
+        | DescribeShareGroupOffsets
+        | AlterShareGroupOffsets
+        | DeleteShareGroupOffsets
         | RemoveRaftVoter => Place::First(0),
         CreateDelegationToken
         | RenewDelegationToken
@@ -82,7 +88,7 @@ fn field(api_key: i16, version: i16, frame: &mut [u8]) -> Option<&mut [u8; FIELD
 }
 
 /// Raises the throttle time of the response in `frame` to `throttle_ms`, where it has one, and returns the larger of
-/// the two. Produce and ApiVersions are left to their handlers.
+/// the two. Produce, ShareFetch and ApiVersions are left to their handlers.
 pub fn raise(api_key: i16, version: i16, frame: &mut [u8], throttle_ms: u32) -> u32 {
     let Some(field) = field(api_key, version, frame) else {
         return throttle_ms;
@@ -145,6 +151,8 @@ mod tests {
             IncrementalAlterConfigsRequest AlterPartitionReassignmentsRequest ListPartitionReassignmentsRequest
             OffsetDeleteRequest DescribeClientQuotasRequest AlterClientQuotasRequest
             DescribeUserScramCredentialsRequest AlterUserScramCredentialsRequest UpdateFeaturesRequest
+            ShareGroupHeartbeatRequest ShareGroupDescribeRequest ShareAcknowledgeRequest
+            DescribeShareGroupOffsetsRequest AlterShareGroupOffsetsRequest DeleteShareGroupOffsetsRequest
             DescribeClusterRequest DescribeProducersRequest UnregisterBrokerRequest DescribeTransactionsRequest
             ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
             ListConfigResourcesRequest DescribeTopicPartitionsRequest AddRaftVoterRequest RemoveRaftVoterRequest

@@ -36,6 +36,8 @@ pub fn main_class(tool: &str) -> Result<&'static str> {
         "topics" => "org.apache.kafka.tools.TopicCommand",
         "configs" => "org.apache.kafka.tools.ConfigCommand",
         "consumer-groups" => "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+        "share-groups" => "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+        "console-share-consumer" => "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
         "groups" => "org.apache.kafka.tools.GroupsCommand",
         "console-producer" => "org.apache.kafka.tools.ConsoleProducer",
         "console-consumer" => "org.apache.kafka.tools.consumer.ConsoleConsumer",

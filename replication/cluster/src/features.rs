@@ -8,13 +8,17 @@ use super::configs::config_record;
 use super::error::ClusterError;
 use super::image::{
     ClusterImage, ConfigResource, ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE,
-    ResourceType, TRANSACTION_VERSION_FEATURE,
+    ResourceType, SHARE_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
 use super::records::{FeatureLevelRecord, FeatureRange, MetadataRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults};
 
 /// Features that earlier releases lacked, and that are turned on once every node has them.
-pub const ADDED_FEATURES: &[&str] = &[GROUP_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE];
+pub const ADDED_FEATURES: &[&str] = &[
+    GROUP_VERSION_FEATURE,
+    SHARE_VERSION_FEATURE,
+    TRANSACTION_VERSION_FEATURE,
+];
 
 /// Level 0 leaves no trace in a snapshot, so an operator's choice is kept as a setting of this broker, which cannot
 /// exist. Earlier releases and Apache Kafka keep such a setting and ignore it.

@@ -25,6 +25,12 @@ pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 /// The feature whose level 1 turns the consumer group protocol on (KIP-848).
 pub const GROUP_VERSION_FEATURE: &str = "group.version";
+/// The feature whose level 1 turns share groups on (KIP-932), and level 2 their dead letters (KIP-1191).
+#[doc(hidden)]
+pub const SHARE_VERSION_FEATURE: &str = "share.version";
+/// The key of a topic that lets share groups write their dead letters to it.
+#[doc(hidden)]
+pub const DEAD_LETTER_TOPIC_KEY: &str = "errors.deadletterqueue.group.enable";
 
 /// The kinds of resource that have configurations, with Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -284,6 +290,12 @@ impl ClusterImage {
         self.feature_level(TRANSACTION_VERSION_FEATURE)
     }
 
+    /// The finalized `share.version`: from 1 share groups are served, from 2 they write dead letters.
+    #[doc(hidden)]
+    pub fn share_version(&self) -> i16 {
+        self.feature_level(SHARE_VERSION_FEATURE)
+    }
+
     /// All registered brokers, fenced ones too, by id.
     pub fn brokers(&self) -> &BTreeMap<BrokerId, Arc<BrokerRegistration>> {
         &self.brokers
@@ -350,6 +362,27 @@ impl ClusterImage {
     /// What was set on a topic; `None` when nothing was.
     pub fn topic_configs(&self, name: &str) -> Option<&Arc<ConfigMap>> {
         self.configs(&ConfigResource::topic(name))
+    }
+
+    /// Whether share groups may write their dead letters to this topic.
+    #[doc(hidden)]
+    pub fn takes_dead_letters(&self, topic: &str) -> bool {
+        let configs = self.topic_configs(topic);
+        let value = configs.and_then(|configs| configs.get(DEAD_LETTER_TOPIC_KEY));
+        value.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// Looks up what was set on a group, by key.
+    #[doc(hidden)]
+    pub fn group_settings<'a>(
+        &'a self,
+        group: &str,
+    ) -> impl Fn(&str) -> Option<&'a str> + Copy + use<'a> {
+        let own = self.configs(&ConfigResource {
+            resource_type: ResourceType::Group,
+            name: group.into(),
+        });
+        move |key| Some(own?.get(key)?.as_str())
     }
 
     /// All resources that have configurations of their own, with these.

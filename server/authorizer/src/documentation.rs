@@ -1,5 +1,7 @@
 //! `docs/rights.md`, made from the table.
 
+use highwater_cluster::acls::Operation;
+
 use crate::resource::type_name;
 use crate::{Purpose, ResourceType, Right, TABLE};
 
@@ -31,6 +33,9 @@ fn purpose(right: &Right) -> String {
         (Purpose::Request, _) => "the request",
         (Purpose::OnController, _) => "the request on a controller's listener",
         (Purpose::Entry, ResourceType::User) => "an owner other than the client",
+        (Purpose::Entry, ResourceType::Cluster) if right.operation == Operation::ClusterAction => {
+            "the coordinator of a share partition"
+        }
         (Purpose::Entry, _) => "each one that it is about",
         (Purpose::See, _) => "being told of it in the response",
         (Purpose::AutoCreate, _) => "creating a missing topic",

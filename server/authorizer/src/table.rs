@@ -30,7 +30,7 @@ table! {
     3 Metadata: Entry Describe on Topic, AutoCreate Create on Topic or Create;
     8 OffsetCommit: Entry Read on Group, Entry Read on Topic;
     9 OffsetFetch: Entry Describe on Group, Entry Describe on Topic;
-    10 FindCoordinator: Entry Describe on Group, Entry Describe on TransactionalId;
+    10 FindCoordinator: Entry Describe on Group, Entry Describe on TransactionalId, Entry ClusterAction on Cluster;
     11 JoinGroup: Entry Read on Group;
     12 Heartbeat: Entry Read on Group;
     13 LeaveGroup: Entry Read on Group;
@@ -91,8 +91,20 @@ table! {
     73 AssignReplicasToDirs: Request ClusterAction on Cluster;
     74 ListConfigResources: Request DescribeConfigs on Cluster;
     75 DescribeTopicPartitions: Entry Describe on Topic;
+    76 ShareGroupHeartbeat: Entry Read on Group, Entry Describe on Topic;
+    77 ShareGroupDescribe: Entry Describe on Group, Entry Describe on Topic;
+    78 ShareFetch: Entry Read on Group, Entry Read on Topic;
+    79 ShareAcknowledge: Entry Read on Group, Entry Read on Topic;
     80 AddRaftVoter: Request Alter on Cluster;
     81 RemoveRaftVoter: Request Alter on Cluster;
+    83 InitializeShareGroupState: Request ClusterAction on Cluster;
+    84 ReadShareGroupState: Request ClusterAction on Cluster;
+    85 WriteShareGroupState: Request ClusterAction on Cluster;
+    86 DeleteShareGroupState: Request ClusterAction on Cluster;
+    87 ReadShareGroupStateSummary: Request ClusterAction on Cluster;
+    90 DescribeShareGroupOffsets: Entry Describe on Group, Entry Describe on Topic;
+    91 AlterShareGroupOffsets: Entry Read on Group, Entry Read on Topic;
+    92 DeleteShareGroupOffsets: Entry Delete on Group, Entry Read on Topic;
     0x4857 QuorumMessage: Request ClusterAction on Cluster;
 }
 

@@ -18,6 +18,7 @@ use crate::roles::QuorumConfig;
 use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
+use crate::share::ShareConfig;
 
 /// The type of the field for a key of this type, with or without a default.
 macro_rules! field_type {
@@ -142,7 +143,7 @@ impl BrokerConfig {
                 "at most replica.lag.time.max.ms is expected",
             );
         }
-        Ok(())
+        ShareConfig::from_layers(layers).map(drop)
     }
 }
 

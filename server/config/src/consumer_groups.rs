@@ -55,20 +55,11 @@ pub(crate) fn consumer_group_config(
     Ok(config)
 }
 
-/// Holds an assignment interval that was set at run time to the bounds, which a restart may have moved since.
-pub(crate) fn within_bounds(mut entries: Entries, config: &ConsumerGroupConfig) -> Entries {
-    if let Some(text) = entries.get_mut(ASSIGNMENT_INTERVAL) {
-        let stored = text.trim().parse().ok();
-        *text = config.assignment_interval.in_effect(stored).to_string();
-    }
-    entries
-}
-
-fn conflict(key: &str, relation: &str, other: &str) -> ConfigError {
+pub(crate) fn conflict(key: &str, relation: &str, other: &str) -> ConfigError {
     ConfigError::Conflict(format!("{key} must be {relation} {other}"))
 }
 
-fn bounded(
+pub(crate) fn bounded(
     layers: &Layers<'_>,
     key: &'static str,
     min_key: &'static str,

@@ -7,7 +7,6 @@ use arc_swap::ArcSwap;
 use highwater_types::log_config::topic_config_key;
 
 use crate::broker_config::BrokerConfig;
-use crate::consumer_groups::{ASSIGNMENT_INTERVAL, within_bounds};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
 use crate::key::{ConfigKey, Support, UpdateMode};
@@ -16,8 +15,10 @@ use crate::layers::{Entries, Layers};
 use crate::protection::{Protection, is_unresolved_secret};
 use crate::providers::CONFIG_PROVIDERS;
 use crate::reconfiguration::{LISTENER_KEYS, check_listeners, without_listeners};
+use crate::share::ShareConfig;
 use crate::static_config::StaticConfig;
 use crate::stray_keys::listener_warnings;
+use crate::{consumer_groups, share};
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +34,7 @@ pub enum DynamicScope {
 pub struct DynamicConfig {
     base: StaticConfig,
     current: ArcSwap<BrokerConfig>,
+    share: ArcSwap<ShareConfig>,
 }
 
 impl DynamicConfig {
@@ -47,12 +49,23 @@ impl DynamicConfig {
     /// As [`BrokerConfig::from_static`].
     pub fn new(base: StaticConfig) -> Result<Self, ConfigError> {
         let current = ArcSwap::from_pointee(BrokerConfig::from_static(&base)?);
-        Ok(DynamicConfig { base, current })
+        let share = ArcSwap::from_pointee(ShareConfig::from_layers(&Layers(vec![base.entries()]))?);
+        Ok(DynamicConfig {
+            base,
+            current,
+            share,
+        })
     }
 
     /// The configuration in effect.
     pub fn current(&self) -> Arc<BrokerConfig> {
         self.current.load_full()
+    }
+
+    /// The settings of share groups in effect.
+    #[doc(hidden)]
+    pub fn share(&self) -> Arc<ShareConfig> {
+        self.share.load_full()
     }
 
     /// Whether the file, the environment or the command line sets `key`.
@@ -78,7 +91,10 @@ impl DynamicConfig {
             Ok::<_, ConfigError>(config)
         });
         match built {
-            Ok(config) => self.current.store(Arc::new(config)),
+            Ok((config, share)) => {
+                self.current.store(Arc::new(config));
+                self.share.store(Arc::new(share));
+            }
             Err(error) => tracing::error!(%error, "dynamic broker configuration has no effect"),
         }
         let (config, entries) = (self.current(), self.over_base(this_broker));
@@ -101,20 +117,36 @@ impl DynamicConfig {
         entries
     }
 
+    /// Holds the assignment intervals that were set at run time to their bounds, which a restart may have moved since.
+    /// Those in `changed` are being set now, and stay as they are to be judged.
+    fn within_bounds(&self, mut entries: Entries, changed: &BTreeSet<String>) -> Entries {
+        let of_consumers = self.current().consumer_groups.assignment_interval;
+        let of_shares = self.share().groups.assignment_interval;
+        for (key, bounds) in [
+            (consumer_groups::ASSIGNMENT_INTERVAL, of_consumers),
+            (share::ASSIGNMENT_INTERVAL, of_shares),
+        ] {
+            if let Some(text) = entries.get_mut(key).filter(|_| !changed.contains(key)) {
+                *text = bounds.in_effect(text.trim().parse().ok()).to_string();
+            }
+        }
+        entries
+    }
+
     fn build(
         &self,
         all_brokers: &Entries,
         this_broker: &Entries,
-    ) -> Result<BrokerConfig, ConfigError> {
+    ) -> Result<(BrokerConfig, ShareConfig), ConfigError> {
         let base = self.base.entries();
         let current = self.current();
-        let bounds = &current.consumer_groups;
-        let [this, all] =
-            [this_broker, all_brokers].map(|entries| within_bounds(entries.clone(), bounds));
+        let [this, all] = [this_broker, all_brokers]
+            .map(|entries| self.within_bounds(entries.clone(), &BTreeSet::new()));
+        let layers = Layers(vec![&this, &all, base]);
         let config = BrokerConfig {
             inter_broker_security: current.inter_broker_security.clone(),
             controller_security: current.controller_security.clone(),
-            ..BrokerConfig::from_layers(&Layers(vec![&this, &all, base]))?
+            ..BrokerConfig::from_layers(&layers)?
         };
         if LISTENER_KEYS
             .iter()
@@ -122,7 +154,7 @@ impl DynamicConfig {
         {
             check_listeners(base, &config)?;
         }
-        Ok(config)
+        Ok((config, ShareConfig::from_layers(&layers)?))
     }
 
     /// Judges a change before it is written, as far as any node can: `entries` is what the resource holds after the
@@ -176,10 +208,7 @@ impl DynamicConfig {
                 }
             }
         }
-        let mut usable = without_listeners(usable(entries, scope));
-        if !changed.contains(ASSIGNMENT_INTERVAL) {
-            usable = within_bounds(usable, &self.current().consumer_groups);
-        }
+        let usable = self.within_bounds(without_listeners(usable(entries, scope)), changed);
         BrokerConfig::from_layers(&Layers(vec![&usable, self.base.entries()]))
             .map(|_| ())
             .map_err(|error| error.to_string())
@@ -225,7 +254,7 @@ impl DynamicConfig {
         {
             this = without_listeners(this);
         }
-        let changed = self.build(&all, &this).map_err(|error| error.to_string())?;
+        let (changed, _) = self.build(&all, &this).map_err(|error| error.to_string())?;
         let protection = Protection {
             entries: &self.over_base(entries),
             config: &changed,

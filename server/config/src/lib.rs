@@ -15,6 +15,7 @@ mod consumer_groups;
 mod container;
 mod description;
 mod documentation;
+mod duration;
 mod dynamic;
 mod environment;
 mod error;
@@ -40,6 +41,8 @@ mod roles;
 mod secret;
 mod security;
 pub mod settings;
+#[doc(hidden)]
+pub mod share;
 mod static_config;
 mod stray_keys;
 pub mod text;
@@ -54,12 +57,16 @@ pub use container::other_container_file;
 pub use container::{container_defaults, container_file};
 pub use description::{BrokerConfigEntry, ConfigSource, ConfigSynonym};
 pub use documentation::markdown;
+#[doc(hidden)]
+pub use duration::iso_duration_ms;
 pub use dynamic::{DynamicConfig, DynamicScope};
 pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
 #[doc(hidden)]
 pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey, validate_group_settings};
+#[doc(hidden)]
+pub use group_settings::{group_keys, validate_group};
 pub use http::{HttpAddress, HttpSecurityConfig};
 #[doc(hidden)]
 pub use initial_topics::InitialTopic;

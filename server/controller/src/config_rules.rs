@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, keys, validate_group_settings};
+use highwater_config::share::DEAD_LETTER_TOPIC;
+use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, keys, validate_group};
 use highwater_replication::cluster::configs::ConfigRules;
 use highwater_replication::cluster::{
     ClusterError, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType, topic_name,
@@ -91,7 +92,9 @@ impl ConfigRules for ServerConfigRules {
                 invalid_request("Subscription name can't be empty")
             }
             ResourceType::Group => {
-                validate_group_settings(&self.config.current().consumer_groups, configs, previous)
+                let (broker, share) = (self.config.current(), self.config.share());
+                validate_group(&broker.consumer_groups, &share, configs, previous)
+                    .and_then(|()| check_dead_letter_topic(configs, previous))
                     .map_err(ClusterError::InvalidConfig)
             }
             ResourceType::ClientMetrics => match configs.keys().next() {
@@ -103,5 +106,15 @@ impl ConfigRules for ServerConfigRules {
                 ))),
             },
         }
+    }
+}
+
+/// Refuses a new name that no topic can have. Apache Kafka takes it, and then loses the dead letters.
+fn check_dead_letter_topic(configs: &ConfigMap, previous: &ConfigMap) -> Result<(), String> {
+    let name = configs.get(DEAD_LETTER_TOPIC);
+    let new_name = name.filter(|_| name != previous.get(DEAD_LETTER_TOPIC));
+    match new_name.map_or("", |name| name.trim()) {
+        "" => Ok(()),
+        name => topic_name::validate(name).map_err(|error| format!("{DEAD_LETTER_TOPIC}: {error}")),
     }
 }

@@ -2,7 +2,8 @@
 
 use highwater_replication::cluster::features::{ADDED_FEATURES, remember_choice};
 use highwater_replication::cluster::image::{
-    ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
+    ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE,
+    TRANSACTION_VERSION_FEATURE,
 };
 use highwater_replication::cluster::records::{FeatureLevelRecord, FeatureRange};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
@@ -18,6 +19,7 @@ const FEATURES: &[(&str, i16, i16)] = &[
     (METADATA_VERSION_FEATURE, METADATA_VERSION, METADATA_VERSION),
     (ELR_FEATURE, 0, 1),
     (GROUP_VERSION_FEATURE, 0, 1),
+    (SHARE_VERSION_FEATURE, 0, 2),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
 ];
 
@@ -109,6 +111,43 @@ mod tests {
     fn apply(image: &ClusterImage, records: &[MetadataRecord]) -> ClusterImage {
         let offset = image.offset() + records.len() as i64;
         image.apply(records, offset, 1).expect("applied").0
+    }
+
+    #[test]
+    fn share_groups_are_turned_on_once_no_node_is_of_an_earlier_release() {
+        let supported = supported_features();
+        let mut earlier = supported.clone();
+        earlier.retain(|range| range.name != SHARE_VERSION_FEATURE);
+        let broker = |broker_id, features: &[FeatureRange]| {
+            MetadataRecord::from(RegisterBrokerRecord {
+                broker_id,
+                features: features.to_vec(),
+                ..Default::default()
+            })
+        };
+        let controllers = ControllerFeatures {
+            node_id: 1,
+            supported: &supported,
+            quorum: &[1],
+        };
+        let level_after_migration = |image: &ClusterImage| {
+            let image = apply(image, &feature_records(image, &InitialFeatures::default()));
+            let raised = finalize_added_features(&image, controllers).into_iter();
+            apply(&image, &Vec::from_iter(raised.map(Into::into))).share_version()
+        };
+        let levels = earlier.iter().map(|range| {
+            MetadataRecord::from(FeatureLevelRecord {
+                name: range.name.clone(),
+                feature_level: range.max_supported_version,
+            })
+        });
+        let image = apply(&ClusterImage::empty("a"), &Vec::from_iter(levels));
+        let image = apply(&image, &[broker(1, &supported), broker(2, &earlier)]);
+        assert_eq!(level_after_migration(&image), 0);
+        let image = apply(&image, &[broker(2, &supported)]);
+        assert_eq!(level_after_migration(&image), 2);
+        let choice = remember_choice(&image, SHARE_VERSION_FEATURE, 0);
+        assert_eq!(level_after_migration(&apply(&image, choice.as_slice())), 0);
     }
 
     #[test]

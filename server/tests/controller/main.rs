@@ -31,6 +31,7 @@ fn features() -> Vec<broker_registration_request::Feature> {
         ("metadata.version", 7, 33),
         ("eligible.leader.replicas.version", 0, 1),
         ("group.version", 0, 1),
+        ("share.version", 0, 2),
         ("transaction.version", 0, 2),
     ];
     let feature = |(name, min, max): (&'static str, i16, i16)| {

@@ -234,7 +234,7 @@ settings! {
         "group.max.session.timeout.ms" as group_max_session_timeout_ms: Int = "1800000" => "Longest session time-out a member may ask for.";
         "group.initial.rebalance.delay.ms" as group_initial_rebalance_delay_ms: Int = "0", in_kafka(Some("3000")) => "How long the first rebalance of a new group waits for more members.";
         "group.max.size" as group_max_size: Int = "2147483647", at_least(1) => "Most members of a classic group.";
-        "group.coordinator.rebalance.protocols": List = "classic,consumer", in_kafka(Some("classic,consumer,streams")).list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served. `classic` must be among them; `share` and `streams` have no effect.";
+        "group.coordinator.rebalance.protocols": List = "classic,consumer", in_kafka(Some("classic,consumer,streams")).list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served. `classic` must be among them; `share` and `streams` have no effect: share groups follow the feature `share.version`.";
         "group.consumer.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member with `group.protocol=consumer`.";
         "group.consumer.min.session.timeout.ms": Int = "45000", at_least(1) => "Lower bound of that time-out, also of a group's own.";
         "group.consumer.max.session.timeout.ms": Int = "60000", at_least(1) => "Upper bound of that time-out, also of a group's own.";
@@ -294,48 +294,51 @@ settings! {
     }
 
     "Share groups":
-    not_supported_yet {
+    active {
         "group.share.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a share group.";
         "group.share.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a share group may set.";
         "group.share.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a share group may set.";
-        "group.share.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of share groups.";
+        "group.share.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of share groups. When not set: shorter while their group changes.";
         "group.share.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a share group may set.";
         "group.share.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a share group may set.";
         "group.share.max.size": Int = "200", between(1, 1000) => "Most members of one share group.";
-        "group.share.max.share.sessions": Int = "2000", at_least(1) => "Share sessions of a broker.";
+        "group.share.max.share.sessions": Int = "2000", at_least(1) => "Most share sessions of a broker; at least `group.share.max.size`.";
         "group.share.delivery.count.limit": Int = "5", between(2, 10) => "Times a record is delivered before it is given up.";
         "group.share.min.delivery.count.limit": Int = "2", between(2, 5) => "Lower bound of a group's own delivery limit.";
         "group.share.max.delivery.count.limit": Int = "10", between(5, 25) => "Upper bound of a group's own delivery limit.";
         "group.share.record.lock.duration.ms": Int = "30000", between(1000, 3600000) => "How long a delivered record is locked for its consumer.";
         "group.share.min.record.lock.duration.ms": Int = "15000", between(1000, 30000) => "Lower bound of a group's own lock time.";
         "group.share.max.record.lock.duration.ms": Int = "60000", between(30000, 3600000) => "Upper bound of a group's own lock time.";
-        "group.share.partition.max.record.locks": Int = "2000", between(100, 10000) => "Records of a partition that may be locked at the same time.";
+        "group.share.partition.max.record.locks": Int = "2000", between(100, 10000) => "Records of a partition from the first unfinished one on that may be delivered.";
         "group.share.min.partition.max.record.locks": Int = "100", between(100, 2000) => "Lower bound of a group's own number of locks.";
         "group.share.max.partition.max.record.locks": Int = "4000", between(2000, 10000) => "Upper bound of a group's own number of locks.";
-        "group.share.assignors": List = "simple" => "Assignors of share groups.";
+        "group.share.assignors": List = "simple" => "Assignor of share groups; `simple` is the only one.";
         "group.share.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a share group.";
         "group.share.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
         "group.share.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
-        "group.share.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
+        "group.share.assignor.offload.enable": Boolean = "true", cluster_wide().internal().no_counterpart("an assignment is made in the heartbeat that needs it") => "Whether assignments are worked out on a background thread.";
         "group.share.initialize.retry.interval.ms": Int = "30000", at_least(1).internal() => "How long a failed set-up of a share partition waits before its next try.";
-        "group.share.persister.class.name": Text = "org.apache.kafka.server.share.persister.DefaultStatePersister", internal() => "Class that stores the state of share groups.";
-        "group.share.dlq.manager.class.name": Text = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", internal() => "Class that writes to dead-letter topics.";
+        "group.share.persister.class.name": Text = "org.apache.kafka.server.share.persister.DefaultStatePersister", internal().one_of(&["org.apache.kafka.server.share.persister.DefaultStatePersister"]) => "Class that stores the state of share groups.";
+        "group.share.dlq.manager.class.name": Text = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", internal().one_of(&["org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"]) => "Class that writes to dead-letter topics.";
         "errors.deadletterqueue.auto.create.topics.enable": Boolean = "false", cluster_wide() => "Whether dead-letter topics of share groups are made when missing.";
         "errors.deadletterqueue.topic.name.prefix": Text = "dlq.", cluster_wide() => "Prefix that names of dead-letter topics must have.";
         "share.coordinator.state.topic.num.partitions": Int = "50", at_least(1) => "Partitions of `__share_group_state`.";
-        "share.coordinator.state.topic.replication.factor": Short = "1", in_kafka(Some("3")).at_least(1) => "Replicas of `__share_group_state`.";
-        "share.coordinator.state.topic.min.isr": Short = "1", in_kafka(Some("2")).at_least(1) => "min.insync.replicas of `__share_group_state`.";
+        "share.coordinator.state.topic.replication.factor": Short = "1", in_kafka(Some("3")).at_least(1) => "Replicas of `__share_group_state`. When not set: one for each broker, at most 3.";
+        "share.coordinator.state.topic.min.isr": Short = "1", in_kafka(Some("2")).at_least(1) => "min.insync.replicas of `__share_group_state`. When not set: 2 from three replicas on.";
         "share.coordinator.state.topic.segment.bytes": Int = "104857600", at_least(1) => "Segment size of `__share_group_state`.";
-        "share.coordinator.state.topic.compression.codec": Int = "0" => "Codec of the batches in `__share_group_state`.";
+        "share.coordinator.state.topic.compression.codec": Int = "0" => "Codec of the batches in `__share_group_state`: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.",
+            requires |codec| (0..=4).contains(&codec), "a whole number from 0 to 4 is expected";
         "share.coordinator.state.topic.prune.interval.ms": Int = "300000", at_least(1).internal() => "How often superseded records of `__share_group_state` are removed.";
         "share.coordinator.snapshot.update.records.per.snapshot": Int = "500", between(0, 500) => "Updates of share state between two snapshots.";
         "share.coordinator.cold.partition.snapshot.interval.ms": Int = "300000", at_least(1).internal() => "How often share state without updates gets a snapshot.";
         "share.coordinator.write.timeout.ms": Int = "5000", at_least(1) => "How long a write of share state may wait for its replicas.";
-        "share.coordinator.load.buffer.size": Int = "5242880", at_least(1) => "Bytes read at a time when share state is loaded.";
-        "share.coordinator.threads": Int = "1", at_least(1) => "Threads of the share coordinator.";
+        "share.coordinator.load.buffer.size": Int = "5242880", at_least(1).no_counterpart("logs are read through the page cache") => "Bytes read at a time when share state is loaded.";
+        "share.coordinator.threads": Int = "1", at_least(1).no_counterpart("share state is served where its requests arrive") => "Threads of the share coordinator.";
+        "share.coordinator.cached.buffer.max.bytes": Int = "1048588", at_least(524288).cluster_wide().no_counterpart("buffers are given back") => "Buffer the share coordinator keeps for its next write.";
+        "share.fetch.purgatory.purge.interval.requests": Int = "1000", no_counterpart("finished operations leave at once") => "How often finished share fetches are cleared from the purgatory.";
+    }
+    not_supported_yet {
         "share.coordinator.append.linger.ms": Int = "-1", at_least(-1) => "How long the share coordinator gathers writes; -1 adapts to the load.";
-        "share.coordinator.cached.buffer.max.bytes": Int = "1048588", at_least(524288).cluster_wide() => "Buffer the share coordinator keeps for its next write.";
-        "share.fetch.purgatory.purge.interval.requests": Int = "1000" => "How often finished share fetches are cleared from the purgatory.";
     }
 
     "Metrics and the HTTP port":

@@ -178,7 +178,7 @@ topic_keys! {
             => "With tiered storage: how many bytes stay uncopied.";
         "remote.log.delete.on.disable": Boolean = "false", Any, [], only_default NO_TIERED_STORAGE
             => "Whether turning tiered storage off deletes what it has.";
-        "errors.deadletterqueue.group.enable": Boolean = "false", Any, [], only_default "there are no share groups"
+        "errors.deadletterqueue.group.enable": Boolean = "false", Any, []
             => "Whether share groups may use the topic as their dead letter queue.";
         "highwater.observer.replicas": List = "", BrokerIds, []
             => "Brokers whose replicas follow and serve reads, but are never in the ISR and never elected.";

@@ -113,7 +113,6 @@ fn values_that_nothing_would_act_on_are_refused() {
         ("remote.copy.lag.ms", "5"),
         ("remote.copy.lag.bytes", "5"),
         ("remote.log.delete.on.disable", "true"),
-        ("errors.deadletterqueue.group.enable", "true"),
     ];
     for (key, value) in table {
         assert!(

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_config::{BrokerConfigEntry, ConfigType, GROUP_KEYS};
+use highwater_config::{BrokerConfigEntry, ConfigSource, ConfigValue, group_keys};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, ResourceType, topic_name};
 use highwater_wire::{Repeats, Reply};
@@ -188,32 +188,37 @@ impl View<'_> {
         };
         let own = self.image.configs(&resource).cloned().unwrap_or_default();
         let (all_brokers, this_broker) = dynamic_broker_configs(self.part, self.image);
-        let mut names = BTreeSet::from(GROUP_KEYS.map(|key| key.name));
+        let mut names = BTreeSet::from_iter(group_keys().map(|key| key.name));
         names.extend(own.keys().map(String::as_str));
         let entry = |name: &str| {
-            let key = GROUP_KEYS.iter().find(|key| key.name == name);
+            let key = group_keys().find(|key| key.name == name);
             let set = own.get(name).map(|text| {
-                let number = text.trim().parse::<i32>();
+                let value = key.and_then(|key| ConfigValue::parse(key.config_type(), text));
                 Synonym {
                     name: name.to_owned(),
-                    value: Some(number.map_or_else(|_| text.clone(), |n| n.to_string())),
+                    value: Some(value.map_or_else(|| text.clone(), |value| value.to_string())),
                     source: GROUP_CONFIG_SOURCE,
                 }
             });
-            let of_broker = self
-                .part
-                .config
-                .group_synonyms(name, &all_brokers, &this_broker);
+            let default = key.and_then(|key| key.default());
+            let config = &self.part.config;
+            let of_broker = match default {
+                Some(_) => Vec::new(),
+                None => config.group_synonyms(name, &all_brokers, &this_broker),
+            };
             let synonyms: Vec<_> = set
                 .into_iter()
                 .chain(of_broker.into_iter().map(Synonym::from))
                 .collect();
-            let strongest = synonyms.first()?;
+            let (value, source) = match synonyms.first() {
+                Some(strongest) => (strongest.value.clone(), strongest.source),
+                None => (Some(default?.to_owned()), ConfigSource::Default.code()),
+            };
             let entry = DescribeConfigsResourceResult::default()
                 .with_name(text(name))
-                .with_value(strongest.value.clone().map(StrBytes::from_string))
-                .with_config_source(strongest.source)
-                .with_config_type(key.map_or(UNKNOWN_TYPE, |_| ConfigType::Int.describe_code()))
+                .with_value(value.map(StrBytes::from_string))
+                .with_config_source(source)
+                .with_config_type(key.map_or(UNKNOWN_TYPE, |key| key.config_type().describe_code()))
                 .with_documentation(self.documentation(key.map_or("", |key| key.doc)));
             Some(entry.with_synonyms(self.synonyms(synonyms)))
         };

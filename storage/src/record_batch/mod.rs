@@ -12,6 +12,7 @@
 //! | make one | [`RecordBatchBuilder`] |
 //! | compact some | [`compaction`] |
 
+mod aborted;
 mod batches;
 mod builder;
 mod codec;
@@ -27,6 +28,8 @@ mod stream;
 mod validation;
 mod varint;
 
+#[doc(hidden)]
+pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
 pub use codec::{Compression, CompressionCodec, DecompressLimits};

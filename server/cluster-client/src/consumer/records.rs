@@ -1,11 +1,9 @@
 //! The records in what a fetch has brought.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 use highwater_storage::record_batch::{
-    BatchError, Batches, ControlRecord, DecompressLimits, Record, TimestampType, decode_records,
-    verify_crc,
+    AbortedTransactions, BatchError, BatchFate, Batches, DecompressLimits, Record, TimestampType,
+    decode_records, verify_crc,
 };
 
 /// A record, and what its batch says about it.
@@ -29,30 +27,14 @@ pub(super) fn read(
 ) -> Result<(Vec<Fetched>, i64), BatchError> {
     let mut records = Vec::new();
     let mut next_offset = from;
-    let mut starts: BTreeMap<i64, Vec<i64>> = BTreeMap::new();
-    for (producer_id, first_offset) in aborted {
-        starts.entry(*first_offset).or_default().push(*producer_id);
-    }
-    let mut open: BTreeSet<i64> = BTreeSet::new();
+    let mut aborted = AbortedTransactions::new(aborted.iter().copied());
     for batch in Batches::new(bytes) {
         let (header, batch) = batch?;
         verify_crc(batch)?;
         let batch = bytes.slice_ref(batch);
-        let later = starts.split_off(&header.next_offset());
-        let begun = std::mem::replace(&mut starts, later);
-        open.extend(begun.into_values().flatten());
         next_offset = next_offset.max(header.next_offset());
-        if header.is_control() {
-            if let Some(Ok(marker)) = decode_records(&batch, DecompressLimits::default())?.next()
-                && let Ok(ControlRecord::EndTransaction(marker)) =
-                    ControlRecord::parse(marker.key.as_deref(), marker.value.as_deref())
-                && !marker.is_commit
-            {
-                open.remove(&header.producer_id);
-            }
-            continue;
-        }
-        if header.is_transactional() && open.contains(&header.producer_id) {
+        let fate = aborted.judge(&header, &batch)?;
+        if !matches!(fate, BatchFate::Plain | BatchFate::Committed) {
             continue;
         }
         for record in decode_records(&batch, DecompressLimits::default())? {

@@ -1,12 +1,12 @@
 //! The batches that one fetch has brought, what became of their transactions, and their records.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{
-    BatchError, BatchHeader, Batches, ControlRecord, DecompressLimits, Record, decode_records,
-    verify_crc,
+    AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, DecompressLimits, Record,
+    decode_records, verify_crc,
 };
 use memchr::memmem::Finder;
 use serde::Deserialize;
@@ -23,24 +23,13 @@ pub(super) struct Chunk {
     /// Up to where this fetch could have read: the last stable offset or the high watermark.
     pub(super) end: i64,
     pub(super) bytes: Bytes,
-    /// The first offset and the producer of each aborted transaction; `None` beyond the last stable offset.
-    pub(super) aborted: Option<BTreeSet<(i64, i64)>>,
+    /// The producer and the first offset of each aborted transaction; `None` beyond the last stable offset.
+    pub(super) aborted: Option<Vec<(i64, i64)>>,
 }
 
-/// What a batch is to a consumer of committed records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// Of no transaction.
-    Plain,
-    Committed,
-    Aborted,
-    /// Of a transaction, beyond the last stable offset: its own or an earlier one is still open.
-    Unstable,
-    CommitMarker,
-    AbortMarker,
-    /// Another control batch, or a marker that compaction has emptied.
-    Control,
-}
+/// What a batch is to a consumer of committed records. `None` for one of a transaction beyond the last stable offset: its
+/// own or an earlier one is still open.
+pub(super) type Kind = Option<BatchFate>;
 
 pub(super) struct Batch {
     pub(super) header: BatchHeader,
@@ -61,46 +50,20 @@ pub(super) struct Entry {
 impl Chunk {
     /// The whole batches, in the order of the log.
     pub(super) fn batches(&self) -> Vec<Batch> {
-        let mut later = self.aborted.iter().flatten().peekable();
-        let mut aborting: BTreeSet<i64> = BTreeSet::new();
-        let batches = Batches::new(&self.bytes)
-            .map_while(Result::ok)
-            .map(|(header, bytes)| {
-                while let Some((_, producer)) =
-                    later.next_if(|(first, _)| *first <= header.last_offset())
-                {
-                    aborting.insert(*producer);
-                }
-                let bytes = self.bytes.slice_ref(bytes);
-                let kind = match (header.is_control(), header.is_transactional()) {
-                    (true, _) => marker(&bytes).unwrap_or(Kind::Control),
-                    (false, false) => Kind::Plain,
-                    (false, true) if self.aborted.is_none() => Kind::Unstable,
-                    (false, true) if aborting.contains(&header.producer_id) => Kind::Aborted,
-                    (false, true) => Kind::Committed,
-                };
-                if kind == Kind::AbortMarker {
-                    aborting.remove(&header.producer_id);
-                }
-                Batch {
-                    header,
-                    kind,
-                    bytes,
-                }
-            });
+        let mut aborted = AbortedTransactions::new(self.aborted.iter().flatten().copied());
+        let batches = Batches::new(&self.bytes).map_while(Result::ok);
+        let batches = batches.map(|(header, bytes)| {
+            let bytes = self.bytes.slice_ref(bytes);
+            // The damage is shown when the batch's records are read.
+            let fate = aborted.judge(&header, &bytes).unwrap_or(BatchFate::Control);
+            let is_known = self.aborted.is_some() || fate != BatchFate::Committed;
+            Batch {
+                header,
+                kind: is_known.then_some(fate),
+                bytes,
+            }
+        });
         batches.collect()
-    }
-}
-
-fn marker(batch: &Bytes) -> Option<Kind> {
-    let record = decode_records(batch, DecompressLimits::default())
-        .ok()?
-        .next()?
-        .ok()?;
-    match ControlRecord::parse(record.key.as_deref(), record.value.as_deref()).ok()? {
-        ControlRecord::EndTransaction(marker) if marker.is_commit => Some(Kind::CommitMarker),
-        ControlRecord::EndTransaction(_) => Some(Kind::AbortMarker),
-        ControlRecord::Other { .. } => None,
     }
 }
 
@@ -237,7 +200,7 @@ mod tests {
     }
 
     fn chunk(batches: &[Bytes], aborted: Option<&[(i64, i64)]>) -> Chunk {
-        let aborted = aborted.map(|aborted| aborted.iter().copied().collect());
+        let aborted = aborted.map(<[_]>::to_vec);
         Chunk {
             from: 0,
             end: 9,
@@ -248,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_transaction_is_aborted_from_its_first_offset_to_its_marker() {
-        use Kind::*;
+        use BatchFate::*;
         let log = [
             data(0, Some(7)),
             end(1, 7, true),
@@ -267,7 +230,7 @@ mod tests {
             )
         };
         assert_eq!(
-            kinds(Some(&[(2, 7)])),
+            kinds(Some(&[(7, 2)])),
             [
                 Committed,
                 CommitMarker,
@@ -277,8 +240,9 @@ mod tests {
                 AbortMarker,
                 Committed
             ]
+            .map(Some)
         );
-        assert_eq!(kinds(None)[3..6], [Unstable, Plain, AbortMarker]);
+        assert_eq!(kinds(None)[3..6], [None, Some(Plain), Some(AbortMarker)]);
     }
 
     #[test]

@@ -362,7 +362,7 @@ impl<'a> Reader<'a> {
         check(data.error_code, None)?;
         let is_stable = isolation_level == READ_COMMITTED;
         let aborted = data.aborted_transactions.unwrap_or_default().into_iter();
-        let aborted = aborted.map(|aborted| (aborted.first_offset, aborted.producer_id.0));
+        let aborted = aborted.map(|aborted| (aborted.producer_id.0, aborted.first_offset));
         Ok(Chunk {
             from: offset,
             end: if is_stable {

@@ -6,7 +6,7 @@ use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
 use highwater_record_formats::{CoordinatorKind, Json};
-use highwater_storage::record_batch::Record;
+use highwater_storage::record_batch::{BatchFate, Record};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind, MAX_HEADERS};
@@ -88,13 +88,13 @@ fn field(bytes: Option<&[u8]>, max_bytes: usize) -> Value {
 
 fn kind_name(kind: Kind) -> &'static str {
     match kind {
-        Kind::Plain => "plain",
-        Kind::Committed => "committed",
-        Kind::Aborted => "aborted",
-        Kind::Unstable => "unstable",
-        Kind::CommitMarker => "commit marker",
-        Kind::AbortMarker => "abort marker",
-        Kind::Control => "control",
+        Some(BatchFate::Plain) => "plain",
+        Some(BatchFate::Committed) => "committed",
+        Some(BatchFate::Aborted) => "aborted",
+        None => "unstable",
+        Some(BatchFate::CommitMarker) => "commit marker",
+        Some(BatchFate::AbortMarker) => "abort marker",
+        Some(BatchFate::Control) => "control",
     }
 }
 

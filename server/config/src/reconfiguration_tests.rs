@@ -46,10 +46,12 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
         "compression.type=lz4\nlog.cleanup.policy=compact\nlog.message.timestamp.type=LogAppendTime\n\
          log.preallocate=true\nunclean.leader.election.enable=true\nlog.cleaner.min.cleanable.ratio=0.1\n\
          max.connections.per.ip.overrides=127.0.0.1:5\nnum.replica.fetchers=2\nlog.segment.bytes=2000000\n\
-         log.cleaner.dedupe.buffer.size=2000000\ntransaction.partition.verification.enable=false",
+         log.cleaner.dedupe.buffer.size=2000000\ntransaction.partition.verification.enable=false\n\
+         errors.deadletterqueue.auto.create.topics.enable=true",
     );
     let (config, none) = (node(""), Entries::new());
-    let before = config.current();
+    let apply = |all: &Entries, this: &Entries| (config.apply(all, this), config.share());
+    let before = (config.current(), config.share());
     for key in keys::all()
         .filter(|key| key.support == Support::Active && key.update_mode == UpdateMode::ClusterWide)
     {
@@ -59,9 +61,9 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
             values.get(key.name).map_or("4", String::as_str)
         );
         assert_eq!(judge(&config, &text), Ok(()), "{text}");
-        assert_ne!(config.apply(&entries(&text), &none), before, "{text}");
-        assert_ne!(config.apply(&none, &entries(&text)), before, "{text}");
-        assert_eq!(config.apply(&none, &none), before);
+        assert_ne!(apply(&entries(&text), &none), before, "{text}");
+        assert_ne!(apply(&none, &entries(&text)), before, "{text}");
+        assert_eq!(apply(&none, &none), before);
     }
 }
 

@@ -152,8 +152,16 @@ pub fn python(name: &str, sources: &Path) -> Result<PathBuf> {
 }
 
 fn go(name: &str, sources: &Path) -> Result<PathBuf> {
-    let files = ["main.go", "secure.go", "transact.go", "go.mod", "go.sum"];
-    let files = files.map(|file| sources.join(file));
+    let files = [
+        "main.go",
+        "secure.go",
+        "share.go",
+        "transact.go",
+        "go.mod",
+        "go.sum",
+    ];
+    let mut files = files.map(|file| sources.join(file)).to_vec();
+    files.retain(|file| file.exists());
     build_go(name, sources, &files)
 }
 
@@ -221,6 +229,7 @@ pub fn java_classes() -> Result<PathBuf> {
         "Members.java",
         "NumberSource.java",
         "Secure.java",
+        "Share.java",
         "Streams.java",
         "Tools.java",
         "Transact.java",
@@ -243,14 +252,23 @@ pub fn java_classes() -> Result<PathBuf> {
 /// # Errors
 /// When Maven or `javac` is missing or fails.
 pub fn oldest_java() -> Result<Command> {
-    let sources = client_sources("java-2.1");
-    let files = [
-        sources.join("pom.xml"),
-        sources.join("Client.java"),
-        client_sources("java").join("Transact.java"),
-    ];
+    with_own_jars("java-2.1", &[client_sources("java").join("Transact.java")])
+}
+
+/// The program of Spring for Apache Kafka. Its one command is `share`.
+///
+/// # Errors
+/// As [`oldest_java`].
+pub fn spring_kafka() -> Result<Command> {
+    with_own_jars("spring-kafka", &[])
+}
+
+/// The `Client.java` of a folder that has a `pom.xml` of its own.
+fn with_own_jars(name: &str, other_sources: &[PathBuf]) -> Result<Command> {
+    let own = ["pom.xml", "Client.java"].map(|file| client_sources(name).join(file));
+    let files = [&own, other_sources].concat();
     let class_path = |folder: &Path| format!("{0}/libs/*:{0}", folder.display());
-    let folder = get_or_install(&keyed("java-2.1", &files)?, |folder| {
+    let folder = get_or_install(&keyed(name, &files)?, |folder| {
         apache_kafka::fetch_jars(&files[0], &folder.join("libs"))?;
         run(Command::new("javac")
             .args(["-cp", &class_path(folder), "-d"])

@@ -18,6 +18,7 @@ from confluent_kafka.admin import (
 )
 
 from secure import secure
+from share import share
 
 
 def say(**fields):
@@ -304,5 +305,5 @@ def transact(bootstrap):
 
 if __name__ == "__main__":
     commands = {"produce": produce, "consume": consume, "member": member, "admin": admin, "transact": transact}
-    commands["secure"] = secure
+    commands |= {"secure": secure, "share": share}
     commands[sys.argv[1]](*sys.argv[2:])

@@ -294,7 +294,7 @@ func main() {
 		return
 	}
 	commands := map[string]func(string, string, []string){
-		"produce": produce, "consume": consume, "member": member, "admin": admin,
+		"produce": produce, "consume": consume, "member": member, "admin": admin, "share": share,
 	}
 	commands[os.Args[1]](os.Args[2], os.Args[3], os.Args[4:])
 }

@@ -270,6 +270,7 @@ public final class Client {
             case "consume" -> consume(arguments[1], arguments[2], rest);
             case "member" -> member(arguments[1], arguments[2], rest);
             case "admin" -> admin(arguments[1], arguments[2], rest);
+            case "share" -> new Share(arguments[1], arguments[2], rest).run();
             default -> throw new IllegalArgumentException(arguments[0]);
         }
     }

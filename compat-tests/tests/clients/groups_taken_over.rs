@@ -5,11 +5,9 @@ use std::cell::RefCell;
 use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerKind};
 use compat_tests::each_broker::{selected_brokers, turn};
-use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, GroupScript, group_id, s, topic_name};
-use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupHeartbeatRequest};
+use compat_tests::raw::{Connection, GroupScript};
 
-use crate::support::{LIMIT, until_seen};
+use crate::support::until_seen;
 
 const IN_APACHE_KAFKA: &str = "
     topic t 4
@@ -60,7 +58,14 @@ const IN_APACHE_KAFKA: &str = "
     a leave => ok
 
     group share
-    set share.auto.offset.reset=earliest => ok
+    queue 2
+    produce 10,10
+    a share-join rack=r3
+    a ShareFetch records=10 => acquired=[0-9x1]
+    a ShareAcknowledge 0-2:accept 4-5:release 6:accept 7:reject => share:0 ok
+
+    group share-doomed
+    queue 1
 ";
 
 /// The first heartbeat after loading compares the stored hash of the topics with the broker's own.
@@ -81,7 +86,8 @@ const UNCHANGED_IN_HIGHWATER: &str = "
     c Heartbeat => ok
 
     group share
-    a join topics=t => GroupIdNotFound
+    a share-beat => epoch=5 interval=5000 assigned=null
+    n join topics=t => GroupIdNotFound
     c JoinGroup topics=t => InconsistentGroupProtocol
     group streams
     a join topics=t => GroupIdNotFound
@@ -124,6 +130,19 @@ const IN_HIGHWATER: &str = "
 
     group doomed
     delete => doomed ok
+
+    group share
+    a ShareFetch epoch=0 => acquired=[3x1,4-5x2,8-19x1]
+    a ShareAcknowledge 3:accept 4:release 8-14:accept 15-16:release 17:reject => share:0 ok
+    topic share 3
+    produce 2 at=share:2
+    a share-beat ~> assigned=[share:0,1,2]
+    b share-join topics=u
+    b share-beat ~> assigned=[u:0,1]
+    a share-beat => ok
+
+    group share-doomed
+    delete => share-doomed ok
 ";
 
 const UNCHANGED_IN_APACHE_KAFKA: &str = "
@@ -140,6 +159,9 @@ const UNCHANGED_IN_APACHE_KAFKA: &str = "
     group classic
     n beat => assigned=null
     c Heartbeat => ok
+    group share
+    a share-beat => assigned=null
+    b share-beat => assigned=null
 ";
 
 const BACK_IN_APACHE_KAFKA: &str = "
@@ -158,6 +180,8 @@ const BACK_IN_APACHE_KAFKA: &str = "
     a join => assigned=[u:0,1]
     group share
     set => share.auto.offset.reset=earliest
+    a ShareFetch epoch=0 => acquired=[4x3,5x2,15-16x2,18-19x1]
+    a ShareFetch from=share:2 => acquired=[0-1x1]
     list types=share => share type=share state=Stable
     list types=streams => streams type=streams
 ";
@@ -166,13 +190,23 @@ const GROUPS: [&str; 8] = [
     "stable", "revoking", "static", "regex", "mixed", "classic", "empty", "doomed",
 ];
 
-/// All that can be asked about the consumer groups and classic groups.
+const SHARE_GROUPS: &str = "
+    group share
+    share-describe groups=share,share-doomed
+    share-offsets groups=share,share-doomed
+    set
+";
+
+/// All that can be asked about the groups but those of Streams.
 fn description(script: &mut GroupScript) -> String {
     let each = GROUPS
         .map(|group| format!("group {group}\ndescribe\nDescribeGroups\nadmin fetch all\nset\n"));
     run(
         script,
-        &format!("list types=consumer,classic\n{}", each.concat()),
+        &format!(
+            "list types=consumer,classic,share\n{}{SHARE_GROUPS}",
+            each.concat()
+        ),
     )
 }
 
@@ -203,17 +237,9 @@ fn call_by_hand(connection: &mut Connection, key: i16, fields: &[&[u8]]) -> Byte
         .slice(9..)
 }
 
-fn join_share_and_streams_groups(broker: &Broker) {
+fn join_streams_group(broker: &Broker) {
     const STREAMS_GROUP_HEARTBEAT: i16 = 88;
     let mut connection = Connection::open(broker.address()).unwrap();
-    let join = ShareGroupHeartbeatRequest::default()
-        .with_group_id(group_id("share"))
-        .with_member_id(s("sharer"))
-        .with_subscribed_topic_names(Some(vec![topic_name("t")]));
-    eventually(LIMIT, "partitions of the share group", || {
-        let assignment = connection.call(1, &join).unwrap().assignment?;
-        (!assignment.topic_partitions.is_empty()).then_some(())
-    });
     let join: [&[u8]; 8] = [
         b"\x08streams\x09streamer",
         // Both epochs are 0; no instance id, no rack.
@@ -232,17 +258,15 @@ fn join_share_and_streams_groups(broker: &Broker) {
     assert!(answer.starts_with(&[0, 0]), "{answer:?}");
 }
 
-fn describe_share_and_streams_groups(broker: &Broker) -> String {
+fn describe_streams_group(broker: &Broker) -> String {
     const STREAMS_GROUP_DESCRIBE: i16 = 89;
     let mut connection = Connection::open(broker.address()).unwrap();
-    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id("share")]);
-    let share = connection.call(1, &request).unwrap().groups;
     let streams = call_by_hand(
         &mut connection,
         STREAMS_GROUP_DESCRIBE,
         &[b"\x02\x08streams\0\0"],
     );
-    format!("{share:?}\n{streams:?}")
+    format!("{streams:?}")
 }
 
 #[test]
@@ -256,29 +280,22 @@ fn groups_pass_from_apache_kafka_to_highwater_and_back() {
 fn pass_through(middle: BrokerKind) {
     let _turn = turn(BrokerKind::ApacheKafka);
     let folder = tempfile::tempdir().unwrap();
-    let options = GroupScript::broker_options()
+    let options = GroupScript::share_broker_options()
         .log_dir(folder.path())
         // Racks are part of the hash.
         .set("broker.rack", "rack-a");
-    let mut of_kafka = options
+    let of_kafka = options
         .clone()
-        .set("share.coordinator.state.topic.num.partitions", 1)
-        .set("group.streams.initial.rebalance.delay.ms", 0);
-    for kind in ["share", "streams"] {
-        of_kafka = of_kafka
-            .set(&format!("group.{kind}.session.timeout.ms"), 600_000)
-            .set(&format!("group.{kind}.max.session.timeout.ms"), 600_000);
-    }
+        .set("group.streams.initial.rebalance.delay.ms", 0)
+        .set("group.streams.session.timeout.ms", 600_000)
+        .set("group.streams.max.session.timeout.ms", 600_000);
 
     let mut kafka = Broker::start(BrokerKind::ApacheKafka, of_kafka.clone()).unwrap();
     let mut script = GroupScript::new(kafka.address()).unwrap();
     run(&mut script, IN_APACHE_KAFKA);
-    join_share_and_streams_groups(&kafka);
-    let others = describe_share_and_streams_groups(&kafka);
-    assert!(
-        others.contains("sharer") && others.contains("streamer"),
-        "{others}"
-    );
+    join_streams_group(&kafka);
+    let streams = describe_streams_group(&kafka);
+    assert!(streams.contains("streamer"), "{streams}");
     let described = description(&mut script);
     kafka.stop().unwrap();
 
@@ -294,12 +311,9 @@ fn pass_through(middle: BrokerKind) {
 
     kafka.start_again().unwrap();
     go_on(&mut script, &kafka, &described, UNCHANGED_IN_APACHE_KAFKA);
-    // Highwater has turned off the features that it does not serve.
-    run(
-        &mut script,
-        "feature share.version 2 => ok\nfeature streams.version 1 => ok",
-    );
-    until_seen(|| describe_share_and_streams_groups(&kafka), others);
+    // Highwater has turned off the feature that it does not serve.
+    run(&mut script, "feature streams.version 1 => ok");
+    until_seen(|| describe_streams_group(&kafka), streams);
     run(&mut script, BACK_IN_APACHE_KAFKA);
 }
 

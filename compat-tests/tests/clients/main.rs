@@ -13,6 +13,7 @@ mod groups_taken_over;
 mod java_tools;
 mod kcat;
 mod produce_consume;
+mod share_groups;
 mod streams;
 mod support;
 mod transact;

@@ -27,14 +27,14 @@ const GROUPS: &str = "
 ";
 
 /// Both outputs, as rows of words with single spaces. Some refusals end with status 0.
-fn printed(broker: &Broker, name: &str, args: &str) -> Vec<String> {
+pub(super) fn printed(broker: &Broker, name: &str, args: &str) -> Vec<String> {
     let run = try_tool(broker, name, &Vec::from_iter(args.split(' ')), b"");
     let all = format!("{}{}", run.err, run.out);
     rows(&all).iter().map(|row| row.join(" ")).collect()
 }
 
 /// The rows under the header, in order.
-fn table(broker: &Broker, name: &str, args: &str) -> Vec<String> {
+pub(super) fn table(broker: &Broker, name: &str, args: &str) -> Vec<String> {
     let out = tool(broker, name, &Vec::from_iter(args.split(' ')));
     let mut rows = Vec::from_iter(rows(&out)[1..].iter().map(|row| row.join(" ")));
     rows.sort();

@@ -7,6 +7,7 @@ mod consumer_protocol;
 mod dump_log;
 mod load;
 mod queries;
+mod share_groups;
 mod topics;
 
 use compat_tests::broker::Broker;

@@ -12,7 +12,7 @@ use regex::Regex;
 use crate::requests::{Subject, variants};
 use crate::support::{
     NOW_MS, batch, connect, create_topic, produce_ok, wait_for_coordinator,
-    wait_for_transaction_coordinator, wait_until_served,
+    wait_for_share_coordinator, wait_for_transaction_coordinator, wait_until_served,
 };
 use crate::versions::SERVED;
 
@@ -95,6 +95,7 @@ pub(crate) fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject
     wait_for_coordinator(broker, &group);
     wait_until_served(broker, &topic, 2);
     wait_for_transaction_coordinator(broker);
+    wait_for_share_coordinator(broker, &format!("{group}-stored"), topic_id);
     Subject {
         producer: TxnProducer::start(&mut connection, name),
         topic,
@@ -203,6 +204,8 @@ fn both_brokers_answer_the_same_field_by_field() {
         .set("log.initial.task.delay.ms", 3_600_000)
         // Unless it is set, ours tells a group that has just changed a shorter one.
         .set("group.consumer.heartbeat.interval.ms", 5000)
+        .set("group.share.heartbeat.interval.ms", 5000)
+        .set("share.coordinator.state.topic.num.partitions", 1)
         .set("transaction.state.log.num.partitions", 2);
     let start = |kind: BrokerKind| Broker::start(kind, options.clone()).expect("the broker starts");
     let question = |key: ApiKey, version: i16, name: &str| format!("{key:?} v{version}, {name}");

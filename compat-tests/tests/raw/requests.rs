@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use crate::support::{batch, group_id, s, topic_name};
+use crate::support::{ANY_PARTITION, batch, group_id, s, topic_name};
 
 /// What the requests are about; the same on both brokers but for the id.
 pub(crate) struct Subject {
@@ -30,8 +30,8 @@ pub(crate) struct Subject {
 /// A named request.
 pub(crate) type Variant = (&'static str, RequestKind);
 
-const UNKNOWN_ID: Uuid = Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0);
-const UNKNOWN: &str = "no-such-topic";
+pub(crate) const UNKNOWN_ID: Uuid = Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0);
+pub(crate) const UNKNOWN: &str = "no-such-topic";
 
 /// The requests of one API at one version; none for an API that this table does not know.
 pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> {
@@ -105,7 +105,8 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
         }
         ApiKey::ConsumerGroupHeartbeat => crate::requests_consumer_groups::heartbeat(version, on),
         ApiKey::ConsumerGroupDescribe => crate::requests_consumer_groups::describe(on),
-        _ => crate::requests_admin::variants(key, version, on),
+        _ => crate::requests_share_groups::variants(key, on)
+            .unwrap_or_else(|| crate::requests_admin::variants(key, version, on)),
     }
 }
 
@@ -443,6 +444,10 @@ fn find_coordinator(version: i16, on: &Subject) -> Vec<Variant> {
     if version >= 4 {
         out.push(("two groups", request(vec![&on.group, "another"], 0)));
         out.push(("empty key", request(vec![""], 0)));
+    }
+    if version >= 6 {
+        let key = format!("{}:{ANY_PARTITION}", on.group);
+        out.push(("a share partition", request(vec![&key], 2)));
     }
     out
 }

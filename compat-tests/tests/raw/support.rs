@@ -17,9 +17,10 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
+use kafka_protocol::messages::read_share_group_state_summary_request::ReadStateSummaryData;
 use kafka_protocol::messages::{
     CreateTopicsRequest, DeleteTopicsRequest, FindCoordinatorRequest, InitProducerIdRequest,
-    ListTransactionsRequest, MetadataRequest, ProducerId,
+    ListTransactionsRequest, MetadataRequest, ProducerId, ReadShareGroupStateSummaryRequest,
 };
 use uuid::Uuid;
 
@@ -229,6 +230,28 @@ pub(crate) fn wait_for_transaction_coordinator(broker: &Broker) {
     eventually(Duration::from_secs(60), "transactions are loaded", || {
         let reply = connection.call(0, &ListTransactionsRequest::default());
         (reply.unwrap().error_code == code::NONE).then_some(())
+    });
+}
+
+/// The end of a key of the share coordinator: a topic id and a partition.
+pub(crate) const ANY_PARTITION: &str = "AAAAAAAAAAAAAAAAAAAABw:0";
+
+/// Waits until `__share_group_state` exists, and the partition of it that has this state is loaded.
+pub(crate) fn wait_for_share_coordinator(broker: &Broker, group: &str, topic: Uuid) {
+    let mut connection = connect(broker);
+    let find = FindCoordinatorRequest::default()
+        .with_key_type(2)
+        .with_coordinator_keys(vec![s(&format!("{group}:{ANY_PARTITION}"))]);
+    let topic = ReadStateSummaryData::default()
+        .with_topic_id(topic)
+        .with_partitions(vec![Default::default()]);
+    let summary = ReadShareGroupStateSummaryRequest::default()
+        .with_group_id(s(group))
+        .with_topics(vec![topic]);
+    eventually(Duration::from_secs(60), "the state is loaded", || {
+        let found = connection.call(6, &find).unwrap().coordinators[0].error_code;
+        let read = connection.call(0, &summary).unwrap().results[0].partitions[0].error_code;
+        ((found, read) == (code::NONE, code::NONE)).then_some(())
     });
 }
 

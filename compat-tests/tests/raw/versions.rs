@@ -62,6 +62,18 @@ pub(crate) const SERVED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::ListTransactions, 0, 2),
     (ApiKey::ConsumerGroupHeartbeat, 0, 1),
     (ApiKey::ConsumerGroupDescribe, 0, 1),
+    (ApiKey::ShareGroupHeartbeat, 1, 1),
+    (ApiKey::ShareGroupDescribe, 1, 1),
+    (ApiKey::ShareFetch, 1, 1),
+    (ApiKey::ShareAcknowledge, 1, 1),
+    (ApiKey::InitializeShareGroupState, 0, 0),
+    (ApiKey::WriteShareGroupState, 0, 0),
+    (ApiKey::ReadShareGroupState, 0, 0),
+    (ApiKey::ReadShareGroupStateSummary, 0, 0),
+    (ApiKey::DeleteShareGroupState, 0, 0),
+    (ApiKey::AlterShareGroupOffsets, 0, 0),
+    (ApiKey::DescribeShareGroupOffsets, 0, 0),
+    (ApiKey::DeleteShareGroupOffsets, 0, 0),
     (ApiKey::SaslHandshake, 0, 1),
     (ApiKey::SaslAuthenticate, 0, 2),
     (ApiKey::CreateDelegationToken, 1, 3),
@@ -111,12 +123,17 @@ fn api_versions_lists_what_is_served() {
             let first = if *key == ApiKey::Produce { 0 } else { *min };
             assert_eq!(range.min_version, first, "{key:?}");
             if broker.is_highwater() {
-                // The last version of these has tests with bytes made by hand, in `groups` and `transactions`.
+                // The last version of these has tests with bytes made by hand, in `groups`, `transactions` and `share_groups`.
                 let by_hand = [
                     ApiKey::OffsetCommit,
                     ApiKey::OffsetFetch,
                     ApiKey::TxnOffsetCommit,
                     ApiKey::WriteTxnMarkers,
+                    ApiKey::ShareFetch,
+                    ApiKey::ShareAcknowledge,
+                    ApiKey::WriteShareGroupState,
+                    ApiKey::ReadShareGroupStateSummary,
+                    ApiKey::DescribeShareGroupOffsets,
                 ];
                 let last = max + i16::from(by_hand.contains(key));
                 assert!(

@@ -47,7 +47,7 @@ use kafka_protocol::protocol::Request;
 use uuid::Uuid;
 
 use self::step::{Partitions, Step};
-use super::{Connection, ShareSession, TxnProducer, code, group_id, s};
+use super::{Acknowledgement, Connection, ShareSession, TxnProducer, code, group_id, s};
 use crate::broker::BrokerOptions;
 use crate::process::poll;
 
@@ -70,7 +70,7 @@ struct Member {
     /// Of its share session.
     session_epoch: i32,
     /// What its unanswered ShareFetch was sent with.
-    fetching: Option<ShareSession>,
+    fetching: Option<(ShareSession, Vec<Acknowledgement>)>,
 }
 
 /// Runs steps against one broker, which must have a single partition of `__consumer_offsets`.

@@ -49,11 +49,12 @@ impl GroupScript {
                 .with_topic_id(self.topic_id(&topic))
                 .with_partitions(numbers)
         });
+        let acknowledgements = self.acknowledgements(step)?;
         let request = session
-            .fetch_request(&named, &self.acknowledgements(step)?)
+            .fetch_request(&named, &acknowledgements)
             .with_forgotten_topics_data(forgotten.collect());
         session.send_fetch(member.connection()?, &request)?;
-        member.fetching = Some(session);
+        member.fetching = Some((session, acknowledgements));
         if step.flag("parked") {
             return Ok(String::new());
         }
@@ -62,18 +63,31 @@ impl GroupScript {
 
     /// Acquired ranges are `FIRST-LASTxCOUNT`. Neighbours of one count are joined, unless the step has the word `ranges`.
     pub(super) fn fetched(&mut self, member: &mut Member, step: &mut Step) -> Result<String> {
-        let mut session = member.fetching.take().context("no fetch is parked")?;
+        let (mut session, sent) = member.fetching.take().context("no fetch is parked")?;
         let reply = session.receive_fetch(member.connection()?)?;
         if reply.error_code == code::NONE {
             member.session_epoch = session.epoch;
         }
-        Ok(self.fetch_answer(&reply, step.flag("ranges")))
+        Ok(self.fetch_answer(&reply, &sent, step.flag("ranges")))
     }
 
-    fn fetch_answer(&self, reply: &ShareFetchResponse, as_sent: bool) -> String {
+    fn fetch_answer(
+        &self,
+        reply: &ShareFetchResponse,
+        sent: &[Acknowledgement],
+        as_sent: bool,
+    ) -> String {
         let lines = reply.responses.iter().flat_map(|topic| {
             let name = self.topic_of(topic.topic_id);
-            topic.partitions.iter().map(move |found| {
+            // Whether a partition is named of which there is nothing to say depends on time in Apache Kafka.
+            let told = topic.partitions.iter().filter(|found| {
+                let partition = (topic.topic_id, found.partition_index);
+                found.error_code != code::NONE
+                    || found.records.as_deref() != Some(&[])
+                    || !found.acquired_records.is_empty()
+                    || sent.iter().any(|each| each.partition == partition)
+            });
+            told.map(move |found| {
                 let batches = found.records.as_deref().map(batch_ranges);
                 let batches =
                     batches.map(|all| text::ranges(all.into_iter().map(|ends| (ends, ""))));
@@ -96,7 +110,13 @@ impl GroupScript {
             text::error(reply.error_code),
             reply.acquisition_lock_timeout_ms,
         );
-        format!("{error} lock={lock}{throttled}{}", self.indented(lines))
+        let mut partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
+        let has_none = partitions.all(|found| found.acquired_records.is_empty());
+        let nothing = if has_none { " nothing" } else { "" };
+        format!(
+            "{error} lock={lock}{throttled}{nothing}{}",
+            self.indented(lines)
+        )
     }
 
     /// ShareAcknowledge. Fields: `group`, `id`, `epoch`; word: `renewing`. A refused request leaves the epoch as it is.

@@ -37,10 +37,10 @@ fn answers(kind: BrokerKind, options: &BrokerOptions, scripts: &[&str]) -> Answe
     answers
 }
 
-const FAILED: &str = "The step failed.";
+pub(crate) const FAILED: &str = "The step failed.";
 
 /// Each step that is answered differently, with both answers.
-fn differences(ours: &str, theirs: &str) -> Vec<String> {
+pub(crate) fn differences(ours: &str, theirs: &str) -> Vec<String> {
     let steps = |transcript: &str| {
         let joined = transcript.replace("\n ", "\r ");
         Vec::from_iter(joined.lines().map(|step| step.replace('\r', "\n")))

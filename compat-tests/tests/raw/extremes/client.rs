@@ -14,7 +14,12 @@ use crate::rights::secured::log_in;
 
 /// These may wait for as long as their own fields or other members say. Every other request has to be answered, or its
 /// connection closed.
-const MAY_WAIT: [ApiKey; 3] = [ApiKey::Fetch, ApiKey::JoinGroup, ApiKey::SyncGroup];
+const MAY_WAIT: [ApiKey; 4] = [
+    ApiKey::Fetch,
+    ApiKey::ShareFetch,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+];
 /// How long they are waited for. That decides only how far a life gets, never whether the test passes.
 const MOMENT: Duration = Duration::from_millis(25);
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -63,6 +68,10 @@ impl Client {
             logs_in: true,
             ..self
         }
+    }
+
+    pub(super) fn topic_id(&self) -> uuid::Uuid {
+        self.usual.id
     }
 
     /// From now on, requests that may wait are given only a moment.

@@ -3,19 +3,28 @@
 //! Each life gives what its client has seen at the end, which is [`WENT_WELL`] if no value was odd.
 
 use bytes::Bytes;
-use compat_tests::raw::TxnProducer;
+use compat_tests::raw::{Acknowledgement, ShareMember, ShareSession, TxnProducer};
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::read_share_group_state_request::ReadStateData;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use kafka_protocol::messages::write_share_group_state_request::{
+    PartitionData, StateBatch, WriteStateData,
+};
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
-    DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
-    LeaveGroupRequest, OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest,
+    AlterShareGroupOffsetsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse, DescribeGroupsRequest, DescribeShareGroupOffsetsRequest,
+    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
+    OffsetFetchRequest, ReadShareGroupStateRequest, SyncGroupRequest, WriteShareGroupStateRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -32,12 +41,13 @@ pub(super) const WENT_WELL: i64 = 17;
 /// Gets a name for its group and its transactional id.
 pub(super) type Life = fn(&mut Client, &str) -> Option<i64>;
 
-pub(super) const LIVES: [Life; 5] = [
+pub(super) const LIVES: [Life; 6] = [
     classic_group,
     consumer_group,
     migrating_group,
     |client, name| transactions(client, name, 1),
     |client, name| transactions(client, name, 2),
+    share_group,
 ];
 
 /// A static member is left alone, and comes back.
@@ -127,6 +137,91 @@ fn transactions(client: &mut Client, name: &str, protocol: i16) -> Option<i64> {
     client.call(0, 3 + protocol, &producer.end(protocol == 1));
     client.plain_call(0, 0, &producer.describe());
     committed(client, name)
+}
+
+/// Records that the transactions have written are acquired and acknowledged in every way, and the stored state is
+/// changed under the next member.
+fn share_group(client: &mut Client, group: &str) -> Option<i64> {
+    let partition = (client.topic_id(), 0);
+    let alter = |offset| {
+        let partition = AlterShareGroupOffsetsRequestPartition::default().with_start_offset(offset);
+        let topic = AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic_name(TOPIC))
+            .with_partitions(vec![partition]);
+        AlterShareGroupOffsetsRequest::default()
+            .with_group_id(group_id(group))
+            .with_topics(vec![topic])
+    };
+    client.call(0, 0, &alter(0));
+    let mut member = ShareMember::new(group, "a", &[TOPIC]);
+    client.call(0, 1, &member.request());
+    let mut session = ShareSession::new(group, "a");
+    let of = |first, kind| Acknowledgement::new(partition, first, first, kind);
+    client.call(0, 1, &session.fetch_request(&[partition], &[]));
+    session.epoch = 1;
+    let some = [
+        of(0, Acknowledgement::RELEASE),
+        of(2, Acknowledgement::REJECT),
+    ];
+    client.call(0, 1, &session.acknowledge_request(&some));
+    session.epoch = 2;
+    client.call(
+        0,
+        1,
+        &session.fetch_request(&[], &[of(1, Acknowledgement::GAP)]),
+    );
+    let mut read = ReadShareGroupStateRequest::default().with_group_id(s(group));
+    read.topics = vec![
+        ReadStateData::default()
+            .with_topic_id(partition.0)
+            .with_partitions(vec![Default::default()]),
+    ];
+    let stored = client.plain_call(0, 0, &read).results.pop();
+    let stored = stored
+        .and_then(|mut topic| topic.partitions.pop())
+        .unwrap_or_default();
+    let range = StateBatch::default()
+        .with_first_offset(1)
+        .with_last_offset(3)
+        .with_delivery_count(2);
+    let written = PartitionData::default()
+        .with_state_epoch(stored.state_epoch)
+        .with_state_batches(vec![range]);
+    let written = WriteStateData::default()
+        .with_topic_id(partition.0)
+        .with_partitions(vec![written]);
+    client.call(
+        0,
+        0,
+        &WriteShareGroupStateRequest::default()
+            .with_group_id(s(group))
+            .with_topics(vec![written]),
+    );
+    session.epoch = -1;
+    client.plain_call(0, 1, &session.acknowledge_request(&[]));
+    client.plain_call(
+        1,
+        1,
+        &ShareSession::new(group, "b").fetch_request(&[partition], &[]),
+    );
+    member.epoch = -1;
+    client.plain_call(0, 1, &member.request());
+    client.plain_call(0, 0, &alter(WENT_WELL));
+    let all = DescribeShareGroupOffsetsRequestGroup::default()
+        .with_group_id(group_id(group))
+        .with_topics(None);
+    let described = client.plain_call(
+        0,
+        0,
+        &DescribeShareGroupOffsetsRequest::default().with_groups(vec![all]),
+    );
+    let partitions = &described.groups.first()?.topics.first()?.partitions;
+    Some(
+        partitions
+            .iter()
+            .find(|found| found.partition_index == 0)?
+            .start_offset,
+    )
 }
 
 fn join(group: &str, member_id: &StrBytes) -> JoinGroupRequest {

@@ -1,7 +1,10 @@
 //! The requests of [`crate::requests`], and those that only matter to an authorizer.
 
+use std::time::Duration;
+
 use compat_tests::broker::Broker;
-use compat_tests::raw::{TxnProducer, produce_request};
+use compat_tests::process::eventually;
+use compat_tests::raw::{ShareMember, TxnProducer, produce_request};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
@@ -15,6 +18,7 @@ use uuid::Uuid;
 
 use super::acl::{allow, describe_all};
 use crate::requests::{Subject, variants};
+use crate::requests_share_groups::about;
 use crate::support::{
     batch, code, connect, create_topic, fetch_partition, fetch_request, group_id, s, topic_name,
 };
@@ -22,6 +26,10 @@ use crate::versions::SERVED;
 
 /// A topic, a group and a transactional id that exist, and that every user is denied.
 pub(super) const SECRET: &str = "secret";
+
+/// Share groups whose one member has partitions.
+const SHARING: &str = "sharing";
+const SHARING_A_SECRET: &str = "sharing-a-secret";
 
 /// The version, a name and the request.
 pub(super) type Case = (i16, &'static str, RequestKind);
@@ -39,6 +47,13 @@ pub(super) fn prepare(broker: &Broker, on: &Subject) -> Uuid {
     for group in [SECRET, &on.group] {
         let reply = admin.call(9, &commit(group, &[SECRET])).unwrap();
         assert_eq!(reply.topics[0].partitions[0].error_code, code::NONE);
+    }
+    for (group, topic) in [(SHARING, &*on.topic), (SHARING_A_SECRET, SECRET)] {
+        let mut member = ShareMember::new(group, "member", &[topic]);
+        eventually(Duration::from_secs(60), "an assignment", || {
+            member.heartbeat(&mut admin).unwrap();
+            member.assigned.first().copied()
+        });
     }
     id
 }
@@ -337,7 +352,18 @@ fn with_secrets(key: ApiKey, on: &Subject, secret_id: Uuid) -> Vec<Case> {
                     .into(),
             )]
         }
-        _ => Vec::new(),
+        _ => {
+            let topics = Vec::from_iter(topics.into_iter().zip(ids));
+            let groups = [
+                ("a secret group", SECRET),
+                ("secrets of a new group", "new"),
+                ("secrets of a group that has none", SHARING),
+                ("secrets of a group that has one", SHARING_A_SECRET),
+            ];
+            let version = key.valid_versions().max;
+            let case = |(name, group)| Some((version, name, about(key, group, &topics)?));
+            groups.into_iter().filter_map(case).collect()
+        }
     }
 }
 

@@ -98,6 +98,7 @@ fn common(users: &[&str], options: BrokerOptions) -> BrokerOptions {
         .set("super.users", "User:ANONYMOUS")
         .set("offsets.topic.num.partitions", 2)
         .set("transaction.state.log.num.partitions", 2)
+        .set("share.coordinator.state.topic.num.partitions", 1)
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("listener.name.users.plain.sasl.jaas.config", &entry)
         .set("listener.name.operators.plain.sasl.jaas.config", &entry)

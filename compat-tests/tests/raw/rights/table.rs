@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use compat_tests::broker::{BrokerKind, BrokerOptions};
 use compat_tests::golden::Answers;
-use kafka_protocol::messages::ApiKey;
 use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::{ApiKey, RequestKind, ShareFetchRequest};
 
 use super::acl::{self, TYPES, allow, deny};
 use super::replies::{summary, verdict};
@@ -101,6 +101,13 @@ fn ask(
         let mut connection = log_in(address, &user.name);
         for (version, name, request) in cases {
             let question = format!("{key:?} v{version}, {name}");
+            if let RequestKind::ShareAcknowledge(closing) = request {
+                // It needs a session, which ends with the connection that has opened it.
+                let opening = ShareFetchRequest::default()
+                    .with_group_id(closing.group_id.clone())
+                    .with_member_id(closing.member_id.clone());
+                connection.call(1, &opening).expect(&question);
+            }
             connection
                 .send_kind(key, *version, request)
                 .expect(&question);
@@ -147,6 +154,8 @@ fn answers(kind: BrokerKind) -> Answers {
     let options = BrokerOptions::new()
         // Retention would delete the records, which have a fixed time.
         .set("log.initial.task.delay.ms", 3_600_000)
+        .set("group.share.session.timeout.ms", 600_000)
+        .set("group.share.max.session.timeout.ms", 600_000)
         .set("delegation.token.secret.key", "a secret");
     let node = Secured::start(kind, &Vec::from_iter(BTreeSet::from_iter(names)), options);
     let on = subject_at(&node.broker, "rights", 1_700_000_000_000);

@@ -27,7 +27,7 @@ pub enum GroupType {
     Classic,
     /// ConsumerGroupHeartbeat (KIP-848).
     Consumer,
-    /// Written by Apache Kafka (KIP-932); kept and not served.
+    /// ShareGroupHeartbeat (KIP-932).
     Share,
     /// Written by Apache Kafka (KIP-1071); kept and not served.
     Streams,

@@ -5,7 +5,7 @@ pub use highwater_coordinator::{Appended, coordinator_error};
 use kafka_protocol::ResponseError;
 
 use crate::records::GroupRecord;
-use crate::state::{ReplayedRecord, TransactionalBatch};
+use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
 
 /// The partitions of `__consumer_offsets` that this broker leads.
 pub trait OffsetsLog: Send + Sync + 'static {
@@ -32,6 +32,18 @@ pub trait OffsetsLog: Send + Sync + 'static {
         self.append(partition, leader_epoch, &records, now_ms)
     }
 
+    /// As [`append`](Self::append), for the parts of share groups. A log that cannot hold them refuses them.
+    #[doc(hidden)]
+    fn append_of_share_groups(
+        &self,
+        _partition: i32,
+        _leader_epoch: i32,
+        _records: &[&GroupRecord],
+        _now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        Err(ResponseError::UnsupportedForMessageFormat)
+    }
+
     /// Whether offset commits that arrive together may be appended as one batch.
     #[doc(hidden)]
     fn shares_batches(&self) -> bool {
@@ -40,6 +52,22 @@ pub trait OffsetsLog: Send + Sync + 'static {
 
     /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError>;
+
+    /// As [`read`](Self::read), with the parts of share groups.
+    #[doc(hidden)]
+    fn read_with_share_groups(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<highwater_coordinator::LoadedChunk<LoadedRecord>, ResponseError> {
+        let chunk = self.read(partition, from_offset)?;
+        let records = chunk.records.into_iter();
+        let records = records.map(|(offset, record)| (offset, LoadedRecord::Other(record)));
+        Ok(highwater_coordinator::LoadedChunk {
+            records: records.collect(),
+            next_offset: chunk.next_offset,
+        })
+    }
 
     /// Whether there is nothing to read, so that no thread need wait for the disk.
     fn is_empty(&self, partition: i32) -> bool;

@@ -3,7 +3,8 @@
 //! A key starts with its type: 1 (or 0, written long ago) is a committed offset, 2 a group of the classic protocol.
 //! A value starts with its version. Offsets are written in version 4, which is flexible and carries the topic id in
 //! tag 0, or in version 1 when the client gave a retention time of its own; groups are written in version 3. All
-//! versions from 0 are read. The records of consumer groups (KIP-848) are in [`consumer`].
+//! versions from 0 are read. The records of consumer groups (KIP-848) are in [`consumer`], and `share`
+//! has those of share groups (KIP-932).
 
 use bytes::{BufMut, Bytes};
 use highwater_wire::primitives::Reader;
@@ -19,11 +20,11 @@ use crate::ids::{GroupId, GroupType};
 
 pub mod consumer;
 pub(crate) mod fields;
+pub(crate) mod share;
 
 const OFFSET_COMMIT_KEY_LEGACY: i16 = 0;
 const OFFSET_COMMIT_KEY: i16 = 1;
 const GROUP_METADATA_KEY: i16 = 2;
-const SHARE_GROUP_KEY: i16 = 11;
 const STREAMS_GROUP_KEY: i16 = 17;
 
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY: i16 = 1;
@@ -131,15 +132,24 @@ impl GroupRecord {
         Ok(self.put_value(&mut out)?.then(|| out.into()))
     }
 
-    /// Key and value, in a buffer that the caller keeps from one record to the next.
+    /// Key and value, in a buffer that the caller keeps from one record to the next. The parts of a share group have
+    /// an encoding of their own.
     pub(crate) fn encode<'a>(
         &self,
+        group_type: GroupType,
         buffer: &'a mut Vec<u8>,
     ) -> Result<(&'a [u8], Option<&'a [u8]>), RecordError> {
         buffer.clear();
-        self.put_key(buffer)?;
-        let key_bytes = buffer.len();
-        let has_value = self.put_value(buffer)?;
+        let (key_bytes, has_value) = match self {
+            GroupRecord::Consumer { group, record } if group_type == GroupType::Share => {
+                share::put_key(buffer, group, record)?;
+                (buffer.len(), share::put_value(buffer, record)?)
+            }
+            _ => {
+                self.put_key(buffer)?;
+                (buffer.len(), self.put_value(buffer)?)
+            }
+        };
         let (key, value) = buffer.split_at(key_bytes);
         Ok((key, has_value.then_some(value)))
     }
@@ -176,8 +186,7 @@ impl GroupRecord {
         Ok(put.transpose()?.is_some())
     }
 
-    /// Reads a record. `None` is a record of a kind that is not known here (share and Streams groups), which a reader
-    /// passes over.
+    /// Reads a record. `None` is a record of a kind that this type does not hold (share and Streams groups).
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, RecordError> {
         let key = &mut Reader::new(key);
         match key.int16()? {
@@ -203,7 +212,7 @@ impl GroupRecord {
 pub(crate) fn unserved_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
     let key = &mut Reader::new(key);
     let group_type = match key.int16().ok()? {
-        SHARE_GROUP_KEY => GroupType::Share,
+        share::GROUP_KEY => GroupType::Share,
         STREAMS_GROUP_KEY => GroupType::Streams,
         _ => return None,
     };

@@ -12,10 +12,10 @@ use highwater_storage::record_batch::{
 };
 use kafka_protocol::ResponseError;
 
-use crate::ids::OFFSETS_TOPIC;
+use crate::ids::{GroupType, OFFSETS_TOPIC};
 use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
-use crate::records::{GroupRecord, unserved_group};
-use crate::state::{ReplayedRecord, TransactionalBatch};
+use crate::records::{GroupRecord, share, unserved_group};
+use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
 
 /// How much of the log is read at a time.
 const LOAD_BUFFER_BYTES: usize = 5 * 1024 * 1024;
@@ -48,7 +48,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         records: &[GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let batch = build(self.builder(), records, now_ms)?;
+        let batch = build(self.builder(), GroupType::Consumer, records, now_ms)?;
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
@@ -59,7 +59,20 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         records: &[&GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let batch = build(self.builder(), records.iter().copied(), now_ms)?;
+        let records = records.iter().copied();
+        let batch = build(self.builder(), GroupType::Consumer, records, now_ms)?;
+        self.log.append(partition, leader_epoch, &batch, now_ms)
+    }
+
+    fn append_of_share_groups(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        records: &[&GroupRecord],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let records = records.iter().copied();
+        let batch = build(self.builder(), GroupType::Share, records, now_ms)?;
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
@@ -91,7 +104,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
                 (builder, TxnCheck::for_marker(marker.transaction_version))
             }
         };
-        let batch = build(builder, records, now_ms)?;
+        let batch = build(builder, GroupType::Consumer, records, now_ms)?;
         self.log
             .append_checked(partition, leader_epoch, &batch, check, now_ms)
     }
@@ -99,6 +112,16 @@ impl OffsetsLog for ReplicatedOffsetsLog {
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
         self.log.read(partition, from_offset, |header, record| {
             Ok(replayed(header, record))
+        })
+    }
+
+    fn read_with_share_groups(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<highwater_coordinator::LoadedChunk<LoadedRecord>, ResponseError> {
+        self.log.read(partition, from_offset, |header, record| {
+            Ok(loaded(header, record))
         })
     }
 
@@ -121,18 +144,36 @@ impl OffsetsLog for ReplicatedOffsetsLog {
 
 fn build<'a>(
     mut batch: RecordBatchBuilder,
+    group_type: GroupType,
     records: impl IntoIterator<Item = &'a GroupRecord>,
     now_ms: i64,
 ) -> Result<Bytes, ResponseError> {
     let mut buffer = Vec::with_capacity(256);
     for record in records {
-        let (key, value) = (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+        let (key, value) =
+            (record.encode(group_type, &mut buffer)).or(Err(ResponseError::InvalidRecord))?;
         batch.append(now_ms, Some(key), value);
     }
     batch.build().map_err(|error| {
         tracing::error!(%error, "a batch of group records cannot be built");
         ResponseError::UnknownServerError
     })
+}
+
+fn loaded(header: &BatchHeader, record: Record) -> Option<LoadedRecord> {
+    if !header.is_control() {
+        let key = record.key.as_deref().unwrap_or_default();
+        match share::decode(key, record.value.as_deref()) {
+            Ok(Some((group, record))) => return Some(LoadedRecord::Share { group, record }),
+            Ok(None) => {}
+            Err(error) => {
+                let offset = record.offset;
+                tracing::warn!(offset, %error, "passing over a group record that cannot be read");
+                return None;
+            }
+        }
+    }
+    replayed(header, record).map(LoadedRecord::Other)
 }
 
 fn replayed(header: &BatchHeader, record: Record) -> Option<ReplayedRecord> {

@@ -21,7 +21,7 @@ const TARGET_KEY: i16 = 7;
 const CURRENT_KEY: i16 = 8;
 const REGEX_KEY: i16 = 16;
 
-const VERSION: i16 = 0;
+pub(super) const VERSION: i16 = 0;
 
 /// Names of topics, in order.
 pub type TopicNames = BTreeSet<Arc<str>>;
@@ -34,7 +34,8 @@ pub type AssignedPartitions = BTreeMap<TopicIdPartition, i32>;
 pub enum ConsumerRecord {
     /// The group's epoch.
     Group(Option<GroupEpoch>),
-    /// The subscribed topics as Apache Kafka stored them until 4.0; only ever deleted.
+    /// The subscribed topics as Apache Kafka stored them until 4.0; only ever deleted. In a share group, which
+    /// partitions have state.
     PartitionMetadata(Option<Bytes>),
     /// What a member said about itself.
     Member(MemberId, Option<Arc<Subscription>>),
@@ -177,7 +178,7 @@ impl ConsumerRecord {
             Self::Group(Some(group)) => put_epoch(out, group.epoch, group.metadata_hash)?,
             Self::Member(_, Some(subscription)) => subscription.put(out)?,
             Self::TargetMetadata(Some(at)) => put_epoch(out, at.epoch, at.timestamp_ms)?,
-            Self::Target(_, Some(partitions)) => put_target(out, partitions)?,
+            Self::Target(_, Some(partitions)) => put_target(out, &**partitions)?,
             Self::Current(_, Some(current)) => current.put(out)?,
             Self::Regex(_, Some(resolved)) => resolved.put(out)?,
             _ => return Ok(false),
@@ -221,7 +222,7 @@ impl ConsumerRecord {
     }
 }
 
-fn read_value<T>(
+pub(super) fn read_value<T>(
     value: Option<&[u8]>,
     read: impl FnOnce(&mut Reader<'_>) -> Result<T, RecordError>,
 ) -> Result<Option<T>, RecordError> {
@@ -235,29 +236,29 @@ fn read_value<T>(
 }
 
 /// An epoch, and a tagged number that is left out when it is 0.
-fn put_epoch(out: &mut Vec<u8>, epoch: i32, tagged: i64) -> Result<(), RecordError> {
+pub(super) fn put_epoch(out: &mut Vec<u8>, epoch: i32, tagged: i64) -> Result<(), RecordError> {
     out.put_i32(epoch);
     put_first_tag(out, (tagged != 0).then_some(&tagged.to_be_bytes()))
 }
 
-fn read_epoch(value: &mut Reader<'_>) -> Result<(i32, i64), RecordError> {
+pub(super) fn read_epoch(value: &mut Reader<'_>) -> Result<(i32, i64), RecordError> {
     let epoch = value.int32()?;
     let tagged = read_first_tag(value, |field| Ok(field.int64()?))?;
     Ok((epoch, tagged.unwrap_or(0)))
 }
 
-fn put_names(out: &mut Vec<u8>, names: &TopicNames) -> Result<(), RecordError> {
+pub(super) fn put_names(out: &mut Vec<u8>, names: &TopicNames) -> Result<(), RecordError> {
     put_compact_length(out, names.len())?;
     names
         .iter()
         .try_for_each(|name| put_compact_string(out, name))
 }
 
-fn read_text(value: &mut Reader<'_>) -> Result<Arc<str>, RecordError> {
+pub(super) fn read_text(value: &mut Reader<'_>) -> Result<Arc<str>, RecordError> {
     read_string(value, true).map(Arc::from)
 }
 
-fn read_nullable_text(value: &mut Reader<'_>) -> Result<Option<Arc<str>>, RecordError> {
+pub(super) fn read_nullable_text(value: &mut Reader<'_>) -> Result<Option<Arc<str>>, RecordError> {
     Ok(read_nullable_string(value, true)?.map(Arc::from))
 }
 
@@ -268,12 +269,15 @@ fn put_numbers(out: &mut Vec<u8>, numbers: &[i32]) -> Result<(), RecordError> {
 }
 
 /// A null array has none.
-fn read_numbers(value: &mut Reader<'_>) -> Result<Vec<i32>, RecordError> {
+pub(super) fn read_numbers(value: &mut Reader<'_>) -> Result<Vec<i32>, RecordError> {
     let count = value.length(Prefix::of_array(true))?.unwrap_or(0);
     (0..count).map(|_| Ok(value.int32()?)).collect()
 }
 
-fn put_target(out: &mut Vec<u8>, partitions: &Partitions) -> Result<(), RecordError> {
+pub(super) fn put_target<'a>(
+    out: &mut Vec<u8>,
+    partitions: impl IntoIterator<Item = &'a TopicIdPartition>,
+) -> Result<(), RecordError> {
     let topics = by_topic(partitions);
     put_compact_length(out, topics.len())?;
     for (topic_id, indexes) in topics {
@@ -284,7 +288,7 @@ fn put_target(out: &mut Vec<u8>, partitions: &Partitions) -> Result<(), RecordEr
     put_first_tag(out, None)
 }
 
-fn read_target(value: &mut Reader<'_>) -> Result<Arc<Partitions>, RecordError> {
+pub(super) fn read_target(value: &mut Reader<'_>) -> Result<Arc<Partitions>, RecordError> {
     let partitions = read_assigned(value, 0)?;
     value.skip_tagged_fields()?;
     Ok(Arc::new(partitions.into_keys().collect()))

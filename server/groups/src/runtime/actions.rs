@@ -8,13 +8,14 @@ use highwater_host::task;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use crate::state::{Action, GroupShard, RegexSearch};
+use super::machine::Groups;
+use crate::state::{Action, RegexSearch};
 
 /// Searches by regular expression that run at a time, however many groups ask.
 const SEARCH_THREADS: usize = 2;
 
 pub(super) struct Actions {
-    tasks: Handle,
+    pub(super) tasks: Handle,
     searching: Semaphore,
     pub(super) rebalances: AtomicU64,
 }
@@ -28,7 +29,7 @@ impl Actions {
         }
     }
 
-    pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<GroupShard>>, action: Action) {
+    pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<Groups>>, action: Action) {
         match action {
             Action::Search(search) => {
                 self.tasks.spawn(self.clone().search(shard.clone(), search));
@@ -39,7 +40,7 @@ impl Actions {
         }
     }
 
-    async fn search(self: Arc<Self>, shard: Arc<Shard<GroupShard>>, search: RegexSearch) {
+    async fn search(self: Arc<Self>, shard: Arc<Shard<Groups>>, search: RegexSearch) {
         let _turn = self.searching.acquire().await;
         match task::spawn_blocking(move || search.run()).await {
             Ok(matches) => {

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use highwater_config::settings::ConsumerGroupConfig;
-use highwater_coordinator::{Answer, LoadTimes};
+use highwater_coordinator::{Answer, LoadTimes, Waiting};
 use highwater_wire::re2;
 use kafka_protocol::ResponseError;
 
@@ -43,9 +43,16 @@ impl GroupCoordinator {
                 ((), groups.consumer_heartbeat(&request, token, now))
             })
         });
+        self.answer_heartbeat(waiting.map(|((), waiting)| waiting))
+    }
+
+    pub(super) fn answer_heartbeat(
+        &self,
+        waiting: Result<Waiting<GroupReply>, ResponseError>,
+    ) -> Answer<Result<HeartbeatReply, Refusal>> {
         let answer = match waiting {
             Err(error) => return Answer::Ready(Err(error.into())),
-            Ok(((), waiting)) => waiting.answer(|reply| match reply {
+            Ok(waiting) => waiting.answer(|reply| match reply {
                 Some(GroupReply::Heartbeat(reply)) => reply,
                 _ => Err(ResponseError::NotCoordinator.into()),
             }),

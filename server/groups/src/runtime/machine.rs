@@ -1,16 +1,19 @@
 //! Fits the groups and their log to the shared coordinator runtime.
 
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use highwater_coordinator::{
-    Appended, Commit, CoordinatorLog, Effects, Now, ReplyToken, StateMachine, append_batches,
-    cut_into_batches,
+    Appended, Commit, CoordinatorLog, Effects, LoadedChunk, Now, ReplyToken, StateMachine,
+    append_batches, cut_into_batches,
 };
 use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
-use crate::offsets_log::{LoadedChunk, OffsetsLog, coordinator_error, transactional_error};
-use crate::state::{self, Action, AfterAppend, Append, GroupReply, GroupShard, ReplayedRecord};
+use crate::offsets_log::{OffsetsLog, coordinator_error, transactional_error};
+use crate::state::{
+    self, Action, AfterAppend, Append, GroupReply, GroupShard, LoadedRecord, ReplayedRecord,
+};
 
 impl StateMachine for GroupShard {
     type Record = ReplayedRecord;
@@ -41,16 +44,11 @@ impl StateMachine for GroupShard {
 
     fn on_appended(
         &mut self,
-        mut append: Append,
+        append: Append,
         result: Result<i64, ResponseError>,
         now: Now,
     ) -> Effects<Self> {
-        append.fill_then(std::mem::take);
-        let result = result.map_err(match append.then {
-            AfterAppend::Transactional { .. } => transactional_error,
-            _ => coordinator_error,
-        });
-        GroupShard::on_appended(self, append.then, result, now).into()
+        on_appended(self, append, result, now).into()
     }
 
     fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
@@ -58,7 +56,81 @@ impl StateMachine for GroupShard {
     }
 }
 
-impl From<state::Effects> for Effects<GroupShard> {
+/// The machine that the coordinator runs: a [`GroupShard`] that also loads share groups.
+pub(crate) struct Groups(pub(super) GroupShard);
+
+impl Deref for Groups {
+    type Target = GroupShard;
+
+    fn deref(&self) -> &GroupShard {
+        &self.0
+    }
+}
+
+impl DerefMut for Groups {
+    fn deref_mut(&mut self) -> &mut GroupShard {
+        &mut self.0
+    }
+}
+
+impl StateMachine for Groups {
+    type Record = LoadedRecord;
+    type Append = Append;
+    type Reply = GroupReply;
+    type Action = Action;
+
+    const TOPIC: &'static str = GroupShard::TOPIC;
+    const LOADS_UNTIL_COMMITTED: bool = GroupShard::LOADS_UNTIL_COMMITTED;
+    const HAS_FIXED_PARTITIONS: bool = GroupShard::HAS_FIXED_PARTITIONS;
+
+    fn replay(&mut self, offset: i64, record: LoadedRecord, now: Now) {
+        self.0.load(offset, record, now);
+    }
+
+    fn on_loaded(&mut self, now: Now) -> Effects<Self> {
+        self.0.on_loaded(now).into()
+    }
+
+    fn next_deadline_ms(&self) -> Option<i64> {
+        self.0.next_deadline_ms()
+    }
+
+    fn on_time(&mut self, now: Now) -> Effects<Self> {
+        self.0.on_time(now).into()
+    }
+
+    fn on_appended(
+        &mut self,
+        append: Append,
+        result: Result<i64, ResponseError>,
+        now: Now,
+    ) -> Effects<Self> {
+        on_appended(self, append, result, now).into()
+    }
+
+    fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
+        self.0.unload().replies
+    }
+}
+
+fn on_appended(
+    groups: &mut GroupShard,
+    mut append: Append,
+    result: Result<i64, ResponseError>,
+    now: Now,
+) -> state::Effects {
+    append.fill_then(std::mem::take);
+    let result = result.map_err(match append.then {
+        AfterAppend::Transactional { .. } => transactional_error,
+        _ => coordinator_error,
+    });
+    groups.on_appended(append.then, result, now)
+}
+
+impl<S> From<state::Effects> for Effects<S>
+where
+    S: StateMachine<Append = Append, Reply = GroupReply, Action = Action>,
+{
     fn from(effects: state::Effects) -> Self {
         Effects {
             replies: effects.replies,
@@ -71,7 +143,7 @@ impl From<state::Effects> for Effects<GroupShard> {
 
 pub(super) struct GroupLog(pub(super) Arc<dyn OffsetsLog>);
 
-impl CoordinatorLog<GroupShard> for GroupLog {
+impl CoordinatorLog<Groups> for GroupLog {
     fn append(
         &self,
         partition: i32,
@@ -85,6 +157,16 @@ impl CoordinatorLog<GroupShard> for GroupLog {
         }
         if let Some(units) = append.units()? {
             let batches = cut_into_batches(&units.sizes, log.max_batch_bytes(partition)?)?;
+            if append.is_of_share_groups() {
+                // One batch keeps the order in which Apache Kafka writes.
+                let records = match batches.len() {
+                    1 => Vec::from_iter(records),
+                    _ => units.records,
+                };
+                return append_batches(batches, &|batch| {
+                    log.append_of_share_groups(partition, leader_epoch, &records[batch], now_ms)
+                });
+            }
             if batches.len() > 1 {
                 return append_batches(batches, &|batch| {
                     log.append_borrowed(partition, leader_epoch, &units.records[batch], now_ms)
@@ -120,8 +202,12 @@ impl CoordinatorLog<GroupShard> for GroupLog {
         Some(each.collect())
     }
 
-    fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
-        self.0.read(partition, from_offset)
+    fn read(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+        self.0.read_with_share_groups(partition, from_offset)
     }
 
     fn is_empty(&self, partition: i32) -> bool {

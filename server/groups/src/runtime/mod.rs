@@ -1,30 +1,33 @@
 //! [`GroupCoordinator`]: the groups of the `__consumer_offsets` partitions that this broker leads.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use highwater_config::settings::GroupConfig;
 pub use highwater_coordinator::Answer;
 use highwater_coordinator::{Coordinator, Now, ReplyToken, Shard};
 use highwater_host::random;
+use highwater_share::Persister;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use self::actions::Actions;
-use self::machine::GroupLog;
+use self::machine::{GroupLog, Groups};
 use crate::ids::{GroupId, GroupType};
 use crate::offsets_log::OffsetsLog;
 pub use crate::state::ListedGroup;
 use crate::state::{
     CommitOutcome, CommitRequest, Effects, Group, GroupDescription, GroupReply, GroupShard,
-    JoinReply, JoinRequest, LeavingMember, SharedCluster, SyncReply, SyncRequest, TopicOffsets,
-    TransactionMarker, TransactionalProducer,
+    JoinReply, JoinRequest, LeavingMember, ShareCommon, SharedCluster, SyncReply, SyncRequest,
+    TopicOffsets, TransactionMarker, TransactionalProducer,
 };
 
 mod actions;
 mod consumer;
 mod machine;
+mod share;
+mod share_calls;
 
 #[cfg(test)]
 mod tests;
@@ -37,7 +40,9 @@ pub struct GroupCoordinator {
     config: Arc<GroupConfig>,
     pub(crate) cluster: SharedCluster,
     actions: Arc<Actions>,
-    pub(crate) shards: Arc<Coordinator<GroupShard>>,
+    share: Arc<ShareCommon>,
+    persister: OnceLock<Arc<dyn Persister>>,
+    pub(crate) shards: Arc<Coordinator<Groups>>,
 }
 
 impl GroupCoordinator {
@@ -46,14 +51,20 @@ impl GroupCoordinator {
     pub fn new(config: GroupConfig, log: Arc<dyn OffsetsLog>, partitions: i32) -> Arc<Self> {
         let config = Arc::new(config);
         let (cluster, actions) = (SharedCluster::default(), Arc::new(Actions::new()));
+        let share = Arc::<ShareCommon>::default();
         Arc::new(GroupCoordinator {
             config: config.clone(),
             cluster: cluster.clone(),
             actions: actions.clone(),
-            shards: Coordinator::<GroupShard>::new(
+            share: share.clone(),
+            persister: OnceLock::new(),
+            shards: Coordinator::<Groups>::new(
                 Arc::new(GroupLog(log)),
                 partitions,
-                move |_, _| GroupShard::in_cluster(config.clone(), cluster.clone()),
+                move |_, _| {
+                    let groups = GroupShard::in_cluster(config.clone(), cluster.clone());
+                    Groups(groups.with_share_common(share.clone()))
+                },
                 move |shard, action| actions.perform(shard, action),
             ),
         })
@@ -100,6 +111,7 @@ impl GroupCoordinator {
         for shard in self.shards.shards() {
             // A partition that is being loaded is found to hold other topic ids when its offsets are fetched.
             let _ = shard.run(|groups, _| ((), groups.on_topics_deleted(topics)));
+            let _ = shard.run(|groups, now| ((), groups.forget_deleted_share_topics(now)));
         }
     }
 
@@ -115,7 +127,7 @@ impl GroupCoordinator {
         self.shards.shutdown();
     }
 
-    fn shard(&self, group_id: &str) -> Result<Arc<Shard<GroupShard>>, ResponseError> {
+    fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
         if group_id.len() > MAX_ID_BYTES {
             return Err(ResponseError::InvalidGroupId);
         }
@@ -267,7 +279,13 @@ impl GroupCoordinator {
 
     /// DeleteGroups, for one group.
     pub fn delete_group(&self, group_id: &GroupId) -> Answer<Result<(), ResponseError>> {
-        self.write(self.shard(group_id), |groups, token, _| {
+        let shard = self.shard(group_id);
+        if let Ok(shard) = &shard
+            && shard.read(|groups| groups.is_share_group(group_id)) == Ok(true)
+        {
+            return self.delete_share_group(group_id);
+        }
+        self.write(shard, |groups, token, _| {
             let (results, effects) = groups.delete_groups(std::slice::from_ref(group_id), token);
             (Ok(results), effects)
         })
@@ -277,10 +295,12 @@ impl GroupCoordinator {
     /// Runs a request on its shard, and answers with its results once its records are committed.
     fn write(
         &self,
-        shard: Result<Arc<Shard<GroupShard>>, ResponseError>,
+        shard: Result<Arc<Shard<Groups>>, ResponseError>,
         operation: impl FnOnce(&mut GroupShard, ReplyToken, Now) -> (CommitOutcome, Effects),
     ) -> Answer<CommitOutcome> {
-        let started = shard.and_then(|shard| shard.run_with_token(operation));
+        let started = shard.and_then(|shard| {
+            shard.run_with_token(|groups, token, now| operation(groups, token, now))
+        });
         let (outcome, waiting) = match started {
             Err(error) | Ok((Err(error), _)) => return Answer::Ready(Err(error)),
             Ok((Ok(results), waiting)) => (results, waiting),
@@ -352,7 +372,7 @@ impl GroupCoordinator {
     /// Each group of the partitions that are loaded, with the number of its members.
     #[doc(hidden)]
     pub fn member_counts(&self) -> Vec<(GroupId, usize)> {
-        let of_shard = |groups: &GroupShard| {
+        let of_shard = |groups: &Groups| {
             let ids = groups.list().map(|group| group.group_id);
             Vec::from_iter(ids.map(|id| (id.clone(), groups.member_count(&id))))
         };

@@ -9,6 +9,7 @@ use super::*;
 use crate::state::{MemberProtocol, OffsetToCommit};
 
 mod memory_log;
+mod share;
 mod shared_batches;
 mod transactions;
 
@@ -324,7 +325,7 @@ async fn a_dropped_request_leaves_nothing_behind() {
     assert_eq!(shard.waiting_requests(), 0);
     tokio::time::sleep(Duration::from_secs(11)).await;
     assert_eq!(
-        shard.read(GroupShard::next_deadline_ms).unwrap(),
+        shard.read(|groups| groups.next_deadline_ms()).unwrap(),
         Some(600_000)
     );
 }

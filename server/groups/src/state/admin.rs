@@ -13,6 +13,7 @@ use super::offsets::tombstone;
 use super::pending::partitions_of;
 use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
+use super::share;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, MemberId};
 use crate::records::GroupRecord;
@@ -86,12 +87,16 @@ impl Group {
 enum Shown<'a> {
     Classic(&'a Group),
     Consumer(&'a StoredGroup),
+    Share(&'a StoredGroup),
 }
 
 impl GroupShard {
     fn shown(&self, group_id: &str) -> Option<Shown<'_>> {
         if let Some(group) = self.committed.get(group_id) {
             return Some(Shown::Consumer(group));
+        }
+        if let Some(group) = self.shares.committed.get(group_id) {
+            return Some(Shown::Share(group));
         }
         let outgoing = self.outgoing.get(group_id).and_then(VecDeque::front);
         outgoing.or(self.groups.get(group_id)).map(Shown::Classic)
@@ -102,6 +107,7 @@ impl GroupShard {
         match self.shown(group_id) {
             Some(Shown::Classic(_)) => Some(GroupType::Classic),
             Some(Shown::Consumer(_)) => Some(GroupType::Consumer),
+            Some(Shown::Share(_)) => Some(GroupType::Share),
             None => self.unserved.get(group_id).copied(),
         }
     }
@@ -110,7 +116,7 @@ impl GroupShard {
     pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
         match self.shown(group_id)? {
             Shown::Classic(group) => Some(group.describe()),
-            Shown::Consumer(_) => None,
+            Shown::Consumer(_) | Shown::Share(_) => None,
         }
     }
 
@@ -121,17 +127,37 @@ impl GroupShard {
     ) -> Result<ConsumerGroupDescription, Refusal> {
         match self.committed.get(group_id) {
             Some(group) => Ok(group.describe(&self.cluster.load())),
-            None => Err(Refusal::no_group(match self.group_type(group_id) {
-                Some(_) => format!("Group {group_id} is not a consumer group."),
-                None => format!("Group {group_id} not found."),
-            })),
+            None => Err(self.no_such_group(GroupType::Consumer, group_id)),
         }
+    }
+
+    /// ShareGroupDescribe.
+    pub(crate) fn describe_share_group(
+        &self,
+        group_id: &str,
+    ) -> Result<ConsumerGroupDescription, Refusal> {
+        match self.shares.committed.get(group_id) {
+            Some(group) => Ok(ConsumerGroupDescription {
+                state: share::state(group),
+                assignor: share::ASSIGNOR,
+                ..group.describe(&self.cluster.load())
+            }),
+            None => Err(self.no_such_group(GroupType::Share, group_id)),
+        }
+    }
+
+    fn no_such_group(&self, wanted: GroupType, group_id: &str) -> Refusal {
+        Refusal::no_group(match self.group_type(group_id) {
+            Some(_) => format!("Group {group_id} is not a {} group.", wanted.as_str()),
+            None => format!("Group {group_id} not found."),
+        })
     }
 
     /// ListGroups, in the order of the ids.
     pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
         let classic = self.groups.keys().chain(self.outgoing.keys());
-        let group_ids = BTreeSet::from_iter(classic.chain(self.committed.keys()));
+        let others = self.committed.keys().chain(self.shares.committed.keys());
+        let group_ids = BTreeSet::from_iter(classic.chain(others));
         group_ids.into_iter().filter_map(|group_id| {
             let (group_type, protocol_type, state) = match self.shown(group_id)? {
                 Shown::Classic(group) => (
@@ -143,6 +169,11 @@ impl GroupShard {
                     GroupType::Consumer,
                     PROTOCOL_TYPE.into(),
                     group.state().as_str(),
+                ),
+                Shown::Share(group) => (
+                    GroupType::Share,
+                    GroupType::Share.as_str().into(),
+                    share::state(group).as_str(),
                 ),
             };
             Some(ListedGroup {
@@ -158,7 +189,7 @@ impl GroupShard {
     pub(crate) fn member_count(&self, group_id: &str) -> usize {
         match self.shown(group_id) {
             Some(Shown::Classic(group)) => group.members.len(),
-            Some(Shown::Consumer(group)) => group.members.len(),
+            Some(Shown::Consumer(group) | Shown::Share(group)) => group.members.len(),
             None => 0,
         }
     }

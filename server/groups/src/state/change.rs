@@ -1,10 +1,10 @@
 //! Changes of a group that apply when their records are appended, and are undone if the append is refused.
 //!
-//! These are all changes of a consumer group, and the end and the replacement of a classic group. A refusal comes before
-//! any other operation runs, so only the last change of a group is ever undone. An append whose fate is unknown ends
-//! the shard.
+//! These are all changes of a consumer or a share group, and the end and the replacement of a classic group. A refusal
+//! comes before any other operation runs, so only the last change of a group is ever undone. An append whose fate is
+//! unknown ends the shard.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
@@ -16,7 +16,7 @@ use super::group::Group;
 use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, GroupType};
 use crate::records::{ConsumerRecord, GroupRecord};
 
 /// What becomes of the log's refusal of a batch or a text that is too long. Unlike the others, it does not pass.
@@ -34,7 +34,9 @@ pub(super) struct Change<'a> {
     pub(super) now: Now,
     pub(super) effects: &'a mut Effects,
     pub(super) id: GroupId,
-    /// Out of the shard while it changes; without any record if there is no such consumer group.
+    /// Consumer or share.
+    pub(super) group_type: GroupType,
+    /// Out of the shard while it changes; without any record if there is no such group of that type.
     pub(super) group: Box<ConsumerGroup>,
     records: Vec<GroupRecord>,
     undo: Vec<ConsumerRecord>,
@@ -84,10 +86,12 @@ impl Change<'_> {
 
     fn end_with<R>(self, then: impl FnOnce(&mut GroupShard, &mut Effects, Changed) -> R) -> R {
         if self.group.stored.exists() {
-            self.shard.consumers.insert(self.id.clone(), self.group);
+            let groups = self.shard.appended_mut(self.group_type);
+            groups.insert(self.id.clone(), self.group);
         }
         let changed = Changed {
             id: self.id,
+            group_type: self.group_type,
             records: self.records,
             undo: self.undo,
             notes: self.notes,
@@ -128,13 +132,39 @@ impl Effects {
 }
 
 impl GroupShard {
+    fn appended_mut(&mut self, group_type: GroupType) -> &mut HashMap<GroupId, Box<ConsumerGroup>> {
+        match group_type {
+            GroupType::Share => &mut self.shares.appended,
+            _ => &mut self.consumers,
+        }
+    }
+
+    /// The consumer group or the share group of this id, with all that was appended.
+    pub(super) fn appended(&self, group_id: &str) -> Option<(GroupType, &ConsumerGroup)> {
+        match self.shares.appended.get(group_id) {
+            Some(group) => Some((GroupType::Share, group)),
+            None => Some((GroupType::Consumer, self.consumers.get(group_id)?)),
+        }
+    }
+
+    /// Begins a change of a consumer group or a classic group.
     pub(super) fn change<'a>(
         &'a mut self,
         group_id: &GroupId,
         now: Now,
         effects: &'a mut Effects,
     ) -> Change<'a> {
-        let known = self.consumers.remove_entry(group_id);
+        self.change_of(GroupType::Consumer, group_id, now, effects)
+    }
+
+    pub(super) fn change_of<'a>(
+        &'a mut self,
+        group_type: GroupType,
+        group_id: &GroupId,
+        now: Now,
+        effects: &'a mut Effects,
+    ) -> Change<'a> {
+        let known = self.appended_mut(group_type).remove_entry(group_id);
         let (id, group) = known.unwrap_or_else(|| (group_id.clone(), Box::default()));
         Change {
             cluster: self.cluster.load_full(),
@@ -142,6 +172,7 @@ impl GroupShard {
             now,
             effects,
             id,
+            group_type,
             group,
             records: Vec::new(),
             undo: Vec::new(),
@@ -157,6 +188,9 @@ impl GroupShard {
         self.end_sessions_of_absent(&changed.id, &changed.undo);
         for record in changed.records {
             match record {
+                GroupRecord::Consumer { record, .. } if changed.group_type == GroupType::Share => {
+                    self.shares.on_committed(&changed.id, record);
+                }
                 GroupRecord::Consumer { record, .. } => {
                     if matches!(record, ConsumerRecord::Group(Some(_))) {
                         effects.actions.push(Action::CountRebalance);
@@ -184,15 +218,20 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         let Changed {
-            id, records, undo, ..
+            id,
+            group_type,
+            records,
+            undo,
+            ..
         } = changed;
-        let group = self.consumers.entry(id.clone()).or_default();
+        let groups = self.appended_mut(group_type);
+        let group = groups.entry(id.clone()).or_default();
         group.take_back(undo.clone());
         if error == TOO_LARGE {
             group.on_too_large(&records);
         }
         if !group.stored.exists() {
-            self.consumers.remove(&id);
+            groups.remove(&id);
         }
         self.end_sessions_of_absent(&id, &undo);
         for record in records {
@@ -226,13 +265,10 @@ impl GroupShard {
     }
 
     fn end_sessions_of_absent(&mut self, group_id: &GroupId, records: &[ConsumerRecord]) {
-        let members = self
-            .consumers
-            .get(group_id)
-            .map(|group| &group.stored.members);
         for record in records {
             if let ConsumerRecord::Member(member_id, _) = record
-                && !members.is_some_and(|members| members.contains_key(member_id))
+                && !(self.appended(group_id))
+                    .is_some_and(|(_, group)| group.stored.members.contains_key(member_id))
             {
                 let key = (group_id.clone(), member_id.clone());
                 self.sessions.end(&key, &mut self.timers);

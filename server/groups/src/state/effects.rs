@@ -11,7 +11,7 @@ use super::member::Member;
 use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
-use crate::ids::{GroupId, MemberId};
+use crate::ids::{GroupId, GroupType, MemberId};
 use crate::records::{ConsumerRecord, GroupRecord};
 
 /// What must be known to finish, or to undo, the return of a static member.
@@ -29,6 +29,8 @@ pub struct StaticRejoin {
 #[derive(Debug)]
 pub struct Changed {
     pub(super) id: GroupId,
+    /// Of the group that [`GroupRecord::Consumer`] stands for here.
+    pub(super) group_type: GroupType,
     pub(super) records: Vec<GroupRecord>,
     /// The records that take them back.
     pub(super) undo: Vec<ConsumerRecord>,
@@ -103,6 +105,12 @@ impl Effects {
 }
 
 impl Append {
+    /// Whether the records are parts of share groups, which are never appended together with others.
+    pub(crate) fn is_of_share_groups(&self) -> bool {
+        matches!(&self.then, AfterAppend::Changes { changes, .. }
+            if changes.iter().any(|changed| changed.group_type == GroupType::Share))
+    }
+
     /// Gives an [`AfterAppend::Apply`] its records, if it was made without them.
     pub(crate) fn fill_then(&mut self, take: fn(&mut Vec<GroupRecord>) -> Vec<GroupRecord>) {
         if let AfterAppend::Apply { records, .. } = &mut self.then

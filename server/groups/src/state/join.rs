@@ -12,7 +12,7 @@ use super::member::{Member, MemberProtocol};
 use super::replies::{GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::{GroupId, GroupType, MemberId};
+use crate::ids::{GroupId, MemberId};
 
 /// How long the JoinGroup of a new member may stay parked: Kafka's bound on members that never come back.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1_000;
@@ -66,7 +66,7 @@ impl GroupShard {
                 );
                 effects.join(token, JoinReply::error(TOO_LARGE, &request.member_id));
             }
-            _ if self.unserved.get(&group_id) == Some(&GroupType::Share) => {
+            _ if self.is_share_group(&group_id) => {
                 let error = ResponseError::InconsistentGroupProtocol;
                 effects.join(token, JoinReply::error(error, ""));
             }

@@ -13,7 +13,7 @@ use super::pending::{InFlight, OffsetKey, keys, keys_of_topic, partitions_of};
 use super::replies::{CommitOutcome, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::{GroupId, GroupType};
+use crate::ids::GroupId;
 use crate::records::{GroupRecord, OffsetCommitValue};
 
 /// About what the record of an offset takes besides its texts.
@@ -113,7 +113,7 @@ impl GroupShard {
         request: &CommitRequest,
         is_transactional: bool,
     ) -> Option<Result<(), ResponseError>> {
-        if self.unserved.get(&request.group_id) == Some(&GroupType::Share) {
+        if self.is_share_group(&request.group_id) {
             return Some(Err(ResponseError::GroupIdNotFound));
         }
         let group = self.consumers.get(&request.group_id)?;

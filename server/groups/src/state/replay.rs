@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::consumer::ConsumerGroup;
+use super::consumer::{ConsumerGroup, StoredGroup};
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
@@ -41,7 +41,34 @@ pub enum ReplayedRecord {
     },
 }
 
+/// As [`ReplayedRecord`], with the parts of share groups.
+#[derive(Clone, Debug)]
+pub enum LoadedRecord {
+    /// A part of a share group.
+    Share {
+        /// The group.
+        group: GroupId,
+        /// Which part, and its value.
+        record: ConsumerRecord,
+    },
+    /// Any other record.
+    Other(ReplayedRecord),
+}
+
 impl GroupShard {
+    pub(crate) fn load(&mut self, offset: i64, record: LoadedRecord, now: Now) {
+        match record {
+            LoadedRecord::Share { group, record } => {
+                if !record.is_tombstone() && !self.shares.committed.contains_key(&group) {
+                    self.take_classic_group(&group);
+                    self.committed.remove(&group);
+                }
+                apply_part(&mut self.shares.committed, &group, record);
+            }
+            LoadedRecord::Other(record) => self.replay(offset, record, now),
+        }
+    }
+
     /// Applies one record of the log, in order.
     pub fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
         match record {
@@ -114,6 +141,7 @@ impl GroupShard {
             change.start_sessions();
             change.append(None);
         }
+        self.resume_share_groups(now, &mut effects);
         self.schedule_expiry(now);
         effects
     }
@@ -167,6 +195,7 @@ impl GroupShard {
             } => {
                 // An id has one group. A release that passed over consumer groups left no tombstones of them.
                 self.committed.remove(&*group);
+                self.shares.committed.remove(&*group);
                 self.apply_group(&group, value);
             }
             GroupRecord::GroupMetadata { group, value: None } => {
@@ -175,6 +204,7 @@ impl GroupShard {
             GroupRecord::Consumer { group, record } => {
                 if !record.is_tombstone() && !self.committed.contains_key(&group) {
                     self.take_classic_group(&group);
+                    self.shares.committed.remove(&group);
                 }
                 self.apply_consumer_record(&group, record);
             }
@@ -186,11 +216,7 @@ impl GroupShard {
         if record == ConsumerRecord::Group(None) {
             self.drop_if_vacant(group_id);
         }
-        let stored = self.committed.entry(group_id.clone()).or_default();
-        stored.apply(record);
-        if !stored.exists() {
-            self.committed.remove(group_id);
-        }
+        apply_part(&mut self.committed, group_id, record);
     }
 
     fn put_offsets(
@@ -266,6 +292,19 @@ impl GroupShard {
             group.leader = known_leader;
         }
         self.groups.insert(group.id.clone(), group);
+    }
+}
+
+/// A group is there while any of its parts is.
+pub(super) fn apply_part(
+    groups: &mut HashMap<GroupId, StoredGroup>,
+    group_id: &GroupId,
+    record: ConsumerRecord,
+) {
+    let stored = groups.entry(group_id.clone()).or_default();
+    stored.apply(record);
+    if !stored.exists() {
+        groups.remove(group_id);
     }
 }
 

@@ -12,6 +12,7 @@ use super::effects::{AfterAppend, Effects, Step};
 use super::group::Group;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
+use super::share::ShareGroups;
 use super::timers::{Now, TimerKey, TimerQueue};
 use crate::ids::{GroupId, GroupType};
 use crate::records::GroupRecord;
@@ -29,7 +30,9 @@ pub struct GroupShard {
     pub(super) consumers: HashMap<GroupId, Box<ConsumerGroup>>,
     /// Consumer groups as far as they are committed.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
-    /// Share and Streams groups. Apache Kafka could not load a consumer group of the same id.
+    pub(super) shares: ShareGroups,
+    /// Streams groups, and the share groups of a log that gives only their ids. Apache Kafka could not load a consumer
+    /// group of the same id.
     pub(super) unserved: HashMap<GroupId, GroupType>,
     pub(super) sessions: Sessions,
     pub(super) topic_hashes: TopicHashes,
@@ -54,6 +57,7 @@ impl GroupShard {
             outgoing: HashMap::new(),
             consumers: HashMap::new(),
             committed: HashMap::new(),
+            shares: ShareGroups::default(),
             unserved: HashMap::new(),
             sessions: Sessions::default(),
             topic_hashes: TopicHashes::default(),

@@ -15,6 +15,7 @@ use highwater_coordinator::RecordSize;
 use kafka_protocol::ResponseError;
 
 use super::effects::{AfterAppend, Append};
+use crate::ids::GroupType;
 use crate::records::{ConsumerRecord, GroupRecord};
 
 /// The records of an append in the order for several batches, and their sizes.
@@ -31,11 +32,11 @@ impl Append {
         match &self.then {
             AfterAppend::Changes { changes, .. } => {
                 for changed in changes {
-                    units.add(&changed.records)?;
+                    units.add(changed.group_type, &changed.records)?;
                 }
             }
             AfterAppend::Apply { .. } if self.records.iter().all(is_offset_tombstone) => {
-                units.add(&self.records)?;
+                units.add(GroupType::Classic, &self.records)?;
             }
             _ => return Ok(None),
         }
@@ -44,7 +45,11 @@ impl Append {
 }
 
 impl<'a> Units<'a> {
-    fn add(&mut self, change: &'a [GroupRecord]) -> Result<(), ResponseError> {
+    fn add(
+        &mut self,
+        group_type: GroupType,
+        change: &'a [GroupRecord],
+    ) -> Result<(), ResponseError> {
         let ends_group = change.iter().any(|record| {
             matches!(record, GroupRecord::GroupMetadata { .. })
                 || matches!(consumer(record), Some(ConsumerRecord::Group(None)))
@@ -56,7 +61,7 @@ impl<'a> Units<'a> {
         let (mut previous, mut buffer) = (None, Vec::new());
         for record in change.iter().filter(goes_first).chain(others) {
             let (key, value) =
-                (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+                (record.encode(group_type, &mut buffer)).or(Err(ResponseError::InvalidRecord))?;
             self.records.push(record);
             self.sizes.push(RecordSize {
                 bytes: key.len() + value.map_or(0, |value| value.len()),

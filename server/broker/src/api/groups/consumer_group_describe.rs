@@ -63,7 +63,17 @@ fn find(
     part.authorizer.check(ctx, Resource::Group(group_id))?;
     let group = part.groups.describe_consumer_group(group_id)?;
     let members = group.members.iter();
-    for each in members.flat_map(|member| member.assignment.iter().chain(&member.target)) {
+    let topics = members.flat_map(|member| member.assignment.iter().chain(&member.target));
+    require_described_topics(part, ctx, topics)?;
+    Ok(group)
+}
+
+pub(super) fn require_described_topics<'a>(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    topics: impl Iterator<Item = &'a DescribedPartitions>,
+) -> Result<(), Refusal> {
+    for each in topics {
         if let Err(error) = part.authorizer.check(ctx, Resource::Topic(&each.topic)) {
             let text =
                 "The group has described topic(s) that the client is not authorized to describe.";
@@ -73,7 +83,7 @@ fn find(
             });
         }
     }
-    Ok(group)
+    Ok(())
 }
 
 fn describe(ctx: &RequestContext, group: ConsumerGroupDescription) -> DescribedGroup {

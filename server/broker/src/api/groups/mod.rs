@@ -1,9 +1,11 @@
-//! Consumer groups and their offsets.
+//! Consumer groups, share groups and their offsets.
 
+mod alter_share_group_offsets;
 mod commit_results;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
 mod delete_groups;
+mod delete_share_group_offsets;
 mod describe_groups;
 mod find_coordinator;
 mod heartbeat;
@@ -13,6 +15,9 @@ mod list_groups;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
+mod share_access;
+mod share_group_describe;
+mod share_group_heartbeat;
 mod sync_group;
 mod txn_offset_commit;
 
@@ -38,5 +43,9 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync OffsetDelete(OffsetDeleteRequest) => offset_delete::handle;
         sync ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) => consumer_group_heartbeat::handle;
         sync ConsumerGroupDescribe(ConsumerGroupDescribeRequest) => consumer_group_describe::handle;
+        sync ShareGroupHeartbeat(ShareGroupHeartbeatRequest) => share_group_heartbeat::handle;
+        sync ShareGroupDescribe(ShareGroupDescribeRequest) => share_group_describe::handle;
+        sync AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) => alter_share_group_offsets::handle;
+        sync DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) => delete_share_group_offsets::handle;
     }
 };

@@ -10,6 +10,7 @@ use super::stored::StoredGroup;
 use crate::ids::{MemberId, TopicIdPartition};
 use crate::records::consumer::{CurrentAssignment, Subscription};
 use crate::records::{ConsumerRecord, GroupRecord};
+use crate::state::share::Rounds;
 
 /// How often each key was counted; none is there with 0.
 pub(super) type Counts<K> = BTreeMap<K, usize>;
@@ -25,6 +26,8 @@ pub(in crate::state) struct ConsumerGroup {
     pub(super) searches: RegexSearches,
     /// With so many members, the change into a classic group did not fit into a batch.
     pub(super) too_large_to_downgrade: Option<usize>,
+    /// Of a share group.
+    pub(in crate::state) rounds: Rounds,
 }
 
 /// Follows from the stored group alone.
@@ -73,6 +76,7 @@ impl ConsumerGroup {
             }
             self.apply(record);
             self.hashed_at = None;
+            self.rounds.look_again();
         }
     }
 
@@ -98,7 +102,7 @@ impl ConsumerGroup {
     }
 
     /// Every name that a member subscribes to. One may come several times.
-    pub(super) fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
+    pub(in crate::state) fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
         let matched = self.stored.regexes.values();
         let by_name = self.index.topics.keys();
         by_name.chain(matched.flat_map(|resolved| &resolved.topics))

@@ -2,7 +2,6 @@
 
 use kafka_protocol::ResponseError;
 
-use super::pace::heartbeat_interval_ms;
 use super::request::{ConsumerHeartbeat, HeartbeatReply, JOIN, LEAVE_FOR_A_WHILE, Refusal};
 use crate::ids::{MemberId, by_topic};
 use crate::records::consumer::{CurrentAssignment, MemberState, Subscription};
@@ -74,17 +73,13 @@ impl Change<'_> {
         let is_taking_up = tells_assignment
             && !current.assigned.is_empty()
             && owned.is_none_or(|owned| !owned.iter().eq(current.assigned.keys()));
-        let changed_at_ms = self.group.changed_at_ms.filter(|_| !is_taking_up);
-        let quiet_ms = changed_at_ms.map(|at_ms| self.now.monotonic_ms - at_ms);
-        let members = self.group.stored.members.len();
         Ok(HeartbeatReply {
             epoch: current.epoch,
-            heartbeat_interval_ms: heartbeat_interval_ms(
-                &timing,
-                members,
-                quiet_ms,
-                assignment_due_in_ms,
-            ),
+            heartbeat_interval_ms: if is_taking_up {
+                timing.heartbeat_interval_ms
+            } else {
+                self.heartbeat_interval_ms(&timing, assignment_due_in_ms)
+            },
             assignment: tells_assignment.then(|| by_topic(current.assigned.keys())),
             member_id,
         })
@@ -96,12 +91,12 @@ impl Change<'_> {
             return Ok(());
         }
         let id = &self.id;
-        let is_unserved = self.shard.unserved.contains_key(id);
-        if member_epoch == JOIN && !is_unserved {
+        let is_taken = self.shard.unserved.contains_key(id) || self.shard.is_share_group(id);
+        if member_epoch == JOIN && !is_taken {
             return self.upgrade();
         }
         Err(Refusal::no_group(
-            if is_unserved || self.shard.groups.contains_key(id) {
+            if is_taken || self.shard.groups.contains_key(id) {
                 format!("Group {id} is not a consumer group.")
             } else if member_epoch < JOIN {
                 format!("Group {id} not found.")
@@ -165,7 +160,10 @@ fn check_epoch(current: &CurrentAssignment, request: &ConsumerHeartbeat) -> Resu
 }
 
 /// What is known of a member, with what its request says.
-fn merged(known: Option<&Subscription>, request: &ConsumerHeartbeat) -> Subscription {
+pub(in crate::state) fn merged(
+    known: Option<&Subscription>,
+    request: &ConsumerHeartbeat,
+) -> Subscription {
     let known = known.cloned().unwrap_or_default();
     Subscription {
         instance_id: request.instance_id.clone().or(known.instance_id),

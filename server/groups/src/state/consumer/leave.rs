@@ -10,7 +10,7 @@ use crate::state::LeavingMember;
 use crate::state::change::Change;
 
 impl Change<'_> {
-    pub(super) fn leave_by_heartbeat(
+    pub(in crate::state) fn leave_by_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
     ) -> Result<HeartbeatReply, Refusal> {
@@ -85,8 +85,12 @@ impl Change<'_> {
         }
         self.drop_unused_regexes();
         self.raise_epoch();
+        self.settle_if_empty();
+    }
+
+    /// A group without members needs no assignment, and its next first member does not wait for the interval.
+    pub(in crate::state) fn settle_if_empty(&mut self) {
         if self.group.is_empty() {
-            // The next first member does not wait for the assignment interval.
             self.put(ConsumerRecord::TargetMetadata(Some(TargetEpoch {
                 epoch: self.group.stored.epoch(),
                 timestamp_ms: 0,

@@ -6,7 +6,7 @@ use kafka_protocol::ResponseError;
 
 use super::group::preferred_assignor;
 use super::request::Refusal;
-use crate::ids::MemberId;
+use crate::ids::{GroupType, MemberId};
 use crate::records::ConsumerRecord;
 use crate::records::consumer::{CurrentAssignment, Subscription};
 use crate::state::change::Change;
@@ -22,7 +22,7 @@ impl Change<'_> {
     }
 
     /// Checks that a request comes from who is in the group.
-    pub(super) fn find_member(
+    pub(in crate::state) fn find_member(
         &self,
         member_id: &str,
         instance_id: Option<&str>,
@@ -49,13 +49,17 @@ impl Change<'_> {
         }
     }
 
-    /// Checks `group.consumer.max.size`.
-    pub(super) fn require_room(
+    /// Checks `group.consumer.max.size` or `group.share.max.size`.
+    pub(in crate::state) fn require_room(
         &self,
         member_id: &str,
         instance_id: Option<&str>,
     ) -> Result<(), Refusal> {
-        let (members, max_size) = (&self.group.stored.members, self.cluster.config.max_size);
+        let (members, kind) = (&self.group.stored.members, self.group_type.as_str());
+        let max_size = match self.group_type {
+            GroupType::Share => self.shard.shares.config().max_size,
+            _ => self.cluster.config.max_size,
+        };
         if members.len() < max_size
             || members.contains_key(member_id)
             || self.static_member(instance_id).is_some()
@@ -64,7 +68,7 @@ impl Change<'_> {
         }
         Err(Refusal::new(
             ResponseError::GroupMaxSizeReached,
-            format!("The consumer group has reached its maximum capacity of {max_size} members."),
+            format!("The {kind} group has reached its maximum capacity of {max_size} members."),
         ))
     }
 
@@ -94,14 +98,18 @@ impl Change<'_> {
         self.put(ConsumerRecord::Member(member_id.clone(), None));
     }
 
-    pub(super) fn put_current(&mut self, member_id: &MemberId, current: CurrentAssignment) {
+    pub(in crate::state) fn put_current(
+        &mut self,
+        member_id: &MemberId,
+        current: CurrentAssignment,
+    ) {
         let current = Some(Arc::new(current));
         self.put(ConsumerRecord::Current(member_id.clone(), current));
     }
 
     /// Stores what a member says about itself, and raises the group epoch if that or the topics' metadata calls for a
     /// new assignment. True if the member subscribes to something else now.
-    pub(super) fn subscribe(&mut self, member_id: &MemberId, new: Subscription) -> bool {
+    pub(in crate::state) fn subscribe(&mut self, member_id: &MemberId, new: Subscription) -> bool {
         let old = self.group.stored.members.get(member_id);
         if old.is_some_and(|old| **old == new) {
             self.follow_metadata();
@@ -109,7 +117,8 @@ impl Change<'_> {
         }
         let (is_new, old) = (old.is_none(), old.cloned().unwrap_or_default());
         if is_new {
-            self.note(format!("member {member_id:?} joins the consumer group"));
+            let kind = self.group_type.as_str();
+            self.note(format!("member {member_id:?} joins the {kind} group"));
         }
         let new = Arc::new(new);
         let assignor = preferred_assignor(&self.group.index.assignors, &self.cluster.config);

@@ -3,6 +3,8 @@
 //! A consumer group is the sum of its records ([`stored`]). An operation changes it only by putting records, which apply
 //! at once, so that the next request builds on them. The same records make a second copy when they are committed, and
 //! that one is described and listed. Offsets are not part of it: they stay with the shard's classic entry of the same id.
+//!
+//! A [share group](super::share) is made of the same parts, and has its epochs, sessions and pace from here.
 
 mod assignors;
 mod classic_members;
@@ -28,8 +30,10 @@ mod timeouts;
 pub use describe::{ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions};
 pub(super) use embedded::subscribed_topics;
 pub(super) use group::ConsumerGroup;
+pub(super) use heartbeat::merged;
 pub(super) use metadata_hash::TopicHashes;
 pub use request::{ConsumerHeartbeat, HeartbeatReply, Refusal};
+pub(super) use request::{JOIN, LEAVE, is_blank};
 pub use search::{RegexMatches, RegexSearch, VisibleTopics};
 pub(super) use sessions::Sessions;
 pub use stored::ConsumerGroupState;

@@ -5,6 +5,8 @@
 
 use highwater_config::settings::GroupTiming;
 
+use crate::state::change::Change;
+
 /// Well above a round trip: librdkafka gives a heartbeat up after one interval, and Java's client spins from then on.
 const SHORTEST_INTERVAL_MS: i64 = 500;
 /// At most 250 heartbeats a second from one group.
@@ -12,8 +14,20 @@ const INTERVAL_PER_MEMBER_MS: i64 = 4;
 /// The interval is this part of the time since the last change: a wait ends at most that much late.
 const QUIET_TIME_DIVISOR: i64 = 4;
 
+impl Change<'_> {
+    pub(in crate::state) fn heartbeat_interval_ms(
+        &self,
+        timing: &GroupTiming,
+        assignment_due_in_ms: Option<i64>,
+    ) -> i32 {
+        let quiet_ms = (self.group.changed_at_ms).map(|at_ms| self.now.monotonic_ms - at_ms);
+        let members = self.group.stored.members.len();
+        heartbeat_interval_ms(timing, members, quiet_ms, assignment_due_in_ms)
+    }
+}
+
 /// `quiet_ms` is the time since the group last changed, or `None` if the member need not hurry.
-pub(super) fn heartbeat_interval_ms(
+fn heartbeat_interval_ms(
     timing: &GroupTiming,
     members: usize,
     quiet_ms: Option<i64>,

@@ -11,9 +11,9 @@ use crate::ids::{GroupId, MemberId, Partitions};
 use crate::records::consumer::TopicNames;
 
 /// The member epoch of a member that joins, or starts over.
-pub(super) const JOIN: i32 = 0;
+pub(in crate::state) const JOIN: i32 = 0;
 /// The member epoch of a member that leaves.
-pub(super) const LEAVE: i32 = -1;
+pub(in crate::state) const LEAVE: i32 = -1;
 /// The member epoch of a static member that will be back.
 pub(super) const LEAVE_FOR_A_WHILE: i32 = -2;
 
@@ -98,6 +98,11 @@ impl From<ResponseError> for Refusal {
     }
 }
 
+/// Java's `trim` takes control characters too.
+pub(in crate::state) fn is_blank(text: &str) -> bool {
+    text.bytes().all(|byte| byte <= b' ')
+}
+
 impl ConsumerHeartbeat {
     /// Kafka's checks of the request by itself, in its order.
     pub fn validate(&self, config: &ConsumerGroupConfig) -> Result<(), Refusal> {
@@ -128,14 +133,12 @@ impl ConsumerHeartbeat {
                 group = &*self.group_id,
                 client = &*self.client_id,
                 reason = refusal.message.as_deref(),
-                "a member cannot join the consumer group"
+                "a member cannot join the group"
             );
         }
     }
 
     fn flaw(&self) -> Option<&'static str> {
-        // Java's `trim` takes control characters too.
-        let is_blank = |text: &str| text.bytes().all(|byte| byte <= b' ');
         let joins = self.epoch == JOIN;
         let needs_id = !self.may_omit_member_id || self.epoch > JOIN || self.epoch == LEAVE;
         let flaws = [

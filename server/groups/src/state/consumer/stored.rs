@@ -1,4 +1,4 @@
-//! A consumer group as its records describe it.
+//! A consumer or a share group as its records describe it.
 
 use std::collections::BTreeMap;
 use std::mem::replace;
@@ -53,7 +53,7 @@ impl ConsumerGroupState {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::state) struct StoredGroup {
     group: Option<GroupEpoch>,
-    partition_metadata: Option<Bytes>,
+    pub(in crate::state) partition_metadata: Option<Bytes>,
     target_metadata: Option<TargetEpoch>,
     pub(in crate::state) members: BTreeMap<MemberId, Arc<Subscription>>,
     targets: BTreeMap<MemberId, Arc<Partitions>>,
@@ -109,10 +109,6 @@ impl StoredGroup {
 
     pub(super) fn metadata_hash(&self) -> i64 {
         self.group.map_or(0, |group| group.metadata_hash)
-    }
-
-    pub(super) fn has_partition_metadata(&self) -> bool {
-        self.partition_metadata.is_some()
     }
 
     pub(in crate::state) fn assignment_epoch(&self) -> i32 {

@@ -7,6 +7,7 @@ use highwater_config::settings::GroupTiming;
 
 use super::assignors::{self, Subscriber, Topics};
 use super::group::preferred_assignor;
+use crate::ids::{GroupType, Partitions};
 use crate::records::ConsumerRecord;
 use crate::records::consumer::{GroupEpoch, TargetEpoch};
 use crate::state::change::Change;
@@ -35,14 +36,19 @@ impl Change<'_> {
         }
     }
 
-    pub(super) fn raise_epoch(&mut self) {
+    pub(in crate::state) fn raise_epoch(&mut self) {
+        self.raise_epoch_above(self.group.stored.epoch());
+    }
+
+    pub(in crate::state) fn raise_epoch_above(&mut self, epoch: i32) {
         let next = GroupEpoch {
-            epoch: self.group.stored.epoch().saturating_add(1),
+            epoch: epoch.saturating_add(1),
             metadata_hash: self.metadata_hash(),
         };
         self.group.hashed_at = Some(self.cluster.image.offset());
         self.put(ConsumerRecord::Group(Some(next)));
-        if self.group.stored.has_partition_metadata() {
+        if self.group_type == GroupType::Consumer && self.group.stored.partition_metadata.is_some()
+        {
             self.put(ConsumerRecord::PartitionMetadata(None));
         }
     }
@@ -62,12 +68,25 @@ impl Change<'_> {
     }
 
     /// Makes a new target assignment if one is due. If one has to wait, tells for how long.
-    pub(super) fn update_target(&mut self, timing: &GroupTiming) -> Option<i64> {
+    pub(in crate::state) fn update_target(&mut self, timing: &GroupTiming) -> Option<i64> {
         let due_in_ms = self.assignment_due_in_ms(timing)?;
         if due_in_ms > 0 {
             return Some(due_in_ms);
         }
-        for record in self.changed_targets() {
+        self.make_target();
+        None
+    }
+
+    pub(in crate::state) fn make_target(&mut self) {
+        let targets = match self.group_type {
+            GroupType::Share => self.share_targets(),
+            _ => self.consumer_targets(),
+        };
+        let stored = &self.group.stored;
+        let changed = (stored.members.keys().zip(targets))
+            .filter(|(id, target)| stored.stored_target(id).is_none_or(|old| **old != *target))
+            .map(|(id, target)| ConsumerRecord::Target(id.clone(), Some(Arc::new(target))));
+        for record in Vec::from_iter(changed) {
             self.put(record);
         }
         let target = TargetEpoch {
@@ -79,10 +98,10 @@ impl Change<'_> {
         self.note(format!(
             "new target assignment for {members} members in epoch {epoch}"
         ));
-        None
     }
 
-    fn changed_targets(&self) -> Vec<ConsumerRecord> {
+    /// In the order of the members' ids.
+    fn consumer_targets(&self) -> Vec<Partitions> {
         let (stored, image) = (&self.group.stored, &self.cluster.image);
         // Most members subscribe to the same, which is looked up once.
         let mut looked_up = HashMap::new();
@@ -103,11 +122,6 @@ impl Change<'_> {
         });
         let subscribers: Vec<_> = subscribers.collect();
         let assignor = preferred_assignor(&self.group.index.assignors, &self.cluster.config);
-        let targets = assignors::assign(assignor, &subscribers);
-        let targets = stored.members.keys().zip(targets);
-        targets
-            .filter(|(id, target)| stored.stored_target(id).is_none_or(|old| **old != *target))
-            .map(|(id, target)| ConsumerRecord::Target(id.clone(), Some(Arc::new(target))))
-            .collect()
+        assignors::assign(assignor, &subscribers)
     }
 }

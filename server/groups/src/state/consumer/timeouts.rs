@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use highwater_config::settings::GroupTiming;
+
 use super::request::LEAVE_FOR_A_WHILE;
 use super::sessions::Deadlines;
-use crate::ids::{GroupId, MemberId};
+use crate::ids::{GroupId, GroupType, MemberId};
 use crate::records::consumer::MemberState;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupShard, Now};
@@ -13,8 +15,19 @@ use crate::state::{Effects, GroupShard, Now};
 const RETRY_MS: i64 = 500;
 
 impl Change<'_> {
+    /// The broker's times for this type of group, with what the group has set for itself.
+    pub(in crate::state) fn timing(&self) -> GroupTiming {
+        match self.group_type {
+            GroupType::Share => {
+                let own = self.cluster.image.group_settings(&self.id);
+                self.shard.shares.config().timing(own)
+            }
+            _ => self.cluster.timing(&self.id),
+        }
+    }
+
     /// Begins a member's session again. `rebalance` gets its rebalance deadline and the time, and gives the new one.
-    pub(super) fn keep_alive(
+    pub(in crate::state) fn keep_alive(
         &mut self,
         member_id: &MemberId,
         session_timeout_ms: i32,
@@ -35,7 +48,7 @@ impl Change<'_> {
 
     /// After loading and after an upgrade, every member gets its full time.
     pub(in crate::state) fn start_sessions(&mut self) {
-        let timing = self.cluster.timing(&self.id);
+        let timing = self.timing();
         for (member_id, member) in self.group.stored.members.clone() {
             let classic = member.classic.as_ref();
             let session_ms = classic.map_or(timing.session_timeout_ms, |c| c.session_timeout_ms);
@@ -75,14 +88,14 @@ impl Change<'_> {
 }
 
 impl GroupShard {
-    /// Ends the session of every member of a consumer group now. Returns how many it had.
+    /// Ends the session of every member of a consumer or a share group now. Returns how many it had.
     pub(in crate::state) fn expire_consumers(
         &mut self,
         group_id: &GroupId,
         now: Now,
         effects: &mut Effects,
     ) -> usize {
-        let Some(group) = self.consumers.get(group_id) else {
+        let Some((_, group)) = self.appended(group_id) else {
             return 0;
         };
         let members = Vec::from_iter(group.stored.members.keys().cloned());
@@ -104,7 +117,9 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         for (group_id, member_ids) in fired {
-            let mut change = self.change(&group_id, now, effects);
+            let group = self.appended(&group_id);
+            let group_type = group.map_or(GroupType::Consumer, |(group_type, _)| group_type);
+            let mut change = self.change_of(group_type, &group_id, now, effects);
             let overdue = member_ids.into_iter().filter_map(|member_id| {
                 let reason = change.on_member_timer(&member_id)?;
                 Some((member_id, reason))

@@ -1,0 +1,51 @@
+//! What the handlers of share groups have in common.
+
+use highwater_authorizer::Resource;
+use highwater_groups::state::Refusal;
+use highwater_network::RequestContext;
+use highwater_share::Failure;
+use kafka_protocol::ResponseError;
+use kafka_protocol::protocol::StrBytes;
+
+use crate::api::coordinator_answer::{code, error_message};
+use crate::node::GroupsPart;
+
+/// Checks that share groups are served, and that the client has its request's right on this one.
+pub(super) fn admit(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    group_id: &str,
+) -> Result<(), ResponseError> {
+    if !part.groups.serves_share_groups() {
+        return Err(ResponseError::UnsupportedVersion);
+    }
+    part.authorizer.check(ctx, Resource::Group(group_id))
+}
+
+pub(super) fn refusal(failure: Failure) -> Refusal {
+    Refusal {
+        error: failure.error,
+        message: Some(failure.message),
+    }
+}
+
+/// The error code and the message of a result. Tools print the message in place of the error, so each has one.
+pub(super) fn code_and_message(
+    ctx: &RequestContext,
+    refusal: Option<Refusal>,
+) -> (i16, Option<StrBytes>) {
+    let Some(Refusal { error, message }) = refusal else {
+        return (0, None);
+    };
+    let message = message.map(error_message).unwrap_or_else(|| match error {
+        ResponseError::UnknownTopicOrPartition => {
+            "This server does not host this topic-partition.".into()
+        }
+        ResponseError::TopicAuthorizationFailed => "Topic authorization failed.".into(),
+        ResponseError::GroupAuthorizationFailed => "Group authorization failed.".into(),
+        ResponseError::InvalidGroupId => "The group id is invalid.".into(),
+        ResponseError::UnsupportedVersion => "Share groups need share.version 1 or above.".into(),
+        other => other.to_string().into(),
+    });
+    (code(ctx, Some(error)), Some(message))
+}

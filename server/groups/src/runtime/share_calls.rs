@@ -1,0 +1,80 @@
+//! Makes the calls of a share group's round.
+
+use futures_util::future::join_all;
+use highwater_share::{Failure, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
+use kafka_protocol::ResponseError;
+
+use crate::ids::TopicIdPartition;
+use crate::state::{Call, Outcome, Round};
+
+/// What the share coordinator had, where that was not as expected.
+enum Found {
+    NoState,
+    Epoch(i32),
+}
+
+impl Round {
+    /// Makes all calls at once: the persister puts them into few requests.
+    pub(crate) async fn make_calls(&self, persister: &dyn Persister) -> Outcome {
+        let calls = self.calls.iter();
+        let results = calls.map(|(partition, call)| self.make_call(persister, *partition, *call));
+        let mut outcome = Outcome::default();
+        for (partition, result) in self.calls.keys().zip(join_all(results).await) {
+            match result {
+                Ok(None) => {}
+                Ok(Some(Found::NoState)) => _ = outcome.lost.insert(*partition),
+                Ok(Some(Found::Epoch(epoch))) => {
+                    outcome.fenced_by = outcome.fenced_by.max(Some(epoch));
+                    let message = format!("The partition's state has the epoch {epoch} already.");
+                    let failure = Failure::new(ResponseError::FencedStateEpoch, message);
+                    outcome.failures.insert(*partition, failure);
+                }
+                Err(failure) => _ = outcome.failures.insert(*partition, failure),
+            }
+        }
+        outcome
+    }
+
+    /// The outcome of a round whose first records were refused.
+    pub(crate) fn not_begun(&self, error: ResponseError) -> Outcome {
+        let failure = Failure::new(error, "The group could not be stored.");
+        let failures = self.calls.keys().map(|each| (*each, failure.clone()));
+        Outcome {
+            failures: failures.collect(),
+            ..Outcome::default()
+        }
+    }
+
+    async fn make_call(
+        &self,
+        persister: &dyn Persister,
+        (topic_id, partition): TopicIdPartition,
+        call: Call,
+    ) -> Result<Option<Found>, Failure> {
+        let key = SharePartitionKey {
+            group_id: self.group_id.clone(),
+            topic_id,
+            partition,
+        };
+        if call == Call::Delete {
+            return persister.delete(&key).await.map(|()| None);
+        }
+        // State that an earlier group of this id has left may have any epoch, and an equal one would be kept.
+        let stored = persister.summary(&key).await?;
+        let start_offset = match call {
+            Call::Check => return Ok(is_missing(&stored).then_some(Found::NoState)),
+            _ if stored.state_epoch >= self.state_epoch => {
+                return Ok(Some(Found::Epoch(stored.state_epoch)));
+            }
+            Call::Initialize(start_offset) => start_offset,
+            _ if is_missing(&stored) => 0,
+            _ => stored.start_offset,
+        };
+        let initialized = persister.initialize(&key, self.state_epoch, start_offset);
+        initialized.await.map(|()| None)
+    }
+}
+
+fn is_missing(summary: &StateSummary) -> bool {
+    summary.state_epoch == 0 && summary.start_offset == UNKNOWN_OFFSET
+}

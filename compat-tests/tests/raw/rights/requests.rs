@@ -31,6 +31,9 @@ pub(super) const SECRET: &str = "secret";
 const SHARING: &str = "sharing";
 const SHARING_A_SECRET: &str = "sharing-a-secret";
 
+/// With an authorizer, Apache Kafka answers these with UNKNOWN_SERVER_ERROR if they name an unknown topic id.
+const FAIL_ON_UNKNOWN_IDS: [ApiKey; 2] = [ApiKey::ShareFetch, ApiKey::ShareAcknowledge];
+
 /// The version, a name and the request.
 pub(super) type Case = (i16, &'static str, RequestKind);
 
@@ -163,7 +166,9 @@ fn usual(key: ApiKey, on: &Subject) -> Vec<Case> {
 /// Requests whose replies are compared.
 pub(super) fn compared(key: ApiKey, on: &Subject, secret_id: Uuid) -> Vec<Case> {
     let mut cases = with_secrets(key, on, secret_id);
-    cases.extend(usual(key, on));
+    if !FAIL_ON_UNKNOWN_IDS.contains(&key) {
+        cases.extend(usual(key, on));
+    }
     // Highwater asks for the right before it looks at a broker's values; Apache Kafka finds the mistake first.
     if matches!(key, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs) {
         cases.retain(|(_, name, _)| *name != "another broker");
@@ -353,7 +358,8 @@ fn with_secrets(key: ApiKey, on: &Subject, secret_id: Uuid) -> Vec<Case> {
             )]
         }
         _ => {
-            let topics = Vec::from_iter(topics.into_iter().zip(ids));
+            let mut topics = Vec::from_iter(topics.into_iter().zip(ids));
+            topics.retain(|(name, _)| *name != "absent" || !FAIL_ON_UNKNOWN_IDS.contains(&key));
             let groups = [
                 ("a secret group", SECRET),
                 ("secrets of a new group", "new"),

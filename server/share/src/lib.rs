@@ -1,11 +1,22 @@
 //! The rules of share groups (KIP-932) on a partition's leader, without I/O, clock, lock or randomness.
+//!
+//! - [`SharePartition`]: which records of one partition are with which member of one group;
+//! - [`Sessions`]: the partitions that each member fetches from a broker;
+//! - [`StoredState`] and [`Persister`]: what outlasts the leader, and the calls that keep it.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod partition;
 mod persister;
+mod sessions;
 mod stored;
 
+pub use partition::{
+    Acknowledgement, Acquired, Demand, GivenUp, Limits, LogBatch, SharePartition, Tally,
+};
 pub use persister::{Call, Failure, Persister};
+pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, Member, SessionPartition, Sessions};
 pub use stored::{
-    DeliveryState, SharePartitionKey, StateBatch, StateSummary, StoredState, UNKNOWN_OFFSET,
+    DeliveryState, SharePartitionKey, StateBatch, StateSummary, StoredState, TopicIdPartition,
+    UNKNOWN_OFFSET,
 };

@@ -7,6 +7,9 @@ use uuid::Uuid;
 /// A start offset that `share.auto.offset.reset` has yet to decide.
 pub const UNKNOWN_OFFSET: i64 = -1;
 
+/// A topic's id and a partition's index.
+pub type TopicIdPartition = (Uuid, i32);
+
 /// A share partition: one partition as one share group reads it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SharePartitionKey {

@@ -1,0 +1,234 @@
+//! One partition as one share group reads it: which records are with whom, and what has to be stored.
+//!
+//! A delivery is not stored, so a new leader delivers again what was acquired. An acknowledgement takes effect only
+//! when it is stored. What the leader decides by itself, such as the end of a lock, takes effect at once and is stored
+//! afterwards: if that is lost, a record is only delivered once more.
+
+mod acknowledge;
+mod acquire;
+mod storing;
+mod window;
+
+#[cfg(test)]
+mod model;
+#[cfg(test)]
+mod tests;
+
+pub use acknowledge::Acknowledgement;
+pub use acquire::{Acquired, Demand, LogBatch};
+
+use self::window::{Run, Storing, Window};
+use crate::stored::DeliveryState;
+
+/// A lock that ends at this time was ended with its member's session.
+const WITH_SESSION_MS: i64 = i64::MIN;
+
+/// The settings of the group, as of one event.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// `share.record.lock.duration.ms`.
+    pub lock_duration_ms: i64,
+    /// `share.delivery.count.limit`.
+    pub delivery_count_limit: i16,
+    /// `share.partition.max.record.locks`.
+    pub max_record_locks: i64,
+    /// `share.renew.acknowledge.enable`.
+    pub is_renew_enabled: bool,
+    /// Whether records that are given up get a dead letter.
+    pub has_dead_letters: bool,
+}
+
+impl Limits {
+    /// The state of a record that is rejected or has had all its deliveries.
+    fn given_up(&self) -> DeliveryState {
+        match self.has_dead_letters {
+            true => DeliveryState::Archiving,
+            false => DeliveryState::Archived,
+        }
+    }
+
+    /// The state of a record that comes back from its member.
+    fn released(&self, delivery_count: i16) -> DeliveryState {
+        match delivery_count < self.delivery_count_limit {
+            true => DeliveryState::Available,
+            false => self.given_up(),
+        }
+    }
+}
+
+/// Counts of offsets, for the metrics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tally {
+    /// Acquired, each time.
+    pub delivered: u64,
+    /// Acknowledged as accepted.
+    pub accepted: u64,
+    /// Acknowledged as released.
+    pub released: u64,
+    /// Acknowledged as rejected.
+    pub rejected: u64,
+    /// Given a new lock.
+    pub renewed: u64,
+    /// Whose lock ran out.
+    pub locks_expired: u64,
+    /// Given up after their last delivery.
+    pub over_limit: u64,
+}
+
+impl std::ops::AddAssign for Tally {
+    fn add_assign(&mut self, other: Self) {
+        self.delivered += other.delivered;
+        self.accepted += other.accepted;
+        self.released += other.released;
+        self.rejected += other.rejected;
+        self.renewed += other.renewed;
+        self.locks_expired += other.locks_expired;
+        self.over_limit += other.over_limit;
+    }
+}
+
+/// Consecutive offsets whose dead letters are to be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GivenUp {
+    /// The first offset.
+    pub first_offset: i64,
+    /// The last offset, inclusive.
+    pub last_offset: i64,
+    /// How often they were delivered.
+    pub delivery_count: i16,
+    /// Otherwise they have had all their deliveries.
+    pub is_rejected: bool,
+}
+
+/// The state of a share partition on its leader. Times are those of a clock that never jumps.
+#[derive(Debug)]
+pub struct SharePartition {
+    state_epoch: i32,
+    leader_epoch: i32,
+    window: Window,
+    /// The share coordinator has this start offset, or a later one.
+    stored_start_offset: i64,
+    /// The start offset of the write that is under way.
+    sent_start_offset: Option<i64>,
+    is_write_due: bool,
+    /// No lock ends earlier, but the one that would have ended then may be gone.
+    next_lock_end_ms: Option<i64>,
+    tally: Tally,
+}
+
+impl SharePartition {
+    /// All below it is done with.
+    pub fn start_offset(&self) -> i64 {
+        self.window.start_offset()
+    }
+
+    /// How many offsets count against [`Limits::max_record_locks`]: all from the start offset to the last one that was
+    /// delivered.
+    pub fn window_len(&self) -> i64 {
+        self.window.len()
+    }
+
+    /// What has happened since the state was loaded.
+    pub fn tally(&self) -> Tally {
+        self.tally
+    }
+
+    /// When to call [`end_locks`](Self::end_locks).
+    pub fn next_lock_end_ms(&self) -> Option<i64> {
+        self.next_lock_end_ms
+    }
+
+    /// Takes back the records whose locks have run out.
+    pub fn end_locks(&mut self, limits: &Limits, now_ms: i64) {
+        if self.next_lock_end_ms.is_none_or(|end| end > now_ms) {
+            return;
+        }
+        self.next_lock_end_ms = None;
+        for (first_offset, run) in self.window.iter_mut() {
+            let Some(lock) = run.lock.as_ref().filter(|_| run.next_state.is_none()) else {
+                continue;
+            };
+            if lock.ends_at_ms > now_ms {
+                lower(&mut self.next_lock_end_ms, lock.ends_at_ms);
+                continue;
+            }
+            let records = count(first_offset, run);
+            if lock.ends_at_ms != WITH_SESSION_MS {
+                self.tally.locks_expired += records;
+            }
+            run.is_rejected = false;
+            decide(run, limits.released(run.delivery_count));
+            if !run.is_available() {
+                self.tally.over_limit += records;
+            }
+            self.is_write_due = true;
+        }
+        self.window.advance();
+    }
+
+    /// Takes back the records of a member whose session has ended. Their deliveries have counted.
+    pub fn release_all(&mut self, member_id: &str, limits: &Limits, now_ms: i64) {
+        let locks = self.window.iter_mut().flat_map(|(_, run)| &mut run.lock);
+        for lock in locks.filter(|lock| *lock.member_id == *member_id) {
+            lock.ends_at_ms = WITH_SESSION_MS;
+            self.next_lock_end_ms = Some(WITH_SESSION_MS);
+        }
+        self.end_locks(limits, now_ms);
+    }
+
+    /// Archives what retention or DeleteRecords has removed, but for records in transition and those that wait for a
+    /// dead letter.
+    pub fn follow_log_start(&mut self, log_start_offset: i64) {
+        let start_offset = self.start_offset();
+        if start_offset < log_start_offset {
+            self.archive(start_offset, log_start_offset - 1, |run| {
+                run.is_available() || (run.lock.is_some() && run.next_state.is_none())
+            });
+        }
+    }
+
+    /// The records that wait for their dead letters, in order.
+    pub fn given_up(&self) -> impl Iterator<Item = GivenUp> {
+        let runs = self.window.iter();
+        let runs = runs.filter(|(_, run)| run.state == DeliveryState::Archiving);
+        runs.map(|(first_offset, run)| GivenUp {
+            first_offset,
+            last_offset: run.last_offset,
+            delivery_count: run.delivery_count,
+            is_rejected: run.is_rejected,
+        })
+    }
+
+    /// The dead letters of these records of [`given_up`](Self::given_up) are written, or never will be.
+    pub fn on_dead_letters_done(&mut self, first_offset: i64, last_offset: i64) {
+        self.archive(first_offset, last_offset, |run| {
+            run.state == DeliveryState::Archiving
+        });
+    }
+
+    fn archive(&mut self, first_offset: i64, last_offset: i64, is_meant: impl Fn(&Run) -> bool) {
+        let runs = self.window.cut_out(first_offset, last_offset);
+        for (_, run) in runs.filter(|(_, run)| is_meant(run)) {
+            decide(run, DeliveryState::Archived);
+            self.is_write_due = true;
+        }
+        self.window.advance();
+    }
+}
+
+/// Gives a run a state that the leader has decided on by itself.
+fn decide(run: &mut Run, state: DeliveryState) {
+    run.state = state;
+    run.lock = None;
+    run.storing = Storing::Due;
+}
+
+fn count(first_offset: i64, run: &Run) -> u64 {
+    run.last_offset.abs_diff(first_offset) + 1
+}
+
+fn lower(earliest_ms: &mut Option<i64>, to_ms: i64) {
+    *earliest_ms = Some(earliest_ms.map_or(to_ms, |earliest| earliest.min(to_ms)));
+}

@@ -1,0 +1,296 @@
+//! Share sessions: the partitions that each member fetches from one broker, and the order of its requests.
+//!
+//! A session has no time-out and is never evicted. It ends when its member closes it, or with the connection that opened
+//! it; what the member still holds is then to be released.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use kafka_protocol::ResponseError;
+
+use crate::stored::TopicIdPartition;
+
+/// The epoch of the request that opens a session.
+pub const INITIAL_EPOCH: i32 = 0;
+/// The epoch of the request that closes it.
+pub const FINAL_EPOCH: i32 = -1;
+/// Of all sessions together, since a client may name partitions that do not exist.
+const MAX_PARTITIONS: usize = 1 << 20;
+
+/// The member that a session belongs to.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Member {
+    /// The group's id.
+    pub group_id: Arc<str>,
+    /// The id that the client has chosen.
+    pub member_id: Arc<str>,
+}
+
+/// A partition in a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SessionPartition {
+    /// Which one.
+    pub id: TopicIdPartition,
+    /// Whether the next response has it even without records: it is new in the session, or had an error.
+    pub must_report: bool,
+    /// Whether it was ever reported without an error, and so has existed.
+    pub was_served: bool,
+}
+
+#[derive(Debug)]
+struct Session {
+    member: Member,
+    connection_id: u64,
+    next_epoch: i32,
+    /// In the order in which they were added.
+    partitions: Vec<SessionPartition>,
+}
+
+/// The share sessions of a broker.
+#[derive(Debug, Default)]
+pub struct Sessions {
+    by_group: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Session>>,
+    by_connection: BTreeSet<(u64, Member)>,
+    partitions: usize,
+}
+
+impl Sessions {
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.by_connection.len()
+    }
+
+    /// Whether a member of this group has one.
+    pub fn has_group(&self, group_id: &str) -> bool {
+        self.by_group.contains_key(group_id)
+    }
+
+    /// Whether the member has one.
+    pub fn has(&self, member: &Member) -> bool {
+        let members = self.by_group.get(&member.group_id);
+        members.is_some_and(|members| members.contains_key(&member.member_id))
+    }
+
+    /// Opens a session without partitions. It takes the place of one that the member has, which releases nothing.
+    ///
+    /// # Errors
+    /// SHARE_SESSION_LIMIT_REACHED.
+    pub fn open(
+        &mut self,
+        (group_id, member_id): (&str, &str),
+        connection_id: u64,
+        max_sessions: usize,
+    ) -> Result<Member, ResponseError> {
+        let known = self.by_group.get_key_value(group_id);
+        let member = Member {
+            group_id: known.map_or_else(|| group_id.into(), |(id, _)| Arc::clone(id)),
+            member_id: member_id.into(),
+        };
+        if !self.close(&member) && self.count() >= max_sessions {
+            return Err(ResponseError::ShareSessionLimitReached);
+        }
+        self.by_connection.insert((connection_id, member.clone()));
+        let session = Session {
+            member: member.clone(),
+            connection_id,
+            next_epoch: 1,
+            partitions: Vec::new(),
+        };
+        let members = self.by_group.entry(Arc::clone(&member.group_id));
+        let member_id = Arc::clone(&member.member_id);
+        members.or_default().insert(member_id, session);
+        Ok(member)
+    }
+
+    /// Takes a request of an open session. One with [`FINAL_EPOCH`] passes, and is to be followed by
+    /// [`close`](Self::close).
+    ///
+    /// # Errors
+    /// SHARE_SESSION_NOT_FOUND, or INVALID_SHARE_SESSION_EPOCH.
+    pub fn go_on(&mut self, ids: (&str, &str), epoch: i32) -> Result<Member, ResponseError> {
+        if epoch == INITIAL_EPOCH {
+            return Err(ResponseError::InvalidShareSessionEpoch);
+        }
+        let session = find(&mut self.by_group, ids).ok_or(ResponseError::ShareSessionNotFound)?;
+        if epoch == session.next_epoch {
+            session.next_epoch = epoch.checked_add(1).unwrap_or(1);
+        } else if epoch != FINAL_EPOCH {
+            return Err(ResponseError::InvalidShareSessionEpoch);
+        }
+        Ok(session.member.clone())
+    }
+
+    /// Adds and removes the partitions that a fetch names, and returns all, rotated by its epoch so that each comes
+    /// first in turn.
+    ///
+    /// # Errors
+    /// SHARE_SESSION_LIMIT_REACHED when the sessions would have too many partitions. None is added then.
+    pub fn update(
+        &mut self,
+        member: &Member,
+        epoch: i32,
+        named: &[TopicIdPartition],
+        forgotten: &[TopicIdPartition],
+    ) -> Result<Vec<SessionPartition>, ResponseError> {
+        let session = find(&mut self.by_group, (&member.group_id, &member.member_id));
+        let partitions = &mut session
+            .ok_or(ResponseError::ShareSessionNotFound)?
+            .partitions;
+        let before = partitions.len();
+        if !named
+            .iter()
+            .eq(partitions.iter().map(|partition| &partition.id))
+        {
+            let mut known: BTreeSet<_> = partitions.iter().map(|partition| partition.id).collect();
+            let new: Vec<_> = named.iter().filter(|id| known.insert(**id)).collect();
+            if self.partitions + new.len() > MAX_PARTITIONS {
+                return Err(ResponseError::ShareSessionLimitReached);
+            }
+            partitions.extend(new.into_iter().map(|&id| SessionPartition {
+                id,
+                must_report: true,
+                was_served: false,
+            }));
+        }
+        if !forgotten.is_empty() {
+            let forgotten: BTreeSet<_> = forgotten.iter().collect();
+            partitions.retain(|partition| !forgotten.contains(&partition.id));
+            partitions.shrink_to_fit();
+        }
+        self.partitions = self.partitions - before + partitions.len();
+        let mut rotated = partitions.clone();
+        rotated.rotate_left(epoch.unsigned_abs() as usize % partitions.len().max(1));
+        Ok(rotated)
+    }
+
+    /// Notes for some partitions whether the response has an error for them.
+    pub fn on_reported(&mut self, member: &Member, errors: &BTreeMap<TopicIdPartition, bool>) {
+        let session = find(&mut self.by_group, (&member.group_id, &member.member_id));
+        for partition in session
+            .into_iter()
+            .flat_map(|session| &mut session.partitions)
+        {
+            if let Some(&has_error) = errors.get(&partition.id) {
+                partition.must_report = has_error;
+                partition.was_served |= !has_error;
+            }
+        }
+    }
+
+    /// Ends the member's session, and returns whether it had one.
+    pub fn close(&mut self, member: &Member) -> bool {
+        let Some(members) = self.by_group.get_mut(&member.group_id) else {
+            return false;
+        };
+        let Some(session) = members.remove(&member.member_id) else {
+            return false;
+        };
+        if members.is_empty() {
+            self.by_group.remove(&member.group_id);
+        }
+        self.partitions -= session.partitions.len();
+        let by_connection = (session.connection_id, session.member);
+        self.by_connection.remove(&by_connection)
+    }
+
+    /// The members whose present sessions were opened on this connection.
+    pub fn of_connection(&self, connection_id: u64) -> Vec<Member> {
+        if self.by_connection.is_empty() {
+            return Vec::new();
+        }
+        let lowest = Member {
+            group_id: "".into(),
+            member_id: "".into(),
+        };
+        let from = self.by_connection.range((connection_id, lowest)..);
+        let own = from.take_while(|(id, _)| *id == connection_id);
+        own.map(|(_, member)| member.clone()).collect()
+    }
+}
+
+fn find<'a>(
+    by_group: &'a mut BTreeMap<Arc<str>, BTreeMap<Arc<str>, Session>>,
+    (group_id, member_id): (&str, &str),
+) -> Option<&'a mut Session> {
+    by_group.get_mut(group_id)?.get_mut(member_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use ResponseError::*;
+    use uuid::Uuid;
+
+    use super::*;
+
+    const A: (&str, &str) = ("g", "a");
+
+    fn indexes(sessions: &mut Sessions, epoch: i32, named: &[i32], forgotten: &[i32]) -> Vec<i32> {
+        let ids = |all: &[i32]| {
+            all.iter()
+                .map(|index| (Uuid::nil(), *index))
+                .collect::<Vec<_>>()
+        };
+        let member = sessions.go_on(A, epoch).unwrap();
+        let all = sessions.update(&member, epoch, &ids(named), &ids(forgotten));
+        all.unwrap().iter().map(|one| one.id.1).collect()
+    }
+
+    #[test]
+    fn requests_come_in_the_order_of_their_epochs() {
+        let mut sessions = Sessions::default();
+        assert_eq!(sessions.go_on(A, 1), Err(ShareSessionNotFound));
+        assert_eq!(sessions.go_on(A, FINAL_EPOCH), Err(ShareSessionNotFound));
+        let member = sessions.open(A, 1, 10).unwrap();
+        for wrong in [0, 2, -2] {
+            assert_eq!(sessions.go_on(A, wrong), Err(InvalidShareSessionEpoch));
+        }
+        find(&mut sessions.by_group, A).unwrap().next_epoch = i32::MAX;
+        for epoch in [i32::MAX, 1, 2, FINAL_EPOCH] {
+            assert_eq!(sessions.go_on(A, epoch).as_ref(), Ok(&member));
+        }
+    }
+
+    #[test]
+    fn partitions_are_added_forgotten_and_rotated() {
+        let mut sessions = Sessions::default();
+        let member = sessions.open(A, 1, 10).unwrap();
+        assert_eq!(indexes(&mut sessions, 1, &[5, 3, 5, 4], &[]), [3, 4, 5]);
+        assert_eq!(indexes(&mut sessions, 2, &[3], &[]), [4, 5, 3]);
+        assert_eq!(indexes(&mut sessions, 3, &[6], &[3, 9]), [5, 4, 6]);
+        assert!(sessions.close(&member));
+        assert_eq!((sessions.partitions, sessions.has_group("g")), (0, false));
+    }
+
+    #[test]
+    fn the_end_of_an_older_connection_leaves_a_newer_session() {
+        let mut sessions = Sessions::default();
+        sessions.open(A, 1, 10).unwrap();
+        let other = sessions.open(("h", "b"), 1, 10).unwrap();
+        let member = sessions.open(A, 2, 10).unwrap();
+        assert_eq!(sessions.of_connection(1), [other]);
+        assert_eq!(sessions.of_connection(2), [member]);
+    }
+
+    #[test]
+    fn sessions_and_their_partitions_are_bounded() {
+        let mut sessions = Sessions::default();
+        sessions.open(A, 1, 1).unwrap();
+        assert_eq!(
+            sessions.open(("g", "b"), 2, 1),
+            Err(ShareSessionLimitReached)
+        );
+        let member = sessions.open(A, 2, 1).unwrap();
+        sessions.partitions = MAX_PARTITIONS - 1;
+        let two = [(Uuid::nil(), 0), (Uuid::nil(), 1)];
+        assert_eq!(
+            sessions.update(&member, 0, &two, &[]),
+            Err(ShareSessionLimitReached)
+        );
+        assert_eq!(
+            sessions.update(&member, 0, &two[1..], &[]).unwrap().len(),
+            1
+        );
+    }
+}

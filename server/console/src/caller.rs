@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use highwater_authorizer::Resource;
 use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
@@ -65,6 +66,14 @@ impl<'a> Caller<'a> {
         caller.ctx.peer = browser;
         caller.ctx.session = Arc::new(Session::new(principal.unwrap_or(ANONYMOUS), Proof::None));
         caller
+    }
+
+    /// The node itself, on the connections for the offsets of share groups.
+    pub(crate) fn for_share_offsets(console: &'a Shared) -> Self {
+        Caller {
+            peers: &console.share_peers,
+            ..Self::of_node(console)
+        }
     }
 
     /// Fails unless the caller may send a request of this API for the resource.
@@ -145,6 +154,27 @@ impl<'a> Caller<'a> {
             .map(|broker| broker.id)
     }
 
+    /// What all active brokers list under a name that contains `part`, sorted by name; and why some gave no list.
+    pub(crate) async fn list_everywhere<T, F: Future<Output = Result<Vec<T>>>>(
+        &self,
+        list: impl Fn(BrokerId) -> F,
+        name: fn(&T) -> &str,
+        part: &str,
+    ) -> (Vec<(BrokerId, T)>, Vec<String>) {
+        let brokers = Vec::from_iter(self.active_brokers());
+        let lists = join_all(brokers.iter().copied().map(list)).await;
+        let (mut all, mut problems) = (Vec::new(), Vec::new());
+        for (broker, list) in brokers.into_iter().zip(lists) {
+            match list {
+                Ok(list) => all.extend(list.into_iter().map(|entry| (broker, entry))),
+                Err(failure) => problems.push(failure.text),
+            }
+        }
+        all.retain(|(_, entry)| name(entry).contains(part));
+        all.sort_by(|(_, one), (_, other)| name(one).cmp(name(other)));
+        (all, problems)
+    }
+
     /// This node.
     pub(crate) fn own_broker(&self) -> BrokerId {
         self.console.node.controller.broker_id()
@@ -176,7 +206,7 @@ impl<'a> Caller<'a> {
     }
 }
 
-/// The version in which a request is sent: one that names topics, and that every release serves.
+/// The version in which a request is sent: one that names topics, and that every release with the API serves.
 fn version(api_key: i16) -> i16 {
     use ApiKey::*;
     match ApiKey::try_from(api_key) {
@@ -188,6 +218,7 @@ fn version(api_key: i16) -> i16 {
         Ok(ListGroups | DescribeGroups) => 5,
         Ok(DescribeConfigs | DescribeLogDirs) => 4,
         Ok(DescribeAcls) => 3,
+        Ok(ShareGroupDescribe | DescribeShareGroupOffsets) => 1,
         _ => 0,
     }
 }

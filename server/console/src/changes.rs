@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use highwater_authorizer::Resource;
 use highwater_cluster::ClusterImage;
 use highwater_cluster::topic_name::is_internal;
@@ -15,6 +13,9 @@ use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_wire::java::partition_of_key;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::offset_commit_request::{
@@ -22,13 +23,15 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    ApiKey, CreateTopicsRequest, DeleteTopicsRequest, OffsetCommitRequest, ProduceRequest,
+    AlterShareGroupOffsetsRequest, ApiKey, CreateTopicsRequest, DeleteTopicsRequest,
+    OffsetCommitRequest, ProduceRequest,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::timeout;
 
+use crate::base64;
 use crate::caller::{Caller, text, topic_name};
 use crate::failure::{Failure, Result, check, only};
 use crate::groups::{self, Group};
@@ -58,17 +61,12 @@ pub(crate) struct NewRecord {
 pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
     let topic = record.topic.as_str();
     caller.permit(ApiKey::Produce, Resource::Topic(topic))?;
-    let decode = |text: &String| {
-        STANDARD
-            .decode(text)
-            .map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))
-    };
-    let key = record.key.as_ref().map(decode).transpose()?;
-    let value = record.value.as_ref().map(decode).transpose()?;
+    let key = record.key.as_deref().map(base64::decode).transpose()?;
+    let value = record.value.as_deref().map(base64::decode).transpose()?;
     let values: Vec<Vec<u8>> = record
         .headers
         .iter()
-        .map(|(_, value)| decode(value))
+        .map(|(_, value)| base64::decode(value))
         .collect::<Result<_>>()?;
     let headers = record.headers.iter().zip(&values);
     let headers =
@@ -224,36 +222,79 @@ pub(crate) async fn reset_offsets(caller: &Caller<'_>, plan: Plan) -> Result {
         "reset the group {:?} in {} to {:?}",
         plan.group, plan.topic, plan.offsets
     );
-    let mut partitions = Vec::new();
-    for (partition, offset) in plan.offsets {
+    for (&partition, &offset) in &plan.offsets {
         if topic.partition(partition).is_none() || offset < 0 {
             return Err(Failure::invalid(format!(
                 "There is no offset {offset} in {}-{partition}.",
                 plan.topic
             )));
         }
-        partitions.push(
-            OffsetCommitRequestPartition::default()
-                .with_partition_index(partition)
-                .with_committed_offset(offset),
-        );
     }
+    if group.is_share_group() {
+        alter_start_offsets(caller, &change, group.coordinator(), &plan).await?;
+    } else {
+        commit(caller, &change, group.coordinator(), &plan).await?;
+    }
+    Ok(json!({}))
+}
+
+async fn commit(
+    caller: &Caller<'_>,
+    change: &str,
+    coordinator: BrokerId,
+    plan: &Plan,
+) -> Result<()> {
+    let partitions = plan.offsets.iter().map(|(partition, offset)| {
+        OffsetCommitRequestPartition::default()
+            .with_partition_index(*partition)
+            .with_committed_offset(*offset)
+    });
     let topic = OffsetCommitRequestTopic::default()
         .with_name(topic_name(&plan.topic))
-        .with_partitions(partitions);
+        .with_partitions(partitions.collect());
     // Without a generation, the coordinator refuses the commit if a member has joined meanwhile.
     let request = OffsetCommitRequest::default()
         .with_group_id(text(&plan.group).into())
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let response = send(caller, &change, group.coordinator(), request).await?;
+    let response = send(caller, change, coordinator, request).await?;
     for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
         check_change(partition.error_code, None)?;
     }
-    Ok(json!({}))
+    Ok(())
 }
 
-/// The group, if the caller may commit for it and no member would overwrite that.
+async fn alter_start_offsets(
+    caller: &Caller<'_>,
+    change: &str,
+    coordinator: BrokerId,
+    plan: &Plan,
+) -> Result<()> {
+    let partitions = plan.offsets.iter().map(|(partition, offset)| {
+        AlterShareGroupOffsetsRequestPartition::default()
+            .with_partition_index(*partition)
+            .with_start_offset(*offset)
+    });
+    let topic = AlterShareGroupOffsetsRequestTopic::default()
+        .with_topic_name(topic_name(&plan.topic))
+        .with_partitions(partitions.collect());
+    let request = AlterShareGroupOffsetsRequest::default()
+        .with_group_id(text(&plan.group).into())
+        .with_topics(vec![topic]);
+    let response = send(caller, change, coordinator, request).await?;
+    check_change(response.error_code, response.error_message.as_ref())?;
+    for partition in response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+    {
+        check_change(partition.error_code, partition.error_message.as_ref())?;
+    }
+    Ok(())
+}
+
+/// The group, if the caller may commit for it and no member would overwrite that. AlterShareGroupOffsets needs the same
+/// rights as OffsetCommit.
 async fn idle_group(caller: &Caller<'_>, group: &str, topic: &str) -> Result<Group> {
     caller.permit(ApiKey::OffsetCommit, Resource::Group(group))?;
     caller.permit(ApiKey::OffsetCommit, Resource::Topic(topic))?;
@@ -280,9 +321,11 @@ async fn send<R: Request>(
 
 fn check_change(code: i16, message: Option<&StrBytes>) -> Result<()> {
     check(code, message).map_err(|failure| match ResponseError::try_from_code(code) {
-        Some(ResponseError::RequestTimedOut | ResponseError::NotEnoughReplicasAfterAppend) => {
-            in_doubt(failure)
-        }
+        Some(
+            ResponseError::RequestTimedOut
+            | ResponseError::NotEnoughReplicasAfterAppend
+            | ResponseError::CoordinatorNotAvailable,
+        ) => in_doubt(failure),
         _ => failure,
     })
 }

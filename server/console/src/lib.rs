@@ -6,11 +6,13 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod base64;
 mod caller;
 mod calls;
 mod changes;
 mod failure;
 mod groups;
+pub mod lag;
 mod metadata;
 pub mod offsets;
 mod overview;
@@ -34,6 +36,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
 use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
+pub use self::metadata::address;
 pub use self::peers::Peers;
 
 /// Calls that read records at the same time. Each holds one answer to a fetch and one inflated batch.
@@ -65,6 +68,8 @@ struct Shared {
     overview_peers: Peers,
     /// Connections of their own, so that a slow produce does not hold up the overview's requests.
     action_peers: Peers,
+    /// Likewise for the offsets of share groups, for which a coordinator waits on other brokers.
+    share_peers: Peers,
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
     readers: Arc<Semaphore>,
@@ -85,6 +90,7 @@ impl Console {
             node,
             overview_peers: peers(OVERVIEW_TIMEOUT),
             action_peers: peers(ACTION_TIMEOUT),
+            share_peers: peers(OVERVIEW_TIMEOUT),
             listener_name,
             coordinated: Mutex::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),

@@ -183,7 +183,8 @@ fn controller_address(image: &ClusterImage, voter: &QuorumVoter) -> Option<Strin
     Some(address(&end_point.host, end_point.port))
 }
 
-pub(crate) fn address(host: &str, port: u16) -> String {
+/// `host:port`, with an IPv6 address in brackets.
+pub fn address(host: &str, port: u16) -> String {
     match host.contains(':') {
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),

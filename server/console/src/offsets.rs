@@ -154,6 +154,17 @@ pub(crate) async fn locate(
     partition: Option<i32>,
     position: Position,
 ) -> failure::Result<Vec<(i32, failure::Result<Located>)>> {
+    locate_from(caller, topic, partition, position, &BTreeMap::new()).await
+}
+
+/// As [`locate`], but a partition that has a cursor is at that offset, and is not searched.
+pub(crate) async fn locate_from(
+    caller: &Caller<'_>,
+    topic: &str,
+    partition: Option<i32>,
+    position: Position,
+    cursors: &BTreeMap<i32, i64>,
+) -> failure::Result<Vec<(i32, failure::Result<Located>)>> {
     caller.permit(ApiKey::ListOffsets, Resource::Topic(topic))?;
     // It gives up on a silent broker sooner. Only a search by time may have to wait for a disk.
     let quick = &Caller::of_node(caller.console);
@@ -172,7 +183,9 @@ pub(crate) async fn locate(
         async {
             match position {
                 Position::Time(time) => {
-                    at(caller, &partitions, time.try_into().unwrap_or(i64::MAX)).await
+                    let mut searched = partitions.clone();
+                    searched.retain(|(_, number)| !cursors.contains_key(number));
+                    at(caller, &searched, time.try_into().unwrap_or(i64::MAX)).await
                 }
                 _ => Offsets::new(),
             }
@@ -187,11 +200,12 @@ pub(crate) async fn locate(
             .cloned(),
     );
     let ends = at(quick, &answered, LATEST).await;
-    let located = |partition| {
+    let located = |partition: &(Arc<str>, i32)| {
         let of = |offsets: &Offsets| failure::only(offsets.get(partition))?.clone();
         let start = of(&starts)?;
         let end = of(&ends)?.max(start);
-        let offset = match position {
+        let cursor = cursors.get(&partition.1).copied();
+        let offset = match cursor.map_or(position, Position::Offset) {
             Position::Earliest => start,
             Position::Latest => end,
             Position::Offset(offset) => offset,

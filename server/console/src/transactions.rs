@@ -41,20 +41,9 @@ pub(crate) async fn open_rows(caller: &Caller<'_>) -> Rows {
 
 /// The transactional ids that contain a text.
 pub(crate) async fn list(caller: &Caller<'_>, asked: Named) -> Value {
-    let (mut all, mut problems) = (Vec::new(), Vec::new());
-    let lists = caller
-        .active_brokers()
-        .map(async |broker| (broker, listed(caller, broker, &[]).await));
-    for (broker, list) in join_all(lists).await {
-        let list = list
-            .map_err(|failure| problems.push(failure.text))
-            .unwrap_or_default();
-        let wanted = list
-            .into_iter()
-            .filter(|state| state.transactional_id.contains(&asked.name));
-        all.extend(wanted.map(|state| (broker, state)));
-    }
-    all.sort_by(|(_, one), (_, other)| one.transactional_id.cmp(&other.transactional_id));
+    let list = |broker| listed(caller, broker, &[]);
+    let name: fn(&Listed) -> &str = |state| &state.transactional_id;
+    let (all, problems) = caller.list_everywhere(list, name, &asked.name).await;
     let mut page = paged(all, asked.skip, |(broker, state)| {
         json!({
             "id": state.transactional_id.as_str(),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_client::ClientConfig;
+use highwater_console::lag;
 use highwater_groups::GroupId;
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_host::task;
@@ -172,20 +173,19 @@ impl Lags {
                     [("consumergroup", &*group.id), ("topic", &**topic)],
                     self.ends.get(topic),
                 );
-                let (mut offset_sum, mut lag_sum) = (0_i64, Some(0_i64));
-                for &(index, offset) in offsets {
-                    // Clients may commit any number.
-                    let lag = ends
-                        .and_then(|ends| *ends.get(&index)?)
-                        .map(|end| end.saturating_sub(offset).max(0));
+                let lag_of = |&(index, offset): &(i32, i64)| {
+                    Some(lag::between(offset, (*ends?.get(&index)?)?))
+                };
+                let mut offset_sum = 0_i64;
+                for each @ &(index, offset) in offsets {
+                    let lag = lag_of(each);
                     offset_sum = offset_sum.saturating_add(offset);
-                    lag_sum = lag_sum.zip(lag).map(|(sum, lag)| sum.saturating_add(lag));
                     unknown += usize::from(lag.is_none());
                     if broker.metrics_config.is_per_partition {
                         partitions.push((labels, index.to_string(), offset, lag));
                     }
                 }
-                sums.push((labels, offset_sum, lag_sum));
+                sums.push((labels, offset_sum, lag::sum(offsets.iter().map(lag_of))));
             }
         }
         let partitions = partitions

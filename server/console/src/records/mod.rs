@@ -13,8 +13,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use highwater_authorizer::Resource;
 use highwater_host::{clock, random, task};
@@ -31,6 +29,7 @@ use self::batches::{Chunk, Entry, Place, Search};
 use self::merge::Merged;
 use self::scan::{Direction, Scan};
 use self::view::Detail;
+use crate::base64;
 use crate::caller::{Caller, topic_name};
 use crate::failure::{Failure, Result, check, only};
 use crate::offsets::{self, Position};
@@ -84,15 +83,20 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         let text = "The topic has been created anew since these records were read.";
         return Err(Failure::new(StatusCode::CONFLICT, text));
     }
-    let needle = wanted.search.map(|text| STANDARD.decode(text)).transpose();
-    let needle =
-        needle.map_err(|error| Failure::invalid(format!("Base64 is expected: {error}")))?;
+    let needle = wanted.search.as_deref().map(base64::decode).transpose()?;
     let search = needle.map(|needle| Arc::new(Search::new(&needle, wanted.search_in)));
     let (direction, position) = match wanted.start {
         Start::Newest | Start::Tail => (Direction::Backward, Position::Latest),
         Start::From(position) => (Direction::Forward, position),
     };
-    let mut located = offsets::locate(caller, &wanted.topic, wanted.partition, position).await?;
+    let mut located = offsets::locate_from(
+        caller,
+        &wanted.topic,
+        wanted.partition,
+        position,
+        &wanted.cursors,
+    )
+    .await?;
     // So that it is not always the same partitions for which no time is left.
     let first = random::u32() as usize % located.len();
     located.rotate_left(first);
@@ -110,10 +114,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
             continue;
         };
         let Range { start, end } = located.readable;
-        let cursor = wanted
-            .cursors
-            .get(&partition)
-            .map_or(located.offset, |cursor| (*cursor).clamp(start, end));
+        let cursor = located.offset;
         let range = match wanted.start {
             Start::Newest => start..cursor,
             Start::Tail | Start::From(_) => cursor..end,

@@ -1,7 +1,5 @@
 //! A record as its page is told of it. The page decides whether bytes are text, JSON or neither.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
@@ -10,6 +8,7 @@ use highwater_storage::record_batch::{BatchFate, Record};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind, MAX_HEADERS};
+use crate::base64;
 
 /// How much of a record is sent.
 #[derive(Clone, Copy)]
@@ -82,7 +81,7 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
 /// The size of a field and its first bytes.
 fn field(bytes: Option<&[u8]>, max_bytes: usize) -> Value {
     bytes.map_or(Value::Null, |bytes| {
-        json!({"size": bytes.len(), "base64": STANDARD.encode(&bytes[..bytes.len().min(max_bytes)])})
+        json!({"size": bytes.len(), "base64": base64::encode(&bytes[..bytes.len().min(max_bytes)])})
     })
 }
 

@@ -1,6 +1,6 @@
 // The list of groups, the page of one, and the reset of its offsets.
 
-const groupsPage = () => [title('Groups', null), list('Consumer groups', 'groups', groupColumns, 'No group here.')];
+const groupsPage = () => [title('Groups', null), list('Groups', 'groups', groupColumns, 'No group here.')];
 
 const assignmentView = topics => Object.entries(topics).map(([topic, numbers]) => h('div', null, topicLink(topic), h('span', {class: 'number'}, ` ${numbers.join(', ')}`)));
 
@@ -28,6 +28,7 @@ function groupPage(query) {
   const draw = answer => {
     group = answer;
     reset.hidden = !group;
+    if (group) lags.relabel(1, group.type === 'share' ? 'Start offset' : 'Committed');
     glance.show(group ? [
       ['State', groupState(group)],
       ['Members', numberText(group.members)],
@@ -36,10 +37,11 @@ function groupPage(query) {
     ] : []);
     if (group && group.lag !== null) lag.add(Date.now(), group.lag);
   };
+  const lags = list('Lag by partition', 'group', lagColumns, 'The group has no offsets, and nothing is assigned.', {id: 'lags', of: name, draw, problem});
   draw(null);
   return [
     title('Group', name, reset), problem, done, h('div', {class: 'glance'}, glance, lag),
-    list('Lag by partition', 'group', lagColumns, 'Nothing is committed or assigned.', {id: 'lags', of: name, draw, problem}),
+    lags,
     about.no_read ? closed('Members') : list('Members', 'members', memberColumns, 'The group has no members.', {of: name}),
     settingsCard({group: name}),
   ];
@@ -58,7 +60,10 @@ function resetOffsets(group) {
     const plan = table('plan', [['Partition', row => `${which.topic}-${row.partition}`], ['Now', row => figure(row.committed)], ['Then', row => h('b', null, figure(row.offset))]]);
     plan.show(rows);
     const commit = () => call('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
-    return dialog('Reset these offsets?', [h('p', null, 'The group will read again what lies after an earlier offset, and never read what lies before a later one.'), plan], 'Reset', commit, true);
+    const effect = group.type === 'share'
+      ? 'The group will get every record from these offsets on, also those that it has acknowledged, and none before them. Their delivery counts begin anew.'
+      : 'The group will read again what lies after an earlier offset, and never read what lies before a later one.';
+    return dialog('Reset these offsets?', [h('p', null, effect), plan], 'Reset', commit, true);
   };
   const content = [
     h('div', {class: 'pair'}, field('Topic', topic), field('Partition', partition)),

@@ -56,7 +56,7 @@ const topicColumns = [
 ];
 
 const groupState = row => row.state === 'Stable' ? badge('good', '✓', row.state) : badge('', '', row.state);
-const groupLag = row => row.partition_count ? numberText(row.lag) : 'none committed';
+const groupLag = row => row.partition_count ? numberText(row.lag) : row.type === 'share' ? 'no start offset' : 'none committed';
 
 const groupColumns = [
   ['Group', row => link({group: row.group}, row.group)],
@@ -66,7 +66,7 @@ const groupColumns = [
   ['Lag', row => h('span', {class: 'number'}, groupLag(row))],
   ['Partitions with the most lag', row => [
     ...row.partitions.slice(0, 3).map(each => h('div', {class: 'small'}, `${each.topic}-${each.partition}: `, h('b', null, figure(each.lag)),
-      h('span', {class: 'quiet'}, ` (${numberText(each.committed)} of ${numberText(each.end)})`))),
+      h('span', {class: 'quiet'}, ` (${row.type === 'share' ? 'from ' : ''}${numberText(each.committed)} of ${numberText(each.end)})`))),
     row.partition_count > 3 ? note(`and ${row.partition_count - 3} more`) : null], 'wide'],
 ];
 
@@ -140,7 +140,7 @@ function overviewPage(query) {
     card('Brokers', null, tables.broker),
     card('Controllers', null, tables.controller),
     card('Topics on this page', link({view: 'topics'}, 'All topics'), tables.topic),
-    card('Consumer groups', link({view: 'groups'}, 'All groups'), tables.group),
+    card('Groups', link({view: 'groups'}, 'All groups'), tables.group),
     card('Open transactions', link({view: 'transactions'}, 'All transactional ids'), tables.transaction),
   ];
 }

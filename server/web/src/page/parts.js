@@ -124,6 +124,12 @@ function table(id, columns, nothing) {
     grid.hidden = rows.length === 0;
     empty.hidden = rows.length > 0;
   };
+  // For a column whose meaning is known only with the first answer.
+  element.relabel = (at, label) => {
+    columns = columns.map((column, index) => index === at ? [label, ...column.slice(1)] : column);
+    say(grid.tHead.rows[0].cells[at], label);
+    for (const each of body.rows) each.cells[at].dataset.label = label;
+  };
   return element;
 }
 
@@ -183,10 +189,11 @@ function list(heading, name, columns, nothing, {id = name, of, draw, hasInternal
   };
   const pages = pager(id, skip => watch({skip}));
   watch({});
-  return card(heading, h('div', {class: 'bar'},
+  const element = card(heading, h('div', {class: 'bar'},
     of === undefined && filterBox(`${id}-filter`, `Filter ${heading}`, asked.name, name => watch({name, skip: 0})),
     hasInternal && checkbox('internal', 'internal topics', asked.internal, internal => watch({internal, skip: 0}))),
   line, rows, pages);
+  return Object.assign(element, {relabel: rows.relabel});
 }
 
 /** The settings of a topic, a group or a broker. */

@@ -1,0 +1,347 @@
+//! One group of any type, made from its coordinator's answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use highwater_storage::BrokerId;
+use highwater_wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
+use highwater_wire::primitives::{Prefix, ReadError, Reader};
+use kafka_protocol::messages::consumer_group_describe_response::{
+    Assignment, DescribedGroup as DescribedConsumerGroup,
+};
+use kafka_protocol::messages::describe_groups_response::DescribedGroup;
+use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
+use kafka_protocol::messages::share_group_describe_response::DescribedGroup as DescribedShareGroup;
+use serde_json::{Value, json};
+
+use crate::lag;
+use crate::offsets::{self, Offsets, TopicPartitions, error_name};
+
+/// Partitions of a group that a list shows, those with the most lag.
+const MAX_PARTITIONS: usize = 20;
+
+/// The types of groups that are shown, as ListGroups names them.
+pub(super) const CLASSIC: &str = "classic";
+pub(super) const CONSUMER: &str = "consumer";
+pub(super) const SHARE: &str = "share";
+
+pub(super) type Partition = (Arc<str>, i32);
+
+/// One group.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Group {
+    pub(super) group_id: String,
+    pub(super) coordinator: i32,
+    pub(super) type_: &'static str,
+    state: String,
+    protocol: String,
+    pub(super) members: Vec<Member>,
+    /// Of a share group, the start offsets.
+    pub(crate) committed: BTreeMap<Partition, i64>,
+    /// The high watermarks that are known of what is committed or assigned.
+    ends: BTreeMap<Partition, i64>,
+    /// For each partition in which the group has an offset, or may have one.
+    lags: BTreeMap<Partition, Option<i64>>,
+    /// Why its offsets are not known.
+    pub(super) problem: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Member {
+    pub(super) id: String,
+    pub(super) instance_id: Option<String>,
+    pub(super) client_id: String,
+    pub(super) host: String,
+    pub(super) assigned: TopicPartitions,
+    /// What the coordinator is moving it towards, in the consumer protocol.
+    pub(super) target: Option<TopicPartitions>,
+}
+
+/// The state of a group, or why it is not known.
+fn state(error_code: i16, state: &str) -> String {
+    match error_code {
+        0 => state.to_owned(),
+        code => error_name(code),
+    }
+}
+
+/// Reads the assignment that the leader of a classic group of consumers has made.
+fn classic_assignment(bytes: &[u8]) -> std::result::Result<TopicPartitions, ReadError> {
+    let (mut reader, mut partitions) = (Reader::new(bytes), TopicPartitions::new());
+    let _version = reader.int16()?;
+    for _ in 0..reader.int32()? {
+        let topic = reader
+            .nullable_bytes(Prefix::of_string(false))?
+            .unwrap_or_default();
+        let topic: Arc<str> = String::from_utf8_lossy(topic).into();
+        for _ in 0..reader.int32()? {
+            partitions.push((Arc::clone(&topic), reader.int32()?));
+        }
+    }
+    Ok(partitions)
+}
+
+fn flatten<'a>(topics: impl Iterator<Item = (&'a str, &'a Vec<i32>)>) -> TopicPartitions {
+    let of_topic = |(name, numbers): (&str, &'a Vec<i32>)| {
+        let name: Arc<str> = name.into();
+        numbers
+            .iter()
+            .map(move |number| (Arc::clone(&name), *number))
+    };
+    topics.flat_map(of_topic).collect()
+}
+
+impl Group {
+    pub(super) fn of_classic(group: &DescribedGroup) -> Self {
+        let members = group.members.iter().map(|member| Member {
+            id: member.member_id.to_string(),
+            instance_id: member.group_instance_id.as_ref().map(ToString::to_string),
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            // The bytes are empty during a rebalance, and no assignment of partitions in other protocols.
+            assigned: match group.protocol_type.as_str() {
+                CONSUMER => classic_assignment(&member.member_assignment).unwrap_or_default(),
+                _ => Vec::new(),
+            },
+            target: None,
+        });
+        Group {
+            group_id: group.group_id.to_string(),
+            type_: CLASSIC,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.protocol_data.to_string(),
+            members: members.collect(),
+            ..Group::default()
+        }
+    }
+
+    pub(super) fn of_consumer(group: &DescribedConsumerGroup) -> Self {
+        let partitions = |assignment: &Assignment| {
+            let topics = assignment.topic_partitions.iter();
+            flatten(topics.map(|topic| (topic.topic_name.as_str(), &topic.partitions)))
+        };
+        let members = group.members.iter().map(|member| Member {
+            id: member.member_id.to_string(),
+            instance_id: member.instance_id.as_ref().map(ToString::to_string),
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            assigned: partitions(&member.assignment),
+            target: Some(partitions(&member.target_assignment)),
+        });
+        Group {
+            group_id: group.group_id.to_string(),
+            type_: CONSUMER,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.assignor_name.to_string(),
+            members: members.collect(),
+            ..Group::default()
+        }
+    }
+
+    pub(super) fn of_share(group: &DescribedShareGroup) -> Self {
+        let members = group.members.iter().map(|member| {
+            let topics = member.assignment.topic_partitions.iter();
+            Member {
+                id: member.member_id.to_string(),
+                client_id: member.client_id.to_string(),
+                host: member.client_host.to_string(),
+                assigned: flatten(topics.map(|it| (it.topic_name.as_str(), &it.partitions))),
+                ..Member::default()
+            }
+        });
+        Group {
+            group_id: group.group_id.to_string(),
+            type_: SHARE,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.assignor_name.to_string(),
+            members: members.collect(),
+            ..Group::default()
+        }
+    }
+
+    /// The lag is the coordinator's: it leaves out the records above the start offset that are done.
+    pub(super) fn set_share_offsets(&mut self, offsets: &DescribeShareGroupOffsetsResponseGroup) {
+        for topic in &offsets.topics {
+            let name: Arc<str> = topic.topic_name.as_str().into();
+            for partition in &topic.partitions {
+                let key = (Arc::clone(&name), partition.partition_index);
+                if partition.error_code != 0 {
+                    self.lags.insert(key, None);
+                } else if partition.start_offset >= 0 {
+                    self.committed.insert(key.clone(), partition.start_offset);
+                    self.lags
+                        .insert(key, Some(partition.lag).filter(|lag| *lag >= 0));
+                }
+            }
+        }
+    }
+
+    pub(super) fn set_committed(&mut self, offsets: &OffsetFetchResponseGroup) {
+        for topic in &offsets.topics {
+            let name: Arc<str> = topic.name.0.as_str().into();
+            for partition in &topic.partitions {
+                if partition.error_code == 0 && partition.committed_offset >= 0 {
+                    let key = (Arc::clone(&name), partition.partition_index);
+                    self.lags.insert(key.clone(), None);
+                    self.committed.insert(key, partition.committed_offset);
+                }
+            }
+        }
+    }
+
+    pub(crate) fn coordinator(&self) -> BrokerId {
+        BrokerId(self.coordinator)
+    }
+
+    pub(crate) fn is_share_group(&self) -> bool {
+        self.type_ == SHARE
+    }
+
+    pub(crate) fn has_members(&self) -> bool {
+        !self.members.is_empty()
+    }
+
+    /// What is committed or assigned.
+    pub(super) fn partitions(&self) -> BTreeSet<&Partition> {
+        let assigned = self.members.iter().flat_map(|member| &member.assigned);
+        self.lags.keys().chain(assigned).collect()
+    }
+
+    pub(super) fn set_ends(&mut self, ends: &Offsets) {
+        let partitions = self.partitions().into_iter();
+        self.ends = partitions
+            .filter_map(|partition| Some((partition.clone(), offsets::known(ends, partition)?)))
+            .collect();
+        if !self.is_share_group() {
+            let lags = self.committed.iter().map(|(partition, offset)| {
+                let end = offsets::known(ends, partition);
+                (partition.clone(), end.map(|end| lag::between(*offset, end)))
+            });
+            self.lags = lags.collect();
+        }
+    }
+
+    fn lag(&self, partition: &Partition) -> Option<i64> {
+        *self.lags.get(partition)?
+    }
+
+    pub(super) fn partition_row(&self, partition: &Partition) -> Value {
+        json!({
+            "topic": &*partition.0,
+            "partition": partition.1,
+            "committed": self.committed.get(partition),
+            "end": self.ends.get(partition),
+            "lag": self.lag(partition),
+        })
+    }
+
+    pub(super) fn to_row(&self) -> Value {
+        let mut partitions = Vec::from_iter(self.lags.keys());
+        let lag = lag::sum(self.lags.values().copied()).filter(|_| !partitions.is_empty());
+        partitions.sort_by_key(|partition| std::cmp::Reverse(self.lag(partition)));
+        let worst = partitions.iter().take(MAX_PARTITIONS);
+        json!({
+            "group": self.group_id,
+            "coordinator": self.coordinator,
+            "type": self.type_,
+            "state": self.state,
+            "protocol": self.protocol,
+            "members": self.members.len(),
+            "lag": lag,
+            "partition_count": partitions.len(),
+            "partitions": Vec::from_iter(worst.map(|partition| self.partition_row(partition))),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(partition: i32) -> Partition {
+        ("orders".into(), partition)
+    }
+
+    fn ends(ends: impl IntoIterator<Item = (i32, i64)>) -> Offsets {
+        ends.into_iter()
+            .map(|(partition, end)| (key(partition), Ok(end)))
+            .collect()
+    }
+
+    #[test]
+    fn lag_is_the_sum_of_what_is_known_and_the_worst_comes_first() {
+        let mut group = Group {
+            committed: [(key(0), 5), (key(1), 2), (key(2), 9)].into(),
+            ..Group::default()
+        };
+        group.set_ends(&ends([(0, 6), (1, 12), (2, 8), (3, 1)]));
+        let row = group.to_row();
+        assert_eq!(row["lag"], 11, "an end that is behind counts as none");
+        assert_eq!(row["partitions"][0]["partition"], 1);
+        assert_eq!(row["partitions"][0]["lag"], 10);
+        group.set_ends(&ends([(0, 6)]));
+        assert_eq!(group.to_row()["lag"], Value::Null, "not all ends are known");
+    }
+
+    #[test]
+    fn a_share_group_has_the_lag_that_its_coordinator_tells() {
+        use highwater_wire::messages::describe_share_group_offsets_response::*;
+        let row = |partitions: &[(i64, i64, i16)]| {
+            let partitions = partitions.iter().zip(0..).map(|(each, partition_index)| {
+                DescribeShareGroupOffsetsResponsePartition {
+                    partition_index,
+                    start_offset: each.0,
+                    lag: each.1,
+                    error_code: each.2,
+                    ..Default::default()
+                }
+            });
+            let mut group = Group::of_share(&DescribedShareGroup::default());
+            group.set_share_offsets(&DescribeShareGroupOffsetsResponseGroup {
+                topics: vec![DescribeShareGroupOffsetsResponseTopic {
+                    topic_name: "orders".into(),
+                    partitions: partitions.collect(),
+                    ..Default::default()
+                }],
+                ..Default::default()
+            });
+            group.set_ends(&ends([(0, 10), (1, 10)]));
+            group.to_row()
+        };
+        let one_unread = row(&[(2, 5, 0), (-1, -1, 0)]);
+        assert_eq!(one_unread["lag"], 5);
+        let only = json!({"topic": "orders", "partition": 0, "committed": 2, "end": 10, "lag": 5});
+        assert_eq!(one_unread["partitions"], json!([only]));
+        for unknown in [(-1, -1, 15), (3, -1, 0)] {
+            assert_eq!(row(&[(2, 5, 0), unknown])["lag"], Value::Null);
+        }
+    }
+
+    #[test]
+    fn only_so_many_partitions_are_sent() {
+        let mut group = Group {
+            committed: (0..100).map(|partition| (key(partition), 0)).collect(),
+            ..Group::default()
+        };
+        group.set_ends(&ends((0..100).map(|partition| (partition, 1))));
+        let row = group.to_row();
+        assert_eq!(row["partition_count"], 100);
+        assert_eq!(
+            row["partitions"].as_array().map(Vec::len),
+            Some(MAX_PARTITIONS)
+        );
+        assert_eq!(row["lag"], 100);
+    }
+
+    #[test]
+    fn an_assignment_is_read_and_a_false_count_reserves_nothing() {
+        let bytes = [
+            &[0, 3, 0, 0, 0, 1, 0, 6][..],
+            b"orders",
+            &[0, 0, 0, 2, 0, 0, 0, 4, 0, 0, 0, 7],
+        ]
+        .concat();
+        assert_eq!(classic_assignment(&bytes), Ok(vec![key(4), key(7)]));
+        assert!(classic_assignment(&[0, 0, 0x7f, 0xff, 0xff, 0xff]).is_err());
+    }
+}

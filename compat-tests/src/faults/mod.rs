@@ -3,7 +3,7 @@
 //!
 //! [`history`] and [`checkers`] are pure; [`plan`] chooses faults from a seed; [`nemesis`] does them to a cluster;
 //! [`workload`] runs the clients; [`run`] puts them together, or does an [`upgrade`] in place of faults.
-//! [`transactions`] is a run of its own on the same parts.
+//! [`transactions`] is a run of its own on the same parts. [`share`] judges what share consumers saw.
 
 pub mod checkers;
 pub mod history;
@@ -11,6 +11,7 @@ pub mod nemesis;
 pub mod plan;
 pub mod replicas;
 pub mod run;
+pub mod share;
 pub mod transactions;
 pub mod upgrade;
 pub mod workload;

@@ -12,7 +12,7 @@ use crate::settings::Settings;
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{
-    clusters, fetch, idle, many_clients, open_loop, perf_tools, produce, restarts, size,
+    clusters, fetch, idle, many_clients, open_loop, perf_tools, produce, restarts, share, size,
 };
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
@@ -98,10 +98,12 @@ pub(crate) fn all() -> Vec<Workload> {
         perf_tools(),
         transactions(Shared),
         vec![paced_transactions()],
+        share_groups(Shared),
         groups(),
         tls(),
         three_brokers(),
         transactions(SharedCluster),
+        share_groups(SharedCluster),
         recoveries(),
         sizes(),
         without_goals(),
@@ -317,6 +319,28 @@ fn transactions(setup: Setup) -> Vec<Workload> {
         .seconds(1.5)
         .goal(at_least("transactions", 3.0, Kafka))
         .goal(at_most("broker CPU", 0.3, Kafka))
+    });
+    workloads.into()
+}
+
+/// Named by their consumers.
+fn share_groups(setup: Setup) -> Vec<Workload> {
+    let cases = [
+        ("cluster-share-1", 1),
+        ("cluster-share-16", 16),
+        ("cluster-share-100", 100),
+    ];
+    let workloads = cases.map(|(name, consumers)| {
+        let name = if setup == Shared {
+            name.trim_start_matches("cluster-")
+        } else {
+            name
+        };
+        with(name, setup, share::run, consumers)
+            .seconds(2.0)
+            .goal(at_least("acknowledged records", 3.0, Kafka))
+            .goal(at_most("broker CPU", 0.3, Kafka))
+            .goal(at_most("delivery p99", 0.3, Kafka))
     });
     workloads.into()
 }

@@ -38,6 +38,21 @@ pub(crate) fn append(connection: &mut Connection, frame: &[u8]) -> Result<Frame>
     Ok(reply)
 }
 
+/// Sends a [`frame`] so many times, with several on their way.
+pub(crate) fn append_many(connection: &mut Connection, frame: &[u8], times: usize) -> Result<()> {
+    const IN_FLIGHT: usize = 8;
+    for turn in 0..times + IN_FLIGHT {
+        if turn < times {
+            connection.write(frame)?;
+        }
+        if turn >= IN_FLIGHT {
+            let reply = connection.read_frame()?;
+            check(&reply.context("the broker closed the connection")?)?;
+        }
+    }
+    Ok(())
+}
+
 /// Fails when the reply to a [`frame`] has an error.
 pub(crate) fn check(reply: &Frame) -> Result<()> {
     let topics = reply.decode::<ProduceRequest>(VERSION)?.responses;

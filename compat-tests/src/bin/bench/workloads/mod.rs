@@ -9,5 +9,6 @@ pub(crate) mod open_loop;
 pub(crate) mod perf_tools;
 pub(crate) mod produce;
 pub(crate) mod restarts;
+pub(crate) mod share;
 pub(crate) mod size;
 pub(crate) mod transactions;

@@ -1,4 +1,4 @@
-//! What the group and the transaction coordinator share: state that lives in a partition of an internal topic and is
+//! What the coordinators have in common: state that lives in a partition of an internal topic and is
 //! served by that partition's leader.
 //!
 //! - [`StateMachine`]: the state of one partition, without I/O, clock and randomness;

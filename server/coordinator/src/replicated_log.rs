@@ -167,6 +167,26 @@ impl ReplicatedLog {
         Ok(chunk)
     }
 
+    /// The offset of the first record that can be read.
+    #[doc(hidden)]
+    pub fn start_offset(&self, partition: i32) -> Result<i64, ResponseError> {
+        Ok(self.partition(partition)?.log().log_start_offset())
+    }
+
+    /// Deletes the records below a committed offset. Waits for the disk.
+    #[doc(hidden)]
+    pub fn delete_before(&self, partition: i32, offset: i64) -> Result<(), ResponseError> {
+        let partition = self.partition(partition)?;
+        if offset <= partition.log().log_start_offset() {
+            return Ok(());
+        }
+        // A power cut must not take the records that replace the deleted ones.
+        let flushed = partition.log().flush();
+        flushed.map_err(|error| error.error_code())?;
+        let deleted = partition.delete_records(offset);
+        deleted.map(drop).map_err(|error| error.error_code())
+    }
+
     /// Whether there is nothing to read.
     pub fn is_empty(&self, partition: i32) -> bool {
         self.partition(partition).is_ok_and(|partition| {

@@ -1,1 +1,20 @@
-//! The share coordinator: the stored state of share partitions, in `__share_group_state`.
+//! The share coordinator: the stored state of share partitions (KIP-932).
+//!
+//! A share partition belongs to one partition of `__share_group_state`, whose leader keeps its state.
+//!
+//! - `coordinator`: [`ShareCoordinator`], on the runtime that all coordinators have;
+//! - `operation`: the five calls, and what is wrong with one whatever the state is;
+//! - `state`: all share partitions of one partition, without I/O, clock and randomness;
+//! - `log` and `records`: `__share_group_state` in Kafka's own encoding.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod coordinator;
+mod log;
+mod operation;
+mod records;
+mod state;
+
+pub use coordinator::{ShareCoordinator, ShareCoordinatorMetrics, coordinator_of};
+pub use highwater_coordinator::Answer;
+pub use operation::{NO_STATE, Operation, Outcome, failure};

@@ -1,0 +1,121 @@
+//! `__share_group_state` on the partitions that this broker hosts.
+
+use highwater_coordinator::{Appended, Commit, CoordinatorLog, LoadedChunk, ReplicatedLog};
+use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
+use kafka_protocol::ResponseError;
+
+use crate::records::{RecordError, ShareRecord};
+use crate::state::{Append, ShareShard};
+
+pub(crate) struct ShareLog {
+    pub(crate) log: ReplicatedLog,
+    pub(crate) compression: Compression,
+}
+
+impl ShareLog {
+    /// Moves the log start up to `offset`. Waits for the disk.
+    pub(crate) fn prune(&self, partition: i32, offset: i64) {
+        match self.log.delete_before(partition, offset) {
+            // The next leader prunes.
+            Ok(()) | Err(ResponseError::NotLeaderOrFollower) => {}
+            Err(error) => {
+                tracing::warn!(partition, offset, %error, "old share state cannot be deleted");
+            }
+        }
+    }
+
+    fn append_batch(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        appends: &[Append],
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let mut batch = RecordBatchBuilder::new().compression(self.compression);
+        for Append { record, .. } in appends {
+            batch.append(now_ms, Some(&record.key()), record.value().as_deref());
+        }
+        let batch = batch.build().map_err(|error| {
+            tracing::error!(%error, "a batch of share state cannot be built");
+            ResponseError::UnknownServerError
+        })?;
+        // A state has a bound of its own, and its snapshot cannot be cut.
+        (self.log).append_of_any_size(partition, leader_epoch, &batch, now_ms)
+    }
+}
+
+impl CoordinatorLog<ShareShard> for ShareLog {
+    fn append(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        append: &Append,
+        now_ms: i64,
+    ) -> Result<Appended, ResponseError> {
+        let appends = std::slice::from_ref(append);
+        self.append_batch(partition, leader_epoch, appends, now_ms)
+    }
+
+    fn shareable_bytes(&self, append: &Append) -> Option<usize> {
+        append.is_shareable().then(|| append.record.size())
+    }
+
+    fn append_shared(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+        appends: &[Append],
+        now_ms: i64,
+    ) -> Option<Vec<Appended>> {
+        let batch = self.append_batch(partition, leader_epoch, appends, now_ms);
+        let mut batch = batch.ok()?;
+        // Commits are reported in order, so only the first record has to wait.
+        let each = (0..appends.len() as i64).map(|index| Appended {
+            base_offset: batch.base_offset + index,
+            commit: batch.commit.take(),
+        });
+        Some(each.collect())
+    }
+
+    fn read(
+        &self,
+        partition: i32,
+        from_offset: i64,
+    ) -> Result<LoadedChunk<ShareRecord>, ResponseError> {
+        let chunk = self.log.read(partition, from_offset, |header, record| {
+            if header.is_control() {
+                return Ok(None);
+            }
+            let (offset, key) = (record.offset, record.key.as_deref().unwrap_or_default());
+            match ShareRecord::decode(key, record.value.as_deref()) {
+                Ok(record) => Ok(Some(record)),
+                Err(error @ RecordError::Type(_)) => {
+                    tracing::warn!(partition, offset, %error, "passing over a record of share state");
+                    Ok(None)
+                }
+                // Without the record, what was accepted would be delivered again.
+                Err(error) => {
+                    tracing::error!(partition, offset, %error, "a record of share state cannot be read");
+                    Err(ResponseError::CorruptMessage)
+                }
+            }
+        })?;
+        // A prune that the shard before this one began has overtaken the load, which may have missed a tombstone.
+        if (1..self.log.start_offset(partition)?).contains(&from_offset) {
+            return Err(ResponseError::NotCoordinator);
+        }
+        Ok(chunk)
+    }
+
+    fn is_empty(&self, partition: i32) -> bool {
+        self.log.is_empty(partition)
+    }
+
+    fn commit_of_end(
+        &self,
+        partition: i32,
+        leader_epoch: i32,
+    ) -> Result<Option<Commit>, ResponseError> {
+        self.log.commit_of_end(partition, leader_epoch)
+    }
+}

@@ -1,0 +1,105 @@
+//! The five calls to the share coordinator.
+
+use highwater_share::{Failure, SharePartitionKey, StateBatch, StoredState, UNKNOWN_OFFSET};
+use kafka_protocol::ResponseError;
+
+/// The most batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
+pub(crate) const MAX_BATCHES: usize = 50_000;
+/// The longest group id that a record's key can hold.
+const MAX_GROUP_ID_BYTES: usize = i16::MAX as usize;
+
+/// The summary of a share partition without state, with Kafka's numbers.
+pub const NO_STATE: StoredState = StoredState {
+    state_epoch: 0,
+    leader_epoch: 0,
+    start_offset: UNKNOWN_OFFSET,
+    delivery_complete_count: -1,
+    batches: Vec::new(),
+};
+
+/// What is asked about one share partition. [`Persister`](highwater_share::Persister) describes each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// InitializeShareGroupState.
+    Initialize {
+        /// With the epoch that the state has already, the call is a repetition and changes nothing.
+        state_epoch: i32,
+        /// May be [`UNKNOWN_OFFSET`].
+        start_offset: i64,
+    },
+    /// ReadShareGroupState.
+    Read {
+        /// Of the leader that asks.
+        leader_epoch: i32,
+    },
+    /// WriteShareGroupState.
+    Write(StoredState),
+    /// DeleteShareGroupState.
+    Delete,
+    /// ReadShareGroupStateSummary.
+    Summary,
+}
+
+/// The state after an [`Operation`]. Only that of a read has the batches.
+pub type Outcome = Result<StoredState, Failure>;
+
+/// An error with Kafka's sentence for it.
+pub fn failure(error: ResponseError) -> Failure {
+    Failure::new(error, error.to_string())
+}
+
+pub(crate) fn invalid(message: impl Into<String>) -> Failure {
+    Failure::new(ResponseError::InvalidRequest, message)
+}
+
+pub(crate) fn check_batch_count(batches: &[StateBatch]) -> Result<(), Failure> {
+    if batches.len() > MAX_BATCHES {
+        return Err(invalid(format!(
+            "A share partition cannot have more than {MAX_BATCHES} state batches."
+        )));
+    }
+    Ok(())
+}
+
+impl Operation {
+    /// Refuses what no state would allow.
+    pub(crate) fn check(&self, key: &SharePartitionKey) -> Result<(), Failure> {
+        let not_negative = |name: &str, number: i32| match number {
+            0.. => Ok(()),
+            _ => Err(invalid(format!("The {name} cannot be a negative number."))),
+        };
+        let check_start = |offset: i64| match offset {
+            UNKNOWN_OFFSET.. => Ok(()),
+            _ => Err(invalid("The start offset cannot be less than -1.")),
+        };
+        if !(1..=MAX_GROUP_ID_BYTES).contains(&key.group_id.len()) {
+            return Err(invalid(format!(
+                "The group id must have 1 to {MAX_GROUP_ID_BYTES} bytes."
+            )));
+        }
+        not_negative("partition id", key.partition)?;
+        match self {
+            Self::Initialize {
+                state_epoch,
+                start_offset,
+            } => not_negative("state epoch", *state_epoch).and(check_start(*start_offset)),
+            Self::Read { leader_epoch } => not_negative("leader epoch", *leader_epoch),
+            Self::Write(change) => {
+                not_negative("leader epoch", change.leader_epoch)?;
+                not_negative("state epoch", change.state_epoch)?;
+                check_start(change.start_offset)?;
+                check_batch_count(&change.batches)?;
+                change.batches.iter().try_for_each(|batch| {
+                    let (first, last) = (batch.first_offset, batch.last_offset);
+                    if !(0..=last).contains(&first) {
+                        return Err(invalid(format!(
+                            "{first} to {last} is not a range of offsets."
+                        )));
+                    }
+                    not_negative("delivery count", batch.delivery_count.into())
+                })
+            }
+            Self::Delete | Self::Summary => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! The share partitions of one partition of `__share_group_state`.
+//!
+//! - `entry`: the state of one share partition, and the record for each change of it;
+//! - `shard`: who may change it, when that is answered, and the pruning of the log.
+
+mod entry;
+mod shard;
+
+pub(crate) use shard::{Append, Context, Prune, ShareShard};

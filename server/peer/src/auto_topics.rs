@@ -152,7 +152,25 @@ impl AutoTopicCreation {
     /// # Errors
     /// When the controller does not answer, or does not make it.
     pub async fn ensure(&self, name: &str) -> Result<(), AutoTopicError> {
-        let results = self.create(&[name.to_owned()]).await?;
+        self.ensure_with(name, &[]).await
+    }
+
+    /// As [`ensure`](Self::ensure); a topic that is made gets `settings`, unless it is described with others.
+    pub(crate) async fn ensure_with(
+        &self,
+        name: &str,
+        settings: &[(&'static str, &'static str)],
+    ) -> Result<(), AutoTopicError> {
+        let mut topic = self.described(name).await;
+        for &(key, value) in settings {
+            if topic.configs.iter().all(|own| own.name.as_str() != key) {
+                let setting = CreatableTopicConfig::default()
+                    .with_name(key.into())
+                    .with_value(Some(value.into()));
+                topic.configs.push(setting);
+            }
+        }
+        let results = self.send(vec![topic]).await?;
         match results.iter().find_map(refusal) {
             Some(refusal) => Err(AutoTopicError::Refused(refusal)),
             None => {
@@ -194,7 +212,7 @@ impl AutoTopicCreation {
                 .with_value(Some(StrBytes::from_string(value)))
         });
         topic
-            .with_num_partitions(internal.partitions(&config))
+            .with_num_partitions(internal.partitions(&self.config))
             .with_replication_factor(factor)
             .with_configs(configs.collect())
     }
@@ -204,6 +222,13 @@ impl AutoTopicCreation {
         for name in names {
             topics.push(self.described(name).await);
         }
+        self.send(topics).await
+    }
+
+    async fn send(
+        &self,
+        topics: Vec<CreatableTopic>,
+    ) -> Result<Vec<CreatableTopicResult>, ChannelError> {
         let request = CreateTopicsRequest::default()
             .with_topics(topics)
             .with_timeout_ms(TIMEOUT_MS);

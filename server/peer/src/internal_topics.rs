@@ -8,7 +8,9 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+use highwater_replication::cluster::topic_name::{
+    GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+};
 use tokio::time::{Instant, timeout_at};
 
 /// Kafka's default, which holds here as far as there are brokers.
@@ -21,10 +23,11 @@ const STARTUP_WINDOW: Duration = Duration::from_secs(5);
 pub(super) enum InternalTopic {
     Offsets,
     Transactions,
+    ShareState,
 }
 
 impl InternalTopic {
-    pub(super) const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+    pub(super) const ALL: [Self; 3] = [Self::Offsets, Self::Transactions, Self::ShareState];
 
     pub(super) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|topic| topic.name() == name)
@@ -34,13 +37,15 @@ impl InternalTopic {
         match self {
             Self::Offsets => GROUP_METADATA_TOPIC,
             Self::Transactions => TRANSACTION_STATE_TOPIC,
+            Self::ShareState => SHARE_GROUP_STATE_TOPIC,
         }
     }
 
-    pub(super) fn partitions(self, config: &BrokerConfig) -> i32 {
+    pub(super) fn partitions(self, config: &DynamicConfig) -> i32 {
         match self {
-            Self::Offsets => config.offsets_topic_num_partitions,
-            Self::Transactions => config.transaction_state_log_num_partitions,
+            Self::Offsets => config.current().offsets_topic_num_partitions,
+            Self::Transactions => config.current().transaction_state_log_num_partitions,
+            Self::ShareState => config.share().coordinator.num_partitions,
         }
     }
 
@@ -56,6 +61,10 @@ impl InternalTopic {
                 "transaction.state.log.replication.factor",
                 current.transaction_state_log_replication_factor,
             ),
+            Self::ShareState => (
+                "share.coordinator.state.topic.replication.factor",
+                config.share().coordinator.replication_factor,
+            ),
         };
         config.is_set_at_start(key).then_some(factor)
     }
@@ -68,6 +77,16 @@ impl InternalTopic {
                 ("transaction.state.log.min.isr", "min.insync.replicas"),
                 ("transaction.state.log.segment.bytes", "segment.bytes"),
             ],
+            Self::ShareState => &[
+                (
+                    "share.coordinator.state.topic.min.isr",
+                    "min.insync.replicas",
+                ),
+                (
+                    "share.coordinator.state.topic.segment.bytes",
+                    "segment.bytes",
+                ),
+            ],
         }
     }
 
@@ -77,11 +96,12 @@ impl InternalTopic {
         config: &DynamicConfig,
         factor: i16,
     ) -> Vec<(&'static str, String)> {
-        let current = config.current();
-        let min_isr = match config.is_set_at_start("transaction.state.log.min.isr") {
-            true => current.transaction_state_log_min_isr,
+        let (current, share) = (config.current(), config.share().coordinator);
+        let min_isr = |key, configured: i32| {
             // Kafka's 2, as far as one broker may still be down.
-            false => (i32::from(factor) - 1).clamp(1, 2),
+            let fitting = (i32::from(factor) - 1).clamp(1, 2);
+            let configured = config.is_set_at_start(key).then_some(configured);
+            configured.unwrap_or(fitting).to_string()
         };
         match self {
             Self::Offsets => vec![
@@ -95,12 +115,33 @@ impl InternalTopic {
             Self::Transactions => vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "uncompressed".to_owned()),
-                ("min.insync.replicas", min_isr.to_string()),
+                (
+                    "min.insync.replicas",
+                    min_isr(
+                        "transaction.state.log.min.isr",
+                        current.transaction_state_log_min_isr,
+                    ),
+                ),
                 (
                     "segment.bytes",
                     current.transaction_state_log_segment_bytes.to_string(),
                 ),
                 ("unclean.leader.election.enable", "false".to_owned()),
+            ],
+            // Only the coordinator deletes records. Kafka leaves the topic open to `log.retention.bytes`.
+            Self::ShareState => vec![
+                ("cleanup.policy", "delete".to_owned()),
+                ("compression.type", "producer".to_owned()),
+                (
+                    "min.insync.replicas",
+                    min_isr(
+                        "share.coordinator.state.topic.min.isr",
+                        share.min_isr.into(),
+                    ),
+                ),
+                ("retention.bytes", "-1".to_owned()),
+                ("retention.ms", "-1".to_owned()),
+                ("segment.bytes", share.segment_bytes.to_string()),
             ],
         }
     }
@@ -165,6 +206,7 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
     let risk = match topic {
         InternalTopic::Offsets => "groups can lose their offsets",
         InternalTopic::Transactions => "transactions can lose their state",
+        InternalTopic::ShareState => "share groups can lose their state",
     };
     let warned_for = AtomicUsize::new(0);
     move |image| {

@@ -11,10 +11,13 @@ pub mod directory_assignments;
 pub mod internal_topics;
 pub mod leader_endpoint;
 pub mod lifecycle;
+mod links;
 pub mod observer;
 #[doc(hidden)]
 pub mod outranked_settings;
 pub mod producer_ids;
+#[doc(hidden)]
+pub mod share;
 pub mod transactions;
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use kafka_protocol::messages::write_txn_markers_request::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::links::Call;
 use super::marker_stamp::Stamp;
+use crate::links::Call;
 
 #[derive(Clone, Debug)]
 pub(super) struct MarkerCall {
@@ -35,6 +35,7 @@ impl Call for MarkerCall {
     type Outcome = Result<(), ResponseError>;
 
     const VERSIONS: RangeInclusive<i16> = 1..=2;
+    const NAME: &str = "a transaction's request";
 
     fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
         matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))

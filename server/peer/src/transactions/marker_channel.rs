@@ -23,10 +23,10 @@ use highwater_transactions::{Answer, MarkerSender, TxnMarker};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
-use super::links::Links;
 use super::marker_call::MarkerCall;
 use super::marker_stamp::Stamp;
 use super::marker_writer::MarkerWriter;
+use crate::links::Links;
 
 /// Between two attempts, unless the metadata changes.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500));

@@ -1,7 +1,6 @@
 //! What transaction coordinators and the leaders of partitions ask of each other: markers go to the leaders, and
 //! verifications to the coordinators. Where both are this node, that is a plain call.
 
-mod links;
 mod marker_call;
 mod marker_channel;
 mod marker_stamp;

@@ -12,7 +12,7 @@ use kafka_protocol::messages::add_partitions_to_txn_request::{
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::links::Call;
+use crate::links::Call;
 
 /// What the coordinator says about each partition, or about all of them.
 pub(super) type Verdicts = Result<Vec<Result<(), ResponseError>>, ResponseError>;
@@ -50,6 +50,7 @@ impl Call for VerificationCall {
     type Outcome = Verdicts;
 
     const VERSIONS: RangeInclusive<i16> = 4..=5;
+    const NAME: &str = "a transaction's request";
 
     fn lacks_cluster_action(outcome: &Self::Outcome) -> bool {
         matches!(outcome, Err(ResponseError::ClusterAuthorizationFailed))

@@ -20,8 +20,8 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 
-use super::links::Links;
 use super::verification_call::{Verdicts, VerificationCall};
+use crate::links::Links;
 
 /// How long the coordinator may take. The producer's connection stands still meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -13,6 +13,7 @@ type Queue = mpsc::Sender<Queued<Number>>;
 const CONNECTIONS: usize = 3;
 const NEVER_ANSWERED: i64 = -1;
 const HANGS_UP: i64 = -2;
+const JOINS: i64 = 7;
 
 impl Call for Number {
     type Request = ListTransactionsRequest;
@@ -20,9 +21,18 @@ impl Call for Number {
     type Outcome = Vec<i64>;
 
     const VERSIONS: RangeInclusive<i16> = 0..=0;
+    const NAME: &str = "a number";
 
     fn key(&self) -> i64 {
         self.0
+    }
+
+    fn joins(&self, _: &Self) -> bool {
+        self.0 == JOINS
+    }
+
+    fn scope(&self) -> Option<Arc<str>> {
+        (self.0 >= 100).then(|| "large".into())
     }
 
     fn request(calls: &[Self]) -> Self::Request {
@@ -78,6 +88,16 @@ async fn a_request_has_each_key_once_and_no_withdrawn_call() {
     assert_eq!(first.await.unwrap(), [1, 3]);
     assert_eq!(other.await.unwrap(), [1, 3]);
     assert_eq!(again.await.unwrap(), [1]);
+}
+
+#[tokio::test]
+async fn calls_may_join_and_each_scope_has_its_request_on_the_same_connection() {
+    let (_node, link, mut arrivals) = linked().await;
+    let [first, large, again] = [JOINS, 100, JOINS].map(|number| call(&link, number));
+    assert_eq!(first.await.unwrap(), [JOINS, JOINS]);
+    assert_eq!(again.await.unwrap(), [JOINS, JOINS]);
+    assert_eq!(large.await.unwrap(), [100]);
+    assert_eq!(arrivals.recv().await, arrivals.recv().await);
 }
 
 #[tokio::test]

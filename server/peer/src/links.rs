@@ -3,7 +3,7 @@
 //! One request is in flight to a broker, and the calls made meanwhile form the next. A connection answers in order, so
 //! when a request takes long, the next one leaves on another connection.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,15 +31,25 @@ fn patience(overdue_requests: usize) -> Duration {
 }
 
 /// One entry of a batched request.
-pub(super) trait Call: Sized + Send + Sync + 'static {
+pub(crate) trait Call: Sized + Send + Sync + 'static {
     type Request: Request<Response: Send> + Send + Sync;
     /// What the response identifies a call by. A request has each key once.
     type Key: Ord;
     type Outcome: Send;
 
     const VERSIONS: RangeInclusive<i16>;
+    /// What the log calls the request.
+    const NAME: &str;
 
     fn key(&self) -> Self::Key;
+    /// Whether one entry of a request can stand for this call and an earlier one of its key.
+    fn joins(&self, _earlier: &Self) -> bool {
+        false
+    }
+    /// What a request names only once, so that calls which differ in it need a request each.
+    fn scope(&self) -> Option<Arc<str>> {
+        None
+    }
     fn request(calls: &[Self]) -> Self::Request;
     /// One outcome for each call.
     fn outcomes(
@@ -62,7 +72,7 @@ struct Link<C: Call> {
 }
 
 /// The links to all brokers that were called so far.
-pub(super) struct Links<C: Call> {
+pub(crate) struct Links<C: Call> {
     listener_name: String,
     client: Arc<ClientConfig>,
     by_broker: Mutex<BTreeMap<BrokerId, Link<C>>>,
@@ -70,7 +80,7 @@ pub(super) struct Links<C: Call> {
 
 impl<C: Call> Links<C> {
     /// `purpose` ends the client id.
-    pub(super) fn new(config: &BrokerConfig, purpose: &str) -> Self {
+    pub(crate) fn new(config: &BrokerConfig, purpose: &str) -> Self {
         let client_id = StrBytes::from_string(format!("broker-{}-{purpose}", config.node_id));
         Self {
             listener_name: config.inter_broker_listener_name.clone(),
@@ -83,7 +93,7 @@ impl<C: Call> Links<C> {
     }
 
     /// `None` when no response came. Dropping the future withdraws a call that was not sent yet.
-    pub(super) async fn call(&self, broker: &BrokerRegistration, call: C) -> Option<C::Outcome> {
+    pub(crate) async fn call(&self, broker: &BrokerRegistration, call: C) -> Option<C::Outcome> {
         let (reply, outcome) = oneshot::channel();
         self.queue(broker)?.send((call, reply)).await.ok()?;
         outcome.await.ok()
@@ -129,7 +139,7 @@ async fn run<C: Call>(mut queued: mpsc::Receiver<Queued<C>>, mut idle: Vec<Clien
             && !backlog.is_empty()
             && let Some(client) = idle.pop()
         {
-            let batch = take_batch(&mut backlog, |(call, _)| call.key());
+            let batch = take_batch(&mut backlog);
             let overdue_at = clock::now() + patience(in_flight.len());
             hold_until = Some(overdue_at);
             in_flight.push(async move {
@@ -154,16 +164,42 @@ async fn run<C: Call>(mut queued: mpsc::Receiver<Queued<C>>, mut idle: Vec<Clien
     }
 }
 
-/// Takes the first entry of each key. Both parts keep their order.
-fn take_batch<T, K: Ord>(backlog: &mut VecDeque<T>, key: impl Fn(&T) -> K) -> VecDeque<T> {
-    let mut keys = BTreeSet::new();
-    let (batch, rest) = backlog.drain(..).partition(|entry| keys.insert(key(entry)));
-    *backlog = rest;
+/// Takes the first call of each key, and those that join it. Both parts keep their order.
+fn take_batch<C: Call>(backlog: &mut VecDeque<Queued<C>>) -> Vec<Queued<C>> {
+    let mut batch: Vec<Queued<C>> = Vec::with_capacity(backlog.len());
+    let mut first_of_key = BTreeMap::new();
+    for queued in std::mem::take(backlog) {
+        let first = *first_of_key.entry(queued.0.key()).or_insert(batch.len());
+        match batch.get(first) {
+            Some((first, _)) if !queued.0.joins(first) => backlog.push_back(queued),
+            _ => batch.push(queued),
+        }
+    }
     batch
 }
 
-async fn exchange<C: Call>(client: &Client, batch: VecDeque<Queued<C>>) {
-    let (calls, mut replies): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+/// Sends a request for each scope in the batch, without waiting for the response to the one before.
+async fn exchange<C: Call>(client: &Client, batch: Vec<Queued<C>>) {
+    let mut requests = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
+    for (call, reply) in batch {
+        let (calls, replies) = requests.entry(call.scope()).or_default();
+        calls.push(call);
+        replies.push(reply);
+    }
+    let requests = requests.into_values();
+    let all = requests.map(|(calls, replies)| exchange_one(client, calls, replies));
+    let were_awaited: Vec<bool> = FuturesUnordered::from_iter(all).collect().await;
+    if were_awaited.contains(&false) {
+        client.disconnect("nobody waits for the response");
+    }
+}
+
+/// Returns `false` if all callers have given up before the response came.
+async fn exchange_one<C: Call>(
+    client: &Client,
+    calls: Vec<C>,
+    mut replies: Vec<oneshot::Sender<C::Outcome>>,
+) -> bool {
     let abandoned = async {
         for reply in &mut replies {
             reply.closed().await;
@@ -171,17 +207,14 @@ async fn exchange<C: Call>(client: &Client, batch: VecDeque<Queued<C>>) {
     };
     let answered = tokio::select! {
         biased;
-        () = abandoned => return client.disconnect("nobody waits for the response"),
+        () = abandoned => return false,
         answered = client.call_within(C::VERSIONS, |_| C::request(&calls)) => answered,
     };
     match answered {
         Ok((_, response)) => {
             for (reply, outcome) in replies.into_iter().zip(C::outcomes(&calls, &response)) {
                 if C::lacks_cluster_action(&outcome) {
-                    highwater_client::log_missing_right(
-                        client.address(),
-                        "a transaction's request",
-                    );
+                    highwater_client::log_missing_right(client.address(), C::NAME);
                 }
                 // The caller may have given up.
                 let _ = reply.send(outcome);
@@ -190,8 +223,9 @@ async fn exchange<C: Call>(client: &Client, batch: VecDeque<Queued<C>>) {
         Err(error) if error.is_retriable() || error.is_authentication() => {
             tracing::debug!(%error, "no response from a broker")
         }
-        Err(error) => tracing::warn!(%error, "a broker cannot take part in transactions"),
+        Err(error) => tracing::warn!(%error, "a broker cannot serve {}", C::NAME),
     }
+    true
 }
 
 #[cfg(test)]

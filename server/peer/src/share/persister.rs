@@ -1,0 +1,195 @@
+//! Finds the share coordinator of a share partition, and asks until it answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_config::BrokerConfig;
+use highwater_host::clock;
+use highwater_metadata::MetadataPublisher;
+use highwater_network::StopFlag;
+use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
+use highwater_share::{Call, Failure, Persister, SharePartitionKey, StateSummary, StoredState};
+use highwater_share_coordinator::{
+    NO_STATE, Operation, Outcome, ShareCoordinator, coordinator_of, failure,
+};
+use highwater_storage::BrokerId;
+use kafka_protocol::ResponseError;
+use tokio::time::{timeout, timeout_at};
+
+use super::state_calls::StateLinks;
+use crate::auto_topics::AutoTopicCreation;
+
+/// How long a call may take with all its attempts.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause after a failed attempt, which doubles. It ends early when another broker becomes the coordinator.
+const FIRST_BACKOFF: Duration = Duration::from_millis(2);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
+
+/// Stores the state of share partitions at this node's share coordinator or at another's.
+pub struct SharePersister {
+    own_id: BrokerId,
+    metadata: Arc<MetadataPublisher>,
+    coordinator: Arc<ShareCoordinator>,
+    auto_topics: AutoTopicCreation,
+    links: StateLinks,
+    stop: StopFlag,
+}
+
+impl SharePersister {
+    /// A persister that has `__share_group_state` made at its first call, and tries nothing again once `stop` is set.
+    pub fn new(
+        config: &BrokerConfig,
+        metadata: Arc<MetadataPublisher>,
+        coordinator: Arc<ShareCoordinator>,
+        auto_topics: AutoTopicCreation,
+        stop: StopFlag,
+    ) -> Self {
+        Self {
+            own_id: BrokerId(config.node_id),
+            metadata,
+            coordinator,
+            auto_topics,
+            links: StateLinks::new(config),
+            stop,
+        }
+    }
+
+    fn call<T: 'static>(
+        &self,
+        key: &SharePartitionKey,
+        operation: Operation,
+        result: fn(StoredState) -> T,
+    ) -> Call<'_, T> {
+        let key = key.clone();
+        Box::pin(async move { self.ask_until_answered(&key, &operation).await.map(result) })
+    }
+
+    async fn ask_until_answered(&self, key: &SharePartitionKey, operation: &Operation) -> Outcome {
+        let mut last = None;
+        let attempts = async {
+            let mut backoff = FIRST_BACKOFF;
+            loop {
+                let broker = coordinator_of(&self.metadata.peek(), key);
+                let failed = match self.ask(broker, key, operation).await {
+                    Ok(state) => return Some(Ok(state)),
+                    Err(failed) => failed,
+                };
+                if !self.coordinator.has_partition(key) {
+                    return Some(match operation {
+                        // The coordinator deletes the state of a deleted topic by itself.
+                        Operation::Delete => Ok(NO_STATE),
+                        _ => Err(failure(ResponseError::UnknownTopicOrPartition)),
+                    });
+                }
+                if !is_transient(failed.error) {
+                    return Some(Err(failed));
+                }
+                last = Some(failed.message);
+                if self.stop.is_set() {
+                    return None;
+                }
+                let _moved = timeout(backoff, self.until_moved(key, broker)).await;
+                backoff = MAX_BACKOFF.min(backoff * 2);
+            }
+        };
+        let answered = timeout_at(clock::now() + TIMEOUT, attempts).await;
+        answered.ok().flatten().unwrap_or_else(|| {
+            let cause = last.as_deref().unwrap_or("It did not answer.");
+            let message = format!("The share coordinator is not available. {cause}");
+            Err(Failure::new(
+                ResponseError::CoordinatorNotAvailable,
+                message,
+            ))
+        })
+    }
+
+    async fn ask(
+        &self,
+        broker: Option<BrokerId>,
+        key: &SharePartitionKey,
+        operation: &Operation,
+    ) -> Outcome {
+        if broker == Some(self.own_id) {
+            return self.coordinator.run(key, operation).wait().await;
+        }
+        // Boxed, so that a call to this node's coordinator need not allocate room for it.
+        Box::pin(self.ask_elsewhere(broker, key, operation)).await
+    }
+
+    async fn ask_elsewhere(
+        &self,
+        broker: Option<BrokerId>,
+        key: &SharePartitionKey,
+        operation: &Operation,
+    ) -> Outcome {
+        let unavailable = |message| Failure::new(ResponseError::CoordinatorNotAvailable, message);
+        let image = self.metadata.image();
+        if image.topic(SHARE_GROUP_STATE_TOPIC).is_none() {
+            (self.auto_topics.create_and_wait(&[SHARE_GROUP_STATE_TOPIC])).await;
+            return Err(unavailable("__share_group_state has not been created."));
+        }
+        let registration = broker.and_then(|broker| image.broker(broker));
+        let registration = registration
+            .ok_or_else(|| unavailable("Its partition of __share_group_state has no leader."))?;
+        tokio::select! {
+            biased;
+            outcome = self.links.call(registration, key, operation) => {
+                outcome.unwrap_or_else(|| Err(unavailable("Its broker cannot be reached.")))
+            }
+            () = self.until_moved(key, broker) => Err(failure(ResponseError::NotCoordinator)),
+        }
+    }
+
+    async fn until_moved(&self, key: &SharePartitionKey, from: Option<BrokerId>) {
+        (self.metadata)
+            .wait_for(|image| coordinator_of(image, key) != from)
+            .await;
+    }
+}
+
+/// Whether asking again may help, for a partition that this node's metadata has.
+fn is_transient(error: ResponseError) -> bool {
+    use ResponseError::*;
+    matches!(
+        error,
+        CoordinatorNotAvailable | CoordinatorLoadInProgress | NotCoordinator
+        // The coordinator's metadata is behind.
+        | UnknownTopicOrPartition
+    )
+}
+
+impl Persister for SharePersister {
+    fn initialize(
+        &self,
+        key: &SharePartitionKey,
+        state_epoch: i32,
+        start_offset: i64,
+    ) -> Call<'_, ()> {
+        let operation = Operation::Initialize {
+            state_epoch,
+            start_offset,
+        };
+        self.call(key, operation, drop)
+    }
+
+    fn read(&self, key: &SharePartitionKey, leader_epoch: i32) -> Call<'_, StoredState> {
+        self.call(key, Operation::Read { leader_epoch }, |state| state)
+    }
+
+    fn write(&self, key: &SharePartitionKey, change: StoredState) -> Call<'_, ()> {
+        self.call(key, Operation::Write(change), drop)
+    }
+
+    fn delete(&self, key: &SharePartitionKey) -> Call<'_, ()> {
+        self.call(key, Operation::Delete, drop)
+    }
+
+    fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary> {
+        self.call(key, Operation::Summary, |state| StateSummary {
+            state_epoch: state.state_epoch,
+            leader_epoch: state.leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: state.delivery_complete_count,
+        })
+    }
+}

@@ -1,4 +1,4 @@
-//! What the handlers of both coordinators share: texts, and answers that may have to wait.
+//! What the handlers of the coordinators share: texts, and answers that may have to wait.
 
 use std::sync::Arc;
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share_coordinator::ShareCoordinator;
 
 use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart, TransactionsPart};
 
@@ -33,6 +34,7 @@ borrowed_from! {
     Arc<ClusterPart> => parts.cluster;
     ControllerPart => parts.controller;
     Arc<ControllerPart> => parts.controller;
+    ShareCoordinator => share_coordinator;
     ControllerHandle => controller;
     ReplicaManager => replicas;
     Arc<ReplicaManager> => replicas;

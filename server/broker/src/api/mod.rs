@@ -13,6 +13,7 @@ mod groups;
 mod records;
 mod sasl;
 mod security;
+mod share_state;
 mod topics;
 mod transactions;
 

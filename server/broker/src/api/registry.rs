@@ -10,8 +10,8 @@ use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
 use super::{
-    api_versions, cluster, configs, controller, envelope, groups, records, sasl, security, topics,
-    transactions,
+    api_versions, cluster, configs, controller, envelope, groups, records, sasl, security,
+    share_state, topics, transactions,
 };
 use crate::node::Broker;
 
@@ -19,6 +19,7 @@ const FAMILIES: &[&[ApiEntry]] = &[
     records::APIS,
     groups::APIS,
     transactions::APIS,
+    share_state::APIS,
     topics::APIS,
     configs::APIS,
     security::APIS,

@@ -21,6 +21,7 @@ use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::share::{LatestOffsets, SharePersister};
 use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
 use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
@@ -28,6 +29,7 @@ use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share_coordinator::ShareCoordinator;
 use highwater_storage::{BrokerId, LogManager, StorageError};
 use highwater_transactions::TransactionCoordinator;
 
@@ -293,10 +295,16 @@ impl RunningBroker {
         warn_of_outranked_settings(&broker.config, &image);
         broker.replicas.load_since(stored, &image, now_ms());
         self.is_catching_up = false;
+        broker.share_coordinator.on_start(&image, id);
         broker.groups.on_start(&image, id);
         broker.transactions.on_start(&image, id);
-        let mut subscribers =
-            broker_subscribers(id, &broker.replicas, &broker.groups, &broker.transactions);
+        let mut subscribers = broker_subscribers(
+            id,
+            &broker.replicas,
+            &broker.groups,
+            &broker.transactions,
+            &broker.share_coordinator,
+        );
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         if !broker.authorizer.is_enabled() {
             subscribers.push(InertNotices::subscriber(&image));
@@ -361,6 +369,7 @@ impl RunningBroker {
         broker.replicas.wake_all();
         broker.transactions.shutdown();
         broker.groups.shutdown();
+        broker.share_coordinator.shutdown();
         server.stop(CONNECTION_GRACE).await;
         if let Some(background) = background {
             background.stop().await;
@@ -443,6 +452,18 @@ fn broker(
     let auto_topics =
         AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
     let (refusals, stop) = (Refusals::default(), StopFlag::default());
+    let share_coordinator =
+        ShareCoordinator::new(config.share().coordinator, Arc::clone(&replicas));
+    let persister = Arc::new(SharePersister::new(
+        &current,
+        metadata(),
+        Arc::clone(&share_coordinator),
+        auto_topics.clone(),
+        stop.clone(),
+    ));
+    groups.set_share_persister(persister.clone());
+    groups.set_share_config(config.share().groups.clone());
+    let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
     let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
     let parts = Parts {
         records: Arc::new(RecordsPart {
@@ -463,6 +484,7 @@ fn broker(
             authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),
             verifier: Arc::clone(&verifier),
+            latest_offsets: Arc::new(latest_offsets),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),
             stop: stop.clone(),
@@ -500,6 +522,7 @@ fn broker(
         replicas,
         groups,
         transactions,
+        share_coordinator,
         markers,
         verifier,
         fetch_sessions,

@@ -22,6 +22,7 @@ use highwater_replication::cluster::registration::{
 };
 use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share_coordinator::ShareCoordinator;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
 use highwater_transactions::TransactionCoordinator;
@@ -227,7 +228,7 @@ pub(super) fn config_subscriber(
         {
             return;
         }
-        let before = config.current();
+        let (before, share_before) = (config.current(), config.share());
         let now = apply_dynamic_config(&config, image, id);
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
@@ -238,6 +239,9 @@ pub(super) fn config_subscriber(
         }
         if now.consumer_groups != before.consumer_groups {
             groups.set_consumer_config(now.consumer_groups());
+        }
+        if config.share().groups != share_before.groups {
+            groups.set_share_config(config.share().groups.clone());
         }
         if now.security != before.security {
             security.look_again();
@@ -253,11 +257,14 @@ pub(super) fn broker_subscribers(
     replicas: &Arc<ReplicaManager>,
     groups: &Arc<GroupCoordinator>,
     transactions: &Arc<TransactionCoordinator>,
+    share_coordinator: &Arc<ShareCoordinator>,
 ) -> Vec<MetadataSubscriber> {
     let (replicas, groups) = (Arc::clone(replicas), Arc::clone(groups));
-    let transactions = Arc::clone(transactions);
+    let (transactions, share) = (Arc::clone(transactions), Arc::clone(share_coordinator));
     vec![
         Box::new(move |image, delta| replicas.apply(image, delta, now_ms())),
+        // Before the groups, which may at once ask it for the state of a new partition.
+        Box::new(move |image, delta| share.on_metadata(image, delta, id)),
         Box::new(move |image, delta| groups.on_metadata(image, delta, id)),
         Box::new(move |image, delta| transactions.on_metadata(image, delta, id)),
     ]

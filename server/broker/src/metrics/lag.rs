@@ -14,12 +14,12 @@ use highwater_console::lag;
 use highwater_groups::GroupId;
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_host::task;
+use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use tokio::time::timeout;
 
 use super::families::{Families, number};
-use super::partitions::end_for_consumers;
 use crate::console::Peers;
 use crate::console::offsets::{TopicPartitions, for_consumers};
 use crate::node::Broker;

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
+use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
@@ -38,17 +39,6 @@ impl Health {
             is_under_min_isr: view.isr.len() < effective_min_isr,
             is_at_min_isr: view.isr.len() == effective_min_isr,
         }
-    }
-}
-
-/// Up to where consumers may read a partition, if this broker leads it. A new leader does not know that before its high
-/// watermark has reached the start of its epoch (KIP-207).
-pub(super) fn end_for_consumers(view: &PartitionView, log: &Log) -> Option<i64> {
-    match view.role {
-        RoleView::Leader {
-            epoch_start_offset, ..
-        } => Some(log.high_watermark()).filter(|offset| *offset >= epoch_start_offset),
-        RoleView::Follower | RoleView::None => None,
     }
 }
 

@@ -19,6 +19,7 @@ use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 
 use super::parts::Parts;
@@ -63,6 +64,7 @@ pub struct Broker {
     /// What clients may use, and have used.
     pub quotas: Arc<ClientQuotas>,
     pub(crate) metrics_config: MetricsConfig,
+    pub(crate) share_coordinator: Arc<ShareCoordinator>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,

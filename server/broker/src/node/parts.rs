@@ -9,6 +9,7 @@ use highwater_groups::GroupCoordinator;
 use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::share::LatestOffsets;
 use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
@@ -30,6 +31,7 @@ pub(crate) struct GroupsPart {
     pub(crate) authorizer: Authorizer,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) verifier: Arc<TxnVerifier>,
+    pub(crate) latest_offsets: Arc<LatestOffsets>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,
     pub(crate) stop: StopFlag,

@@ -1,4 +1,4 @@
-//! FindCoordinator (key 10): which broker serves a group or a transactional id.
+//! FindCoordinator (key 10): which broker serves a group, a transactional id or a share partition.
 
 use std::sync::Arc;
 
@@ -7,7 +7,11 @@ use highwater_authorizer::{Purpose, Resource, denial_text};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_records::advertised::Node;
-use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
+use highwater_replication::cluster::topic_name::{
+    SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+};
+use highwater_share::SharePartitionKey;
+use highwater_storage::TopicId;
 use highwater_transactions::coordinator_of;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -23,10 +27,14 @@ use crate::node::GroupsPart;
 const BATCH: i16 = 4;
 /// From this version on an error may have a text.
 const ERROR_MESSAGE: i16 = 1;
-/// The key type of groups; that of share groups (2) has no coordinator here.
+/// The key type of groups.
 const GROUP: i8 = 0;
 /// The key type of transactional ids.
 const TRANSACTION: i8 = 1;
+/// The key type of share partitions.
+const SHARE: i8 = 2;
+/// From this version on a request may have that key type.
+const SHARE_KEYS: i16 = 6;
 
 /// Finds coordinators. The first question has their internal topic made, and is answered when it is there.
 pub(super) fn handle(
@@ -37,6 +45,7 @@ pub(super) fn handle(
     let topic = match request.key_type {
         GROUP => OFFSETS_TOPIC,
         TRANSACTION => TRANSACTION_STATE_TOPIC,
+        SHARE => SHARE_GROUP_STATE_TOPIC,
         _ => return respond(part, ctx, request).into(),
     };
     let keys = match ctx.api_version < BATCH {
@@ -45,7 +54,7 @@ pub(super) fn handle(
     };
     let mut resources = keys
         .iter()
-        .filter_map(|key| resource(request.key_type, key));
+        .filter_map(|key| resource(ctx, request.key_type, key));
     let has_keys = resources.any(|resource| part.authorizer.permits(ctx, Purpose::Entry, resource));
     if !has_keys || part.controller.image().topic(topic).is_some() {
         return respond(part, ctx, request).into();
@@ -114,17 +123,29 @@ fn single(ctx: &RequestContext, found: Result<Node, ResponseError>) -> FindCoord
 
 fn message(error: ResponseError) -> StrBytes {
     denial_text(error).unwrap_or(StrBytes::from_static_str(match error {
-        ResponseError::InvalidRequest => "no coordinator is served for this type of key",
+        ResponseError::InvalidRequest => "no coordinator is served for this key or its type",
         _ => "the coordinator is not available yet",
     }))
 }
 
-fn resource(key_type: i8, key: &str) -> Option<Resource<'_>> {
+/// `None` for a key that is not valid.
+fn resource<'a>(ctx: &RequestContext, key_type: i8, key: &'a str) -> Option<Resource<'a>> {
     match key_type {
         GROUP => Some(Resource::Group(key)),
         TRANSACTION => Some(Resource::TransactionalId(key)),
+        SHARE if ctx.api_version >= SHARE_KEYS => share_partition(key).map(|_| Resource::Cluster),
         _ => None,
     }
+}
+
+/// Reads `group:topic id:partition`. The group's id may have colons itself.
+fn share_partition(key: &str) -> Option<SharePartitionKey> {
+    let mut parts = key.rsplitn(3, ':');
+    Some(SharePartitionKey {
+        partition: parts.next()?.parse().ok()?,
+        topic_id: parts.next()?.parse::<TopicId>().ok()?.0,
+        group_id: parts.next().filter(|id| !id.trim().is_empty())?.into(),
+    })
 }
 
 fn find(
@@ -133,13 +154,15 @@ fn find(
     key_type: i8,
     key: &str,
 ) -> Result<Node, ResponseError> {
-    let resource = resource(key_type, key).ok_or(ResponseError::InvalidRequest)?;
+    let resource = resource(ctx, key_type, key).ok_or(ResponseError::InvalidRequest)?;
     part.authorizer.check(ctx, resource)?;
     let image = part.controller.image();
     let leader = match key_type {
         GROUP => image
             .partition(OFFSETS_TOPIC, part.groups.partition_for(key))
             .and_then(|partition| partition.leader),
+        SHARE => share_partition(key)
+            .and_then(|key| highwater_share_coordinator::coordinator_of(&image, &key)),
         _ => coordinator_of(&image, key),
     };
     let leader = leader.ok_or(ResponseError::CoordinatorNotAvailable)?;

@@ -1,0 +1,18 @@
+//! ReadShareGroupStateSummary (key 87): the state of share partitions without its batches.
+
+use highwater_share_coordinator::Operation;
+use highwater_wire::messages::ReadShareGroupStateSummaryRequest;
+use highwater_wire::messages::read_share_group_state_summary_response::{
+    PartitionResult, ReadStateSummaryResult,
+};
+
+super::layout::state_request! {
+    ReadShareGroupStateSummaryRequest => ReadStateSummaryResult, PartitionResult;
+    operation(_): Ok(Operation::Summary);
+    result(result, state): {
+        result.state_epoch = state.state_epoch;
+        result.leader_epoch = state.leader_epoch;
+        result.start_offset = state.start_offset;
+        result.delivery_complete_count = state.delivery_complete_count;
+    }
+}

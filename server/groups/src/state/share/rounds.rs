@@ -21,7 +21,8 @@ use crate::records::share::PartitionStates;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupReply, GroupShard, Now, Refusal, ReplyToken};
 
-/// The pause after a round has failed to initialize. It doubles with each further failure, up to the longest.
+/// The pause after a round has failed to initialize. It doubles with each further failure, up to the longest,
+/// and ends after `group.share.initialize.retry.interval.ms` at the latest.
 const FIRST_PAUSE_MS: i64 = 250;
 const LONGEST_PAUSE_MS: i64 = 8_000;
 
@@ -342,6 +343,7 @@ impl Change<'_> {
         let rounds = &mut self.group.rounds;
         rounds.look_again();
         rounds.used_epoch = rounds.used_epoch.max(outcome.fenced_by.unwrap_or(0));
+        // A check that has failed has changed nothing, and is made again in its time.
         let mut failures = outcome.failures.iter();
         let failure =
             failures.find(|(partition, _)| round.calls.get(partition) != Some(&Call::Check));
@@ -358,6 +360,7 @@ impl Change<'_> {
             );
         }
         rounds.pause_ms = (2 * rounds.pause_ms).clamp(FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
-        rounds.paused_until_ms = Some(self.now.monotonic_ms + rounds.pause_ms);
+        let interval_ms = self.shard.shares.config().initialize_retry_interval_ms;
+        rounds.paused_until_ms = Some(self.now.monotonic_ms + rounds.pause_ms.min(interval_ms));
     }
 }

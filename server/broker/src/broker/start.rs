@@ -484,6 +484,7 @@ fn broker(
             authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),
             verifier: Arc::clone(&verifier),
+            persister: persister.clone(),
             latest_offsets: Arc::new(latest_offsets),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),

@@ -13,6 +13,7 @@ use highwater_peer::share::LatestOffsets;
 use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
+use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
 
 use crate::security::NodeSecurity;
@@ -31,6 +32,7 @@ pub(crate) struct GroupsPart {
     pub(crate) authorizer: Authorizer,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) verifier: Arc<TxnVerifier>,
+    pub(crate) persister: Arc<dyn Persister>,
     pub(crate) latest_offsets: Arc<LatestOffsets>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,

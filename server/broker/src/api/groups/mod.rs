@@ -7,6 +7,7 @@ mod consumer_group_heartbeat;
 mod delete_groups;
 mod delete_share_group_offsets;
 mod describe_groups;
+mod describe_share_group_offsets;
 mod find_coordinator;
 mod heartbeat;
 mod join_group;
@@ -21,6 +22,7 @@ mod share_group_heartbeat;
 mod sync_group;
 mod txn_offset_commit;
 
+use highwater_wire::messages::DescribeShareGroupOffsetsRequest;
 use highwater_wire::topic_id_requests;
 use highwater_wire::txn_offset_commit::TxnOffsetCommit;
 use kafka_protocol::messages::*;
@@ -45,6 +47,7 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync ConsumerGroupDescribe(ConsumerGroupDescribeRequest) => consumer_group_describe::handle;
         sync ShareGroupHeartbeat(ShareGroupHeartbeatRequest) => share_group_heartbeat::handle;
         sync ShareGroupDescribe(ShareGroupDescribeRequest) => share_group_describe::handle;
+        sync DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest) => describe_share_group_offsets::handle;
         sync AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) => alter_share_group_offsets::handle;
         sync DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) => delete_share_group_offsets::handle;
     }

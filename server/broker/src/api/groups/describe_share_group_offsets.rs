@@ -1,0 +1,199 @@
+//! DescribeShareGroupOffsets (key 90): where share groups start in their partitions, and their lag (KIP-1226).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::{FutureExt, join_all};
+use highwater_authorizer::{Purpose, Resource};
+use highwater_groups::state::Refusal;
+use highwater_groups::{Partitions, by_topic};
+use highwater_network::RequestContext;
+use highwater_peer::share::LatestOffsets;
+use highwater_share::{Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
+use highwater_storage::TopicId;
+use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as AskedGroup;
+use highwater_wire::messages::describe_share_group_offsets_response::{
+    DescribeShareGroupOffsetsResponseGroup as Group,
+    DescribeShareGroupOffsetsResponsePartition as Partition,
+    DescribeShareGroupOffsetsResponseTopic as Topic,
+};
+use highwater_wire::messages::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
+};
+use highwater_wire::{Repeats, Reply};
+use kafka_protocol::ResponseError;
+use uuid::Uuid;
+
+use super::share_access::{admit, code_and_message, refusal};
+use crate::api::coordinator_answer::{owned, text};
+use crate::node::GroupsPart;
+
+/// From this version on the lag is reported.
+const LAG: i16 = 1;
+const UNKNOWN_LAG: i64 = -1;
+
+/// A partition that its group has not initialized has no start offset, and that is no error.
+pub(super) fn handle(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    request: DescribeShareGroupOffsetsRequest,
+) -> Reply {
+    let mut repeats = Repeats::default();
+    let mut keys = BTreeSet::new();
+    let groups = request.groups.into_iter().map(|asked| {
+        let initialized = admit(part, ctx, &asked.group_id)
+            .and_then(|()| repeats.admit(asked.group_id.clone()))
+            .and_then(|()| part.groups.initialized_share_partitions(&asked.group_id));
+        let (error_code, error_message) =
+            code_and_message(ctx, initialized.as_ref().err().map(|error| (*error).into()));
+        let topics = initialized.map(|known| topics(part, ctx, &asked, &known, &mut keys));
+        Group {
+            group_id: asked.group_id,
+            topics: topics.unwrap_or_default(),
+            error_code,
+            error_message,
+        }
+    });
+    let mut response = DescribeShareGroupOffsetsResponse {
+        groups: groups.collect(),
+        ..Default::default()
+    };
+    if keys.is_empty() {
+        return ctx.encode(&response).into();
+    }
+    let (persister, latest) = (part.persister.clone(), part.latest_offsets.clone());
+    let ctx = ctx.clone();
+    let answer = async move {
+        let found = look_up(
+            &*persister,
+            (ctx.api_version >= LAG).then_some(&*latest),
+            keys,
+        )
+        .await;
+        for group in &mut response.groups {
+            let group_id = owned(&group.group_id);
+            for topic in &mut group.topics {
+                for partition in &mut topic.partitions {
+                    let key = key(&group_id, topic.topic_id, partition.partition_index);
+                    if let Some(found) = found.get(&key) {
+                        fill(&ctx, partition, found);
+                    }
+                }
+            }
+        }
+        ctx.encode(&response)
+    };
+    Reply::Parked(answer.boxed())
+}
+
+fn key(group_id: &Arc<str>, topic_id: Uuid, partition: i32) -> SharePartitionKey {
+    SharePartitionKey {
+        group_id: group_id.clone(),
+        topic_id,
+        partition,
+    }
+}
+
+/// The topics of the answer, without offsets yet. Adds to `keys` what has to be looked up for them.
+fn topics(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    asked: &AskedGroup,
+    initialized: &Partitions,
+    keys: &mut BTreeSet<SharePartitionKey>,
+) -> Vec<Topic> {
+    let (image, group_id) = (part.controller.image(), owned(&asked.group_id));
+    let mut topic = |name: &str, topic_id: Uuid, indexes: &[i32], error: Option<ResponseError>| {
+        let partitions = indexes.iter().map(|index| {
+            if initialized.contains(&(topic_id, *index)) {
+                keys.insert(key(&group_id, topic_id, *index));
+            }
+            let (error_code, error_message) = code_and_message(ctx, error.map(Refusal::from));
+            Partition {
+                partition_index: *index,
+                start_offset: UNKNOWN_OFFSET,
+                leader_epoch: 0,
+                lag: UNKNOWN_LAG,
+                error_code,
+                error_message,
+            }
+        });
+        Topic {
+            topic_name: text(name),
+            topic_id,
+            partitions: partitions.collect(),
+        }
+    };
+    let Some(asked) = &asked.topics else {
+        let all = by_topic(initialized)
+            .into_iter()
+            .filter_map(|(id, indexes)| {
+                let name = &image.topic_by_id(TopicId(id))?.name;
+                let is_seen = (part.authorizer).permits(ctx, Purpose::Entry, Resource::Topic(name));
+                is_seen.then(|| topic(name, id, &indexes, None))
+            });
+        return all.collect();
+    };
+    let topics = asked.iter().map(|asked| {
+        let name = &asked.topic_name;
+        let error = part.authorizer.check(ctx, Resource::Topic(name)).err();
+        let known = image.topic(name).filter(|_| error.is_none());
+        let topic_id = known.map_or(Uuid::nil(), |known| known.id.0);
+        topic(name, topic_id, &asked.partitions, error)
+    });
+    topics.collect()
+}
+
+/// A summary with its lag.
+type Found = Result<(StateSummary, i64), Refusal>;
+
+async fn look_up(
+    persister: &dyn Persister,
+    latest: Option<&LatestOffsets>,
+    keys: BTreeSet<SharePartitionKey>,
+) -> BTreeMap<SharePartitionKey, Found> {
+    let summaries = join_all(keys.iter().map(|key| persister.summary(key))).await;
+    let has_lag = |summary: &StateSummary| {
+        summary.start_offset != UNKNOWN_OFFSET && summary.delivery_complete_count >= 0
+    };
+    let mut ends = BTreeMap::new();
+    if let Some(latest) = latest {
+        let lagging = (keys.iter().zip(&summaries))
+            .filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag))
+            .map(|(key, _)| (key.topic_id, key.partition));
+        let partitions = Vec::from_iter(Partitions::from_iter(lagging));
+        let offsets = latest.of(&partitions).await;
+        ends.extend(partitions.into_iter().zip(offsets));
+    }
+    let found = keys.into_iter().zip(summaries).map(|(key, summary)| {
+        let found = summary.map_err(refusal).and_then(|summary| {
+            match ends.get(&(key.topic_id, key.partition)) {
+                Some(end) if has_lag(&summary) => Ok((summary, lag(&summary, (*end)?))),
+                _ => Ok((summary, UNKNOWN_LAG)),
+            }
+        });
+        (key, found)
+    });
+    found.collect()
+}
+
+/// An administrator may have set the start beyond the end.
+fn lag(summary: &StateSummary, end_offset: i64) -> i64 {
+    let done = (summary.start_offset).saturating_add(summary.delivery_complete_count.into());
+    end_offset.saturating_sub(done).max(0)
+}
+
+fn fill(ctx: &RequestContext, partition: &mut Partition, found: &Found) {
+    match found {
+        Ok((summary, lag)) => {
+            partition.start_offset = summary.start_offset;
+            // Kafka says 0 until a leader has read the state.
+            partition.leader_epoch = summary.leader_epoch.max(0);
+            partition.lag = *lag;
+        }
+        Err(refusal) => {
+            (partition.error_code, partition.error_message) =
+                code_and_message(ctx, Some(refusal.clone()));
+        }
+    }
+}

@@ -51,3 +51,17 @@ impl BlockingJobs {
         done.await
     }
 }
+
+/// Runs jobs that load records which a consumer will soon ask for, unless too many run already.
+pub(crate) fn read_ahead(jobs: Vec<impl FnOnce() + Send + 'static>) {
+    /// Reading ahead is a guess, so it leaves most threads for blocking work to those who wait for the disk for certain.
+    static TURNS: Semaphore = Semaphore::const_new(4);
+    if !jobs.is_empty()
+        && let Ok(turn) = TURNS.try_acquire()
+    {
+        task::spawn_blocking(move || {
+            let _turn = turn;
+            jobs.into_iter().for_each(|job| job());
+        });
+    }
+}

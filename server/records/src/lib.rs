@@ -10,6 +10,8 @@ mod blocking_jobs;
 pub mod fetch_session;
 mod part;
 pub mod refusals;
+#[doc(hidden)]
+pub mod share;
 
 pub use blocking_jobs::BlockingJobs;
 pub use part::RecordsPart;

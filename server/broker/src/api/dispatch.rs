@@ -251,6 +251,8 @@ impl RequestHandler for Broker {
     fn on_connection_end(&self, ctx: &RequestContext) {
         if ctx.listener.kind == ListenerKind::Controller {
             self.broker_sessions.on_connection_end(ctx.connection_id);
+        } else {
+            self.parts.share.on_connection_end(ctx.connection_id);
         }
     }
 }

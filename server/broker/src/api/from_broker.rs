@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
+use highwater_records::share::SharePart;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share_coordinator::ShareCoordinator;
 
@@ -27,6 +28,7 @@ macro_rules! borrowed_from {
 borrowed_from! {
     RecordsPart => parts.records;
     Arc<RecordsPart> => parts.records;
+    Arc<SharePart> => parts.share;
     GroupsPart => parts.groups;
     Arc<GroupsPart> => parts.groups;
     TransactionsPart => parts.transactions;

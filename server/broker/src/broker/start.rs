@@ -21,11 +21,12 @@ use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
 use highwater_peer::producer_ids::ProducerIdManager;
-use highwater_peer::share::{LatestOffsets, SharePersister};
+use highwater_peer::share::{DeadLetterWriter, LatestOffsets, SharePersister};
 use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
 use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
+use highwater_records::share::SharePart;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -305,6 +306,10 @@ impl RunningBroker {
             &broker.transactions,
             &broker.share_coordinator,
         );
+        let share = Arc::clone(&broker.parts.share);
+        subscribers.push(Box::new(move |image, delta| {
+            share.on_metadata(image, delta)
+        }));
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         if !broker.authorizer.is_enabled() {
             subscribers.push(InertNotices::subscriber(&image));
@@ -465,21 +470,35 @@ fn broker(
     groups.set_share_config(config.share().groups.clone());
     let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
     let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
+    let records = Arc::new(RecordsPart {
+        authorizer: authorizer.clone(),
+        replicas: Arc::clone(&replicas),
+        fetch_sessions: fetch_sessions.clone(),
+        fetch_max_bytes: current.fetch_max_bytes,
+        controller: controller.clone(),
+        verifier: Arc::clone(&verifier),
+        marker_writer,
+        inflating: highwater_records::BlockingJobs::for_inflating(memory_bytes),
+        inflating_extreme: highwater_records::BlockingJobs::for_extreme_inflating(),
+        lookups: highwater_records::BlockingJobs::for_lookups(),
+        refusals: refusals.clone(),
+        stop: stop.clone(),
+    });
+    let dead_letters = DeadLetterWriter::new(
+        Arc::clone(&config),
+        metadata(),
+        Arc::clone(&replicas),
+        auto_topics.clone(),
+    );
+    let share = SharePart::new(
+        Arc::clone(&records),
+        Arc::clone(&config),
+        persister.clone(),
+        dead_letters,
+    );
     let parts = Parts {
-        records: Arc::new(RecordsPart {
-            authorizer: authorizer.clone(),
-            replicas: Arc::clone(&replicas),
-            fetch_sessions: fetch_sessions.clone(),
-            fetch_max_bytes: current.fetch_max_bytes,
-            controller: controller.clone(),
-            verifier: Arc::clone(&verifier),
-            marker_writer,
-            inflating: highwater_records::BlockingJobs::for_inflating(memory_bytes),
-            inflating_extreme: highwater_records::BlockingJobs::for_extreme_inflating(),
-            lookups: highwater_records::BlockingJobs::for_lookups(),
-            refusals: refusals.clone(),
-            stop: stop.clone(),
-        }),
+        share: Arc::new(share),
+        records,
         groups: Arc::new(GroupsPart {
             authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),

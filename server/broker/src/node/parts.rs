@@ -14,6 +14,7 @@ use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_share::Persister;
+use highwater_records::share::SharePart;
 use highwater_transactions::TransactionCoordinator;
 
 use crate::security::NodeSecurity;
@@ -21,6 +22,7 @@ use crate::security::NodeSecurity;
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
 pub(crate) struct Parts {
     pub(crate) records: Arc<RecordsPart>,
+    pub(crate) share: Arc<SharePart>,
     pub(crate) groups: Arc<GroupsPart>,
     pub(crate) transactions: TransactionsPart,
     pub(crate) cluster: Arc<ClusterPart>,

@@ -102,6 +102,13 @@ pub struct GivenUp {
     pub is_rejected: bool,
 }
 
+impl GivenUp {
+    /// How many offsets they are.
+    pub fn count(&self) -> u64 {
+        self.last_offset.abs_diff(self.first_offset) + 1
+    }
+}
+
 /// The state of a share partition on its leader. Times are those of a clock that never jumps.
 #[derive(Debug)]
 pub struct SharePartition {
@@ -130,9 +137,9 @@ impl SharePartition {
         self.window.len()
     }
 
-    /// What has happened since the state was loaded.
-    pub fn tally(&self) -> Tally {
-        self.tally
+    /// What has happened since the last call.
+    pub fn take_tally(&mut self) -> Tally {
+        std::mem::take(&mut self.tally)
     }
 
     /// When to call [`end_locks`](Self::end_locks).

@@ -184,7 +184,7 @@ fn a_record_that_makes_consumers_fail_takes_no_other_with_it() {
     assert_eq!(
         (
             queue.stored.start_offset,
-            queue.partition.tally().over_limit
+            queue.partition.take_tally().over_limit
         ),
         (16, 1)
     );

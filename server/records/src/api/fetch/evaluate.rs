@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use highwater_error_code::ErrorCode;
+use highwater_host::clock;
 use highwater_host::system::MIN_SENDFILE_BYTES;
-use highwater_host::{clock, task};
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use highwater_replication::state::replica_progress::FollowerFetch;
@@ -16,15 +16,13 @@ use kafka_protocol::protocol::StrBytes;
 use super::authorization::Denials;
 use crate::api::current_leader::means_another_leader;
 use crate::api::partitions;
+use crate::blocking_jobs::read_ahead;
 use crate::fetch_session::{FetchTarget, PartitionKey, PartitionResult, TopicRef};
 use crate::part::RecordsPart;
 
 /// A larger answer is followed by no read-ahead. It keeps the disk busy for long by itself, and its consumer may have
 /// more partitions than the page cache could hold a few fetches of.
 const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
-
-/// Reading ahead is a guess, so it leaves most threads for blocking work to those who wait for the disk for certain.
-static READ_AHEAD_TURNS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
 
 /// Who reads.
 #[derive(Debug, Clone)]
@@ -140,15 +138,7 @@ impl Evaluation {
             let records = entry.outcome.as_ref().ok()?.records.as_ref()?;
             entry.partition.as_ref()?.log().next_read_ahead(records)
         });
-        let jobs: Vec<_> = jobs.collect();
-        if !jobs.is_empty()
-            && let Ok(turn) = READ_AHEAD_TURNS.try_acquire()
-        {
-            task::spawn_blocking(move || {
-                let _turn = turn;
-                jobs.into_iter().for_each(|job| job());
-            });
-        }
+        read_ahead(jobs.collect());
     }
 
     /// Counts what was read as sent to a follower, or else to a consumer.

@@ -1,0 +1,84 @@
+//! The acknowledgements of one request, from their beginning to their outcomes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use highwater_network::RequestContext;
+use highwater_share::{Acknowledgement, Failure, Member, TopicIdPartition};
+use kafka_protocol::ResponseError;
+
+use super::{bare, led_partition};
+use crate::share::{Settings, SharePart, Stored};
+
+/// The acknowledgements of each partition that a request of either API names. They are taken out of it.
+macro_rules! take_acknowledgements {
+    ($request:expr) => {{
+        let mut all = ::std::collections::BTreeMap::<_, Vec<_>>::new();
+        for topic in &mut $request.topics {
+            for partition in &mut topic.partitions {
+                let batches = partition.acknowledgement_batches.drain(..);
+                let of_partition = all.entry((topic.topic_id, partition.partition_index));
+                of_partition.or_default().extend(batches.map(|batch| {
+                    ::highwater_share::Acknowledgement {
+                        first_offset: batch.first_offset,
+                        last_offset: batch.last_offset,
+                        types: batch.acknowledge_types,
+                    }
+                }));
+            }
+        }
+        all
+    }};
+}
+pub(super) use take_acknowledgements;
+
+/// Acknowledgements that were refused, have taken effect, or wait for a write.
+pub(super) struct Begun(Vec<(TopicIdPartition, Result<Option<Stored>, Failure>)>);
+
+impl Begun {
+    pub(super) fn begin(
+        part: &Arc<SharePart>,
+        ctx: &RequestContext,
+        (member, settings): (&Member, &Settings),
+        by_partition: BTreeMap<TopicIdPartition, Vec<Acknowledgement>>,
+        may_renew: bool,
+    ) -> Self {
+        let begin = |id, acknowledgements: &[Acknowledgement]| {
+            led_partition(part, ctx, id)?;
+            Acknowledgement::check_form(acknowledgements, may_renew)?;
+            if acknowledgements.is_empty() {
+                return Ok(None);
+            }
+            let led = part.find(member, id);
+            let led = led.ok_or_else(|| bare(ResponseError::UnknownTopicOrPartition))?;
+            led.acknowledge(part, settings, &member.member_id, acknowledgements)
+        };
+        let all = by_partition.into_iter();
+        Self(
+            all.map(|(id, acknowledgements)| (id, begin(id, &acknowledgements)))
+                .collect(),
+        )
+    }
+
+    /// Waits for the writes, and returns each partition with its error, in ascending order.
+    pub(super) async fn outcomes(
+        self,
+        part: &SharePart,
+    ) -> Vec<(TopicIdPartition, Option<Failure>)> {
+        let mut outcomes = Vec::with_capacity(self.0.len());
+        for (id, begun) in self.0 {
+            let outcome = match begun {
+                Ok(Some(stored)) => match part.records.stop.until_set(stored).await {
+                    Some(Ok(outcome)) => outcome,
+                    _ => Err(Failure::new(
+                        ResponseError::NotLeaderOrFollower,
+                        "The broker stops.",
+                    )),
+                },
+                other => other.map(drop),
+            };
+            outcomes.push((id, outcome.err()));
+        }
+        outcomes
+    }
+}

@@ -1,0 +1,128 @@
+//! ShareFetch and ShareAcknowledge, and what they have in common.
+
+mod acknowledgements;
+pub mod share_acknowledge;
+pub mod share_fetch;
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use highwater_authorizer::Resource;
+use highwater_error_code::ErrorCode;
+use highwater_network::RequestContext;
+use highwater_replication::runtime::partition::Partition;
+use highwater_share::{Failure, TopicIdPartition};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::protocol::StrBytes;
+
+use super::current_leader::{CurrentLeader, CurrentLeaders, means_another_leader};
+use super::partitions;
+use crate::share::SharePart;
+
+const MAX_MEMBER_ID_CHARS: usize = 36;
+
+/// Checks a request as a whole, and returns the ids of its group and its member.
+fn admit<'a>(
+    part: &SharePart,
+    ctx: &RequestContext,
+    group_id: Option<&'a str>,
+    member_id: Option<&'a str>,
+) -> Result<(&'a str, &'a str), Failure> {
+    if part.records.controller.publisher().peek().share_version() == 0 {
+        let cause = "Share groups are turned off: the feature share.version is 0.";
+        return Err(Failure::new(ResponseError::UnsupportedVersion, cause));
+    }
+    let group_id = group_id.ok_or_else(|| invalid("The group id is null."))?;
+    let authorizer = &part.records.authorizer;
+    authorizer
+        .check(ctx, Resource::Group(group_id))
+        .map_err(bare)?;
+    let is_valid = |id: &&str| (1..=MAX_MEMBER_ID_CHARS).contains(&id.encode_utf16().count());
+    let member_id = member_id.filter(is_valid);
+    Ok((
+        group_id,
+        member_id.ok_or_else(|| invalid("A member id has 1 to 36 characters."))?,
+    ))
+}
+
+/// The partition, if the client may read it and this broker leads it.
+fn led_partition(
+    part: &SharePart,
+    ctx: &RequestContext,
+    (topic_id, index): TopicIdPartition,
+) -> Result<Arc<Partition>, Failure> {
+    let records = &part.records;
+    if records.authorizer.is_enabled() {
+        partitions::check_topic_id(records, ctx, topic_id).map_err(bare)?;
+    }
+    let partition = partitions::by_id(records, topic_id, index).map_err(bare)?;
+    partition
+        .check_leader(None)
+        .map_err(|error| bare(error.error_code()))?;
+    Ok(partition)
+}
+
+fn invalid(cause: &str) -> Failure {
+    Failure::new(ResponseError::InvalidRequest, cause)
+}
+
+/// An error whose code says all.
+fn bare(error: ResponseError) -> Failure {
+    Failure::new(error, "")
+}
+
+/// The code and the message of an outcome. An error is counted.
+fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrBytes>) {
+    let Some(Failure { error, message, .. }) = failure else {
+        return (0, None);
+    };
+    ctx.count_error(error);
+    let message = Some(message).filter(|message| !message.is_empty());
+    (error.code(), message.map(StrBytes::from_string))
+}
+
+/// The leaders that a response names; most name none.
+struct Redirections<'a> {
+    part: &'a SharePart,
+    ctx: &'a RequestContext,
+    leaders: Option<CurrentLeaders<'a>>,
+}
+
+impl<'a> Redirections<'a> {
+    fn new(part: &'a SharePart, ctx: &'a RequestContext) -> Self {
+        let leaders = None;
+        Self { part, ctx, leaders }
+    }
+
+    /// The leader's id and epoch as they go with `error_code`.
+    fn of(&mut self, (topic_id, index): TopicIdPartition, error_code: i16) -> (i32, i32) {
+        if !means_another_leader(error_code) {
+            return (0, 0);
+        }
+        let new = || CurrentLeaders::new(&self.part.records, self.ctx);
+        let found = self.leaders.get_or_insert_with(new).of("", topic_id, index);
+        found.map_or(
+            (-1, -1),
+            |CurrentLeader {
+                 leader_id,
+                 leader_epoch,
+             }| (leader_id, leader_epoch),
+        )
+    }
+
+    fn into_nodes(self) -> impl Iterator<Item = crate::advertised::Node> {
+        self.leaders
+            .into_iter()
+            .flat_map(CurrentLeaders::into_nodes)
+    }
+}
+
+/// Parks the request only if its answer has to wait.
+fn reply(answer: impl Future<Output = ResponseBody> + Send + 'static) -> Reply {
+    let mut answer = answer.boxed();
+    match (&mut answer).now_or_never() {
+        Some(body) => Reply::Ready(body),
+        None => Reply::Parked(answer),
+    }
+}

@@ -1,0 +1,226 @@
+//! The dead letters of one share partition (KIP-1191).
+//!
+//! A record stays in the window until its letter is committed, and is tried again for as long as that takes. Only one
+//! case gives letters up: they wait for an operator, and the window is full, so that the whole queue would stand still.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use highwater_peer::share::{DeadLetter, DeadLetterCause, DeadLetterError, DeadLetterSource};
+use highwater_share::{GivenUp, SharePartition};
+use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
+use highwater_storage::{Log, ReadError};
+
+use super::led::{Led, Letters};
+use super::{Settings, SharePart};
+
+/// Offsets that one attempt takes.
+const MAX_LETTERS: usize = 2000;
+/// An attempt takes no more letters once their keys and values have this size.
+const MAX_COPIED_BYTES: usize = 4 << 20;
+const READ_BYTES: usize = 256 << 10;
+const PAUSE_AFTER_PASSING_FAILURE: Duration = Duration::from_millis(200);
+const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
+
+/// Runs until no record waits for its letter, or the next load has to take over.
+pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
+    let (group_id, topic_partition) = (&*led.key.group_id, led.partition.topic_partition());
+    let mut logged = String::new();
+    loop {
+        let settings = part.settings(group_id);
+        let waiting = led.change(&part, &settings, |guarded| {
+            let waiting = guarded.state.as_ref().map_or_else(Vec::new, first_waiting);
+            if waiting.is_empty() {
+                guarded.letters = Letters::Idle;
+            }
+            waiting
+        });
+        if waiting.is_empty() {
+            return;
+        }
+        let (done, failed) = attempt(&part, &led, &settings, &waiting).await;
+        let (done, left) = waiting.split_at(done);
+        archive(&part, &led, &settings, done);
+        let (Some(error), [first, ..]) = (failed, left) else {
+            continue;
+        };
+        let is_full =
+            |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
+        let is_unwanted = settings.dead_letter_topic.is_none();
+        if is_unwanted || (!error.is_transient && led.look(is_full) == Some(true)) {
+            let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
+            tracing::error!(
+                group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
+                "records are archived without their dead letters"
+            );
+            part.counts.lock().dead_letters_lost += left.len() as u64;
+            archive(&part, &led, &settings, left);
+            continue;
+        }
+        if !error.is_transient && error.message != logged {
+            tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
+            logged = error.message;
+        }
+        let is_in_the_way = || !error.is_transient || !part.is_latest(&led);
+        if part.records.stop.is_set() || (led.is_retired() && is_in_the_way()) {
+            return led.change(&part, &settings, |guarded| {
+                guarded.letters = Letters::LeftToSuccessor;
+            });
+        }
+        match error.is_transient {
+            true => tokio::time::sleep(PAUSE_AFTER_PASSING_FAILURE).await,
+            // Either end of the wait leads to the next attempt.
+            false => drop(
+                tokio::time::timeout(PAUSE_FOR_OPERATOR, led.letters_are_urgent.notified()).await,
+            ),
+        }
+    }
+}
+
+/// The letters of the first records that wait, without keys and values.
+fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
+    let letters = state.given_up().flat_map(|given_up: GivenUp| {
+        (given_up.first_offset..=given_up.last_offset).map(move |offset| DeadLetter {
+            offset,
+            delivery_count: given_up.delivery_count,
+            cause: match given_up.is_rejected {
+                true => DeadLetterCause::Rejected,
+                false => DeadLetterCause::OverLimit,
+            },
+            key: None,
+            value: None,
+        })
+    });
+    letters.take(MAX_LETTERS).collect()
+}
+
+/// Returns how many from the front are done with, and the error that has stopped the rest, if any.
+async fn attempt(
+    part: &SharePart,
+    led: &Led,
+    settings: &Settings,
+    waiting: &[DeadLetter],
+) -> (usize, Option<DeadLetterError>) {
+    let failed = |is_transient, message| {
+        let error = DeadLetterError {
+            is_transient,
+            written: 0,
+            message,
+        };
+        (0, Some(error))
+    };
+    let Some(topic) = &settings.dead_letter_topic else {
+        return failed(
+            false,
+            "the group no longer has a dead-letter topic".to_owned(),
+        );
+    };
+    let (log, letters) = (Arc::clone(led.partition.log()), waiting.to_vec());
+    let copies = settings.copies_dead_letters;
+    let read = part
+        .records
+        .lookups
+        .run(move || compose(&log, letters, copies));
+    let (taken, letters) = match read.await {
+        Ok(Ok(read)) => read,
+        Ok(Err(error)) => return failed(true, error.to_string()),
+        Err(error) => return failed(false, error.to_string()),
+    };
+    let topic_partition = led.partition.topic_partition();
+    let source = DeadLetterSource {
+        group_id: &led.key.group_id,
+        topic: &topic_partition.topic,
+        partition: led.key.partition,
+    };
+    let failed = match letters.is_empty() {
+        true => None,
+        false => part.dead_letters.write(topic, source, &letters).await.err(),
+    };
+    let written = failed.as_ref().map_or(letters.len(), |error| error.written);
+    part.counts.lock().dead_letters_written += written as u64;
+    let done = match letters.get(written) {
+        Some(next) => waiting.partition_point(|letter| letter.offset < next.offset),
+        None => taken,
+    };
+    (done, failed)
+}
+
+/// Takes letters from the front, and returns their number and those of them that are to be written, with their records
+/// if `copies`. A lock may also have ended on the offset of a marker or of a compacted record, which gets no letter.
+fn compose(
+    log: &Log,
+    letters: Vec<DeadLetter>,
+    copies: bool,
+) -> Result<(usize, Vec<DeadLetter>), ReadError> {
+    let (all, mut composed, mut copied_bytes) = (letters.len(), Vec::new(), 0);
+    let mut letters = letters.into_iter().peekable();
+    while let Some(offset) = letters.peek().map(|letter| letter.offset)
+        && copied_bytes < MAX_COPIED_BYTES
+    {
+        let read = match log.read_copy(offset, READ_BYTES, log.high_watermark()) {
+            Ok(read) if !read.records.is_empty() => read.records,
+            Ok(_) | Err(ReadError::OffsetOutOfRange { .. }) => Bytes::new(),
+            Err(error) => return Err(error),
+        };
+        let before = letters.len();
+        for (header, batch) in Batches::new(&read).map_while(Result::ok) {
+            while let Some(letter) = letters.next_if(|letter| letter.offset < header.base_offset) {
+                composed.extend(
+                    Some(letter).filter(|letter| letter.cause == DeadLetterCause::Rejected),
+                );
+            }
+            let mut records = None;
+            while copied_bytes < MAX_COPIED_BYTES
+                && let Some(mut letter) =
+                    letters.next_if(|letter| letter.offset <= header.last_offset())
+            {
+                if header.is_control() {
+                    continue;
+                }
+                if copies {
+                    // A record that does not decode gets its letter without key and value.
+                    let records = records.get_or_insert_with(|| {
+                        let decoded =
+                            decode_records(&read.slice_ref(batch), DecompressLimits::default());
+                        let decoded = decoded.into_iter().flat_map(|all| all.with_max_headers(0));
+                        decoded.map_while(Result::ok).peekable()
+                    });
+                    while records
+                        .next_if(|record| record.offset < letter.offset)
+                        .is_some()
+                    {}
+                    if let Some(record) = records.next_if(|record| record.offset == letter.offset) {
+                        // A slice would keep the whole batch alive.
+                        let mut copy = |bytes: Bytes| {
+                            copied_bytes += bytes.len();
+                            Bytes::copy_from_slice(&bytes)
+                        };
+                        (letter.key, letter.value) =
+                            (record.key.map(&mut copy), record.value.map(copy));
+                    }
+                }
+                composed.push(letter);
+            }
+            if copied_bytes >= MAX_COPIED_BYTES {
+                break;
+            }
+        }
+        // The log no longer has the record.
+        if letters.len() == before {
+            composed.extend(letters.next());
+        }
+    }
+    Ok((all - letters.len(), composed))
+}
+
+fn archive(part: &Arc<SharePart>, led: &Arc<Led>, settings: &Settings, letters: &[DeadLetter]) {
+    led.change(part, settings, |guarded| {
+        let Some(state) = &mut guarded.state else {
+            return;
+        };
+        for stretch in letters.chunk_by(|one, next| one.offset + 1 == next.offset) {
+            state.on_dead_letters_done(stretch[0].offset, stretch[stretch.len() - 1].offset);
+        }
+    });
+}

@@ -1,0 +1,98 @@
+//! Loading a share partition from the share coordinator, and deciding where a new one starts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_config::share::OffsetReset;
+use highwater_host::{clock, task};
+use highwater_replication::runtime::partition::Partition;
+use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
+use highwater_share::{Failure, SharePartition};
+use kafka_protocol::ResponseError;
+
+use super::SharePart;
+use super::led::{Led, for_members};
+
+const PAUSE_BETWEEN_ATTEMPTS: Duration = Duration::from_millis(100);
+
+/// Loads `led` once its predecessor has stored all that it had. Fetches wait meanwhile, however long the share
+/// coordinator is away: Java's consumer would not survive that error.
+pub(super) fn start(part: Arc<SharePart>, led: Arc<Led>, predecessor: Option<Arc<Led>>) {
+    // What is produced while the load lasts is not skipped.
+    let mut end_offset = look_up(&led.partition, OffsetQuery::Latest).ok().flatten();
+    task::spawn(async move {
+        if let Some(predecessor) = predecessor {
+            predecessor.until_ended().await;
+        }
+        let mut state = None;
+        while state.is_none() && !led.is_retired() && !part.records.stop.is_set() {
+            match attempt(&part, &led, &mut end_offset).await {
+                Ok(loaded) => state = Some(loaded),
+                Err(failure) if failure.error == ResponseError::OffsetNotAvailable => {
+                    tokio::time::sleep(PAUSE_BETWEEN_ATTEMPTS).await;
+                }
+                Err(failure) => {
+                    led.log_failure(&part, "loaded", &failure);
+                    match failure.error {
+                        ResponseError::CoordinatorNotAvailable => {
+                            tokio::time::sleep(PAUSE_BETWEEN_ATTEMPTS).await
+                        }
+                        _ => led.close(&part, &for_members(failure)),
+                    }
+                }
+            }
+            led.follow_leadership(&part);
+        }
+        led.change(&part, &part.settings(&led.key.group_id), |guarded| {
+            (guarded.state, guarded.is_loading) = (state, false);
+        });
+    });
+}
+
+async fn attempt(
+    part: &SharePart,
+    led: &Led,
+    end_offset: &mut Option<i64>,
+) -> Result<SharePartition, Failure> {
+    let leader_epoch = led.leader_epoch();
+    let mut stored = part.persister.read(&led.key, leader_epoch).await?;
+    let settings = part.settings(&led.key.group_id);
+    if stored.start_offset < 0 {
+        let partition = &led.partition;
+        if end_offset.is_none() {
+            *end_offset = look_up(partition, OffsetQuery::Latest)?;
+        }
+        let found = match settings.offset_reset {
+            OffsetReset::Latest => None,
+            OffsetReset::Earliest => Some(partition.log().log_start_offset()),
+            OffsetReset::ByDuration { ms } => {
+                let query = OffsetQuery::AtTimestamp(clock::now_ms().saturating_sub(ms).max(0));
+                let partition = Arc::clone(partition);
+                let search = part.records.lookups.run(move || look_up(&partition, query));
+                search.await.map_err(not_available)??
+            }
+        };
+        stored.start_offset = found
+            .or(*end_offset)
+            .ok_or_else(|| not_available("no end offset"))?;
+        (stored.leader_epoch, stored.delivery_complete_count) = (leader_epoch, 0);
+        // Before anything is delivered: the next leader would decide anew, and skip what was produced in between.
+        part.persister.write(&led.key, stored.clone()).await?;
+    }
+    Ok(SharePartition::load(
+        &stored,
+        leader_epoch,
+        &settings.limits,
+    ))
+}
+
+/// Fails for a moment after an election, and until the end of the leadership or a failed log is noticed.
+fn look_up(partition: &Partition, query: OffsetQuery) -> Result<Option<i64>, Failure> {
+    let found = partition.list_offset(query, ReadIsolation::HighWatermark, None, true);
+    Ok(found.map_err(not_available)?.map(|found| found.offset))
+}
+
+fn not_available(cause: impl std::fmt::Display) -> Failure {
+    tracing::debug!(%cause, "the start of a share partition cannot be looked up");
+    Failure::new(ResponseError::OffsetNotAvailable, cause.to_string())
+}

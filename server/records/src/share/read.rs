@@ -1,0 +1,259 @@
+//! Reading the log for a share fetch, and acquiring what was read.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use highwater_error_code::ErrorCode;
+use highwater_host::read_errors::check_intact;
+use highwater_host::system::MIN_SENDFILE_BYTES;
+use highwater_replication::runtime::error::PartitionError;
+use highwater_replication::runtime::read::{OffsetQuery, PartitionReadRequest, ReadIsolation};
+use highwater_share::{Acquired, Demand, Failure, LogBatch};
+use highwater_storage::record_batch::Batches;
+use highwater_storage::{AbortedTxn, LogRead};
+use kafka_protocol::ResponseError;
+
+use super::{Led, Settings, SharePart};
+use crate::blocking_jobs::read_ahead;
+
+const MIN_READ_BYTES: usize = 16 << 10;
+
+/// How one partition is read.
+#[derive(Clone, Copy)]
+pub(crate) struct Reading {
+    pub(crate) max_bytes: usize,
+    /// Whether the first batch is taken even if it is larger.
+    pub(crate) at_least_one_batch: bool,
+    /// Whether this thread may wait for the disk.
+    pub(crate) may_wait: bool,
+}
+
+/// What a fetch gets of one partition.
+pub(crate) enum Delivery {
+    /// The whole batches from the first acquired offset to the last.
+    Records(Bytes, Vec<Acquired>),
+    /// Nothing is available, or the share partition still loads.
+    Nothing,
+    /// Another fetch was quicker, or all that was read is archived. There may be more.
+    Missed,
+    /// The records are not in the page cache.
+    Cold,
+}
+
+/// The first batches of a read.
+struct Read {
+    log: LogRead,
+    batches: Vec<LogBatch>,
+    /// Where each of them ends in the records.
+    ends: Vec<usize>,
+    /// Whether they have all that was wanted.
+    is_enough: bool,
+}
+
+enum Found {
+    Batches(Read),
+    Nothing,
+    Cold,
+}
+
+impl Led {
+    /// Acquires records for a member.
+    pub(crate) fn deliver(
+        self: &Arc<Self>,
+        part: &Arc<SharePart>,
+        settings: &Settings,
+        member_id: &Arc<str>,
+        demand: Demand,
+        reading: Reading,
+    ) -> Result<Delivery, Failure> {
+        let Some(wanted) = self.wanted(part, settings, demand.max_records)? else {
+            return Ok(Delivery::Nothing);
+        };
+        let read = match self.read(settings, &wanted, reading)? {
+            Found::Batches(read) => read,
+            Found::Nothing if *wanted.start() < self.partition.log().log_start_offset() => {
+                return Ok(Delivery::Missed);
+            }
+            Found::Nothing => return Ok(Delivery::Nothing),
+            Found::Cold => return Ok(Delivery::Cold),
+        };
+        // A leader that is paused or cut off stops here before the controller elects another, which would deliver the
+        // same records: this look-up fails once the broker's session may have expired.
+        (self.partition)
+            .list_offset(OffsetQuery::Latest, ReadIsolation::LogEnd, None, true)
+            .map_err(refusal)?;
+        let acquired = self.serve(part, settings, |state, _| {
+            let batches = (*wanted.start(), read.batches.as_slice());
+            state.acquire(member_id, demand, batches, &settings.limits, part.now_ms())
+        })?;
+        let acquired = acquired.unwrap_or_default();
+        let (Some(first), Some(last)) = (acquired.first(), acquired.last()) else {
+            return Ok(Delivery::Missed);
+        };
+        let skipped =
+            (read.batches).partition_point(|batch| batch.last_offset < first.first_offset);
+        let sent = (read.batches).partition_point(|batch| batch.first_offset <= last.last_offset);
+        let end_of = |batches: usize| batches.checked_sub(1).map_or(0, |last| read.ends[last]);
+        let records = read.log.records.slice(end_of(skipped)..end_of(sent));
+        self.read_bytes
+            .store(end_of(sent) + end_of(sent) / 4, Relaxed);
+        if records.len() >= MIN_SENDFILE_BYTES {
+            read_ahead(Vec::from_iter(
+                self.partition.log().next_read_ahead(&read.log),
+            ));
+        }
+        let traffic = self.partition.traffic();
+        traffic.bytes_out.add(records.len() as u64);
+        Ok(Delivery::Records(records, acquired))
+    }
+
+    /// The bytes from the first available record on, or `min_bytes` if they are more or waiting would be in vain.
+    pub(crate) fn available_bytes(
+        self: &Arc<Self>,
+        part: &Arc<SharePart>,
+        settings: &Settings,
+        min_bytes: usize,
+    ) -> usize {
+        let reading = Reading {
+            max_bytes: min_bytes,
+            at_least_one_batch: true,
+            may_wait: false,
+        };
+        let end_offset = self.partition.upper_bound(settings.isolation);
+        let found = self
+            .wanted(part, settings, 1)
+            .and_then(|wanted| match wanted {
+                Some(wanted) => self.read(settings, &(*wanted.start()..=end_offset - 1), reading),
+                None => Ok(Found::Nothing),
+            });
+        match found {
+            Ok(Found::Nothing) => 0,
+            Ok(Found::Batches(read)) if read.is_enough => read.log.records.len(),
+            _ => min_bytes,
+        }
+    }
+
+    fn wanted(
+        self: &Arc<Self>,
+        part: &Arc<SharePart>,
+        settings: &Settings,
+        max_records: i64,
+    ) -> Result<Option<RangeInclusive<i64>>, Failure> {
+        self.follow_leadership(part);
+        let log_start_offset = self.partition.log().log_start_offset();
+        let wanted = self.serve(part, settings, |state, _| {
+            state.follow_log_start(log_start_offset);
+            let wanted = state.wanted(max_records, &settings.limits);
+            if wanted.is_none() {
+                self.letters_are_urgent.notify_one();
+            }
+            wanted
+        });
+        Ok(wanted?.flatten())
+    }
+
+    /// The log is read by bytes, and asking whether they are in memory costs by their number. So a read begins with what
+    /// the last one needed, and is repeated with more until it has the wanted offsets.
+    fn read(
+        &self,
+        settings: &Settings,
+        wanted: &RangeInclusive<i64>,
+        reading: Reading,
+    ) -> Result<Found, Failure> {
+        let end_offset = self.partition.upper_bound(settings.isolation);
+        if *wanted.start() >= end_offset {
+            return Ok(Found::Nothing);
+        }
+        let mut bytes = self.read_bytes.load(Relaxed).max(MIN_READ_BYTES);
+        loop {
+            let request = PartitionReadRequest {
+                fetch_offset: *wanted.start(),
+                max_bytes: bytes.min(reading.max_bytes),
+                at_least_one_batch: reading.at_least_one_batch,
+                leader_only: true,
+                current_leader_epoch: None,
+                last_fetched_epoch: None,
+                isolation: settings.isolation,
+                may_wait: reading.may_wait,
+            };
+            let read = match self.partition.read(request, "") {
+                Ok(read) if read.is_cold => return Ok(Found::Cold),
+                Ok(read) => read,
+                Err(error) if error.error_code() == ResponseError::OffsetOutOfRange => {
+                    return Ok(Found::Nothing);
+                }
+                Err(error) => return Err(refusal(error)),
+            };
+            let Some(log) = read.records else {
+                return Ok(Found::Nothing);
+            };
+            let aborted = read.aborted_transactions.unwrap_or_default();
+            let read = walk(log, aborted, wanted, end_offset);
+            if read.is_enough || bytes >= reading.max_bytes {
+                // Headers that the disk has failed to give would archive records that exist.
+                let is_loaded =
+                    !reading.may_wait || read.log.is_resident() || read.log.prefault().is_ok();
+                if !is_loaded || check_intact(&read.log.records).is_err() {
+                    self.partition.log().fail_if_unreadable();
+                    let cause = "The records cannot be read from the disk.";
+                    return Err(Failure::new(ResponseError::KafkaStorageError, cause));
+                }
+                return Ok(match read.batches.is_empty() {
+                    true => Found::Nothing,
+                    false => Found::Batches(read),
+                });
+            }
+            bytes = bytes.saturating_mul(4);
+        }
+    }
+}
+
+/// Takes the batches up to the last wanted offset, and as many offsets more as are aborted or missing in front.
+fn walk(
+    log: LogRead,
+    mut aborted: Vec<AbortedTxn>,
+    wanted: &RangeInclusive<i64>,
+    end_offset: i64,
+) -> Read {
+    aborted.sort_unstable_by_key(|txn| (txn.producer_id, txn.first_offset));
+    let (mut batches, mut ends) = (Vec::new(), Vec::new());
+    let (mut last_wanted, mut is_enough) = (*wanted.end(), false);
+    let mut end = 0;
+    for (header, _) in Batches::new(&log.records).map_while(Result::ok) {
+        let at = (header.producer_id, header.base_offset);
+        let begun = aborted.partition_point(|txn| (txn.producer_id, txn.first_offset) <= at);
+        let is_in = |txn: &AbortedTxn| txn.producer_id == at.0 && txn.last_offset >= at.1;
+        let batch = LogBatch {
+            first_offset: header.base_offset,
+            last_offset: header.last_offset(),
+            is_aborted: header.is_transactional()
+                && !header.is_control()
+                && aborted[..begun].last().is_some_and(is_in),
+        };
+        if batches.is_empty() {
+            last_wanted = last_wanted.saturating_add((batch.first_offset - wanted.start()).max(0));
+        }
+        if batch.is_aborted {
+            last_wanted = last_wanted.saturating_add(batch.last_offset - batch.first_offset + 1);
+        }
+        end += header.size_in_bytes();
+        batches.push(batch);
+        ends.push(end);
+        is_enough = batch.last_offset >= last_wanted.min(end_offset - 1);
+        if is_enough {
+            break;
+        }
+    }
+    Read {
+        log,
+        batches,
+        ends,
+        is_enough,
+    }
+}
+
+fn refusal(error: PartitionError) -> Failure {
+    Failure::new(error.error_code(), error.to_string())
+}

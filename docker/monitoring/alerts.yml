@@ -87,3 +87,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot show the lag of all its groups, so ConsumerGroupLag may stay silent."
+
+      - alert: DeadLettersWaiting
+        expr: highwater_share_dead_letters_waiting > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} dead letters wait on {{ $labels.instance }}, and may be lost once they hold up their share group."
+
+      # The second half is for a broker that has lost some before it was first scraped.
+      - alert: DeadLettersLost
+        expr: >
+          increase(highwater_share_dead_letters_lost_total[15m]) > 0
+          or (highwater_share_dead_letters_lost_total > 0
+              and on (job, instance) time() - process_start_time_seconds < 15 * 60)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has given up records of a share group without writing their dead letters."

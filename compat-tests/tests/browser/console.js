@@ -255,6 +255,41 @@ async function groups(page) {
   }
 }
 
+async function shareGroups(page) {
+  const group = `shared ${MARKUP}`;
+  tool('configs', ['--alter', '--group', group, '--add-config', 'share.auto.offset.reset=earliest']);
+  await visit(page, {group});
+  await refused(page, '#settings', 'share.auto.offset.resetearliestthis group');
+  const options = ['--topic', 'orders', '--group', group, '--command-property', `client.id=${MARKUP}`];
+  const consumer = spawn(binary, ['console-share-consumer', '--bootstrap-server', bootstrap, ...options], {stdio: 'ignore'});
+  try {
+    await refused(page, '#members', 'orders 0, 1, 2');
+    await shows(page, '#members', MARKUP, '127.0.0.1');
+    await refused(page, '#tiles', 'StableMembers1Typeshare simple');
+    await shows(page, '[aria-label="Lag by partition"] thead', 'Start offset');
+    await until(page, 'three partitions without lag', () => [...document.querySelectorAll('#lags b')].map(lag => lag.textContent).join() === '0,0,0');
+    await look(page, 'group-share');
+    await press(page, '#reset');
+    await submit(page);
+    await refused(page, 'dialog', 'The group has members');
+    await page.keyboard.press('Escape');
+  } finally {
+    consumer.kill();
+  }
+  await shows(page, '#tiles', 'EmptyMembers0');
+  await press(page, '#reset');
+  await fill(page, '#reset-topic', 'many');
+  await choose(page, '#reset-to', 'offset');
+  await fill(page, '#reset-offset', '9998000');
+  await submit(page);
+  await shows(page, 'dialog', 'many-0', '9,998,000', 'delivery counts begin anew');
+  await submit(page);
+  await shows(page, '#lags', 'many-09,998,00010,000,0002,000');
+  await press(page, '#views a', 'Groups');
+  await shows(page, '#groups', `${group}shareEmpty02,000many-0: 2,000 (from 9,998,000 of 10,000,000)`);
+  await look(page, 'groups-share');
+}
+
 async function transactionsAndSecurity(page) {
   await press(page, '#views a', 'Transactions');
   await shows(page, '#transactions', MARKUP, 'Ongoing');
@@ -326,7 +361,7 @@ run(async browser => {
   const page = await open(browser, url);
   await press(page, '.skip');
   check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
-  for (const part of [overview, records, oddRecords, manyRecords, groups, transactionsAndSecurity, changes]) {
+  for (const part of [overview, records, oddRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes]) {
     await part(page);
     seen(part.name);
   }

@@ -6,10 +6,11 @@ use std::path::Path;
 use std::process::Command;
 
 use compat_tests::cluster::{ClusterOptions, SmallDisk, for_highwater_cluster};
-use compat_tests::raw::{Batch, code};
+use compat_tests::raw::{Acknowledgement, Batch, code};
 use serde_json::Value;
 
 use super::prometheus::{Prometheus, shipped};
+use super::share::Consumer;
 use super::{commit, outsider, with_http};
 use crate::support::{LONG, elect, fetch, one, produce, produce_all};
 
@@ -85,6 +86,11 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         // The disk of this machine may be nearly full.
         prometheus.wait_for(r#"absent(ALERTS{alertname!="LogDirectoryAlmostFull"})"#);
 
+        let nowhere = "errors.deadletterqueue.topic.name=dlq.missing";
+        let mut consumer = Consumer::start(cluster, "shared", "orders", nowhere);
+        consumer.acknowledge(0, 0, Acknowledgement::REJECT);
+        unseen.fires("DeadLettersWaiting", &on(1));
+
         let many = produce(
             &mut connection,
             "orders",
@@ -94,6 +100,10 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         );
         assert_eq!(many.error_code, code::NONE);
         unseen.fires("ConsumerGroupLag", r#"topic="orders""#);
+        // That fills the window behind the rejected record.
+        consumer.acquire();
+        unseen.fires("DeadLettersLost", &on(1));
+        drop(consumer);
         commit(
             cluster,
             &outsider(&"too long ".repeat(30)),

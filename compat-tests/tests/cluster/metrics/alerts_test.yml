@@ -66,3 +66,21 @@ tests:
       - expr: count(ALERTS{alertname="WritesRefused", alertstate="firing"}) or vector(0)
         eval_time: 30m
         exp_samples: [{value: 1}]
+
+  - name: lost dead letters are told for a quarter of an hour
+    interval: 1m
+    input_series:
+      - series: 'highwater_share_dead_letters_lost_total{job="highwater", instance="a"}'
+        values: 0x29 3x30
+      - series: 'process_start_time_seconds{job="highwater", instance="a"}'
+        values: 0x60
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DeadLettersLost", alertstate="firing"}) or vector(0)
+        eval_time: 29m
+        exp_samples: [{value: 0}]
+      - expr: count(ALERTS{alertname="DeadLettersLost", alertstate="firing"}) or vector(0)
+        eval_time: 31m
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="DeadLettersLost", alertstate="firing"}) or vector(0)
+        eval_time: 50m
+        exp_samples: [{value: 0}]

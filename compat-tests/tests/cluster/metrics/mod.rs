@@ -4,6 +4,7 @@ mod alerts;
 mod cost;
 mod page;
 mod prometheus;
+mod share;
 mod values;
 
 use std::collections::BTreeMap;

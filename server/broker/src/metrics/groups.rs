@@ -39,7 +39,7 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_group_count"),
         "Groups that this broker coordinates, by protocol.",
-        [GroupType::Classic, GroupType::Consumer]
+        [GroupType::Classic, GroupType::Consumer, GroupType::Share]
             .map(|each| ([("protocol", each.as_str())], number(of_type(each).count()))),
     )?;
     families.gauges(
@@ -55,6 +55,19 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         &format!("{PREFIX}_consumer_group_rebalance_count"),
         "New epochs of groups of the consumer protocol.",
         broker.groups.consumer_group_rebalances(),
+    )?;
+    families.gauges(
+        &format!("{PREFIX}_share_group_count"),
+        "Share groups, by state.",
+        ["Empty", "Stable"].map(|state| {
+            let in_state = of_type(GroupType::Share).filter(|group| group.state == state);
+            ([("state", state)], number(in_state.count()))
+        }),
+    )?;
+    families.counter(
+        &format!("{PREFIX}_share_group_rebalance_count"),
+        "New epochs of share groups.",
+        broker.groups.share_group_rebalances(),
     )?;
     let times = broker.groups.load_times();
     for (name, time) in [("max", times.max), ("avg", times.average)] {

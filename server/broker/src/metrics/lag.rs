@@ -2,6 +2,8 @@
 //!
 //! The committed offsets are read first and the ends of the partitions after them, so a lag is never too small. Where
 //! the end is not known there is no lag at all, and no sum that would lack it.
+//!
+//! A share group commits nothing. Its offset here is its start offset plus the records above that which are done.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,14 +11,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::ClientConfig;
 use highwater_console::lag;
-use highwater_groups::GroupId;
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
+use highwater_groups::{GroupId, Partitions, by_topic};
 use highwater_host::task;
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
-use highwater_storage::BrokerId;
+use highwater_share::{Persister, SharePartitionKey};
+use highwater_storage::{BrokerId, TopicId};
 use tokio::time::timeout;
 
 use super::families::{Families, number};
@@ -24,14 +28,14 @@ use crate::console::Peers;
 use crate::console::offsets::{TopicPartitions, for_consumers};
 use crate::node::Broker;
 
-/// How long a scrape waits for the leaders, which are all asked at once.
+/// How long a scrape waits for the share coordinators, and then for the leaders. All of a kind are asked at once.
 const SCRAPE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest id of a group that is shown. An id may have 32 KiB, and each of the group's series repeats it.
 const MAX_ID_BYTES: usize = 255;
 
-/// The connections over which [`Lags::ask`] asks.
+/// The connections over which [`Lags::ask_ends`] asks.
 pub(super) fn leaders(broker: &Broker) -> Peers {
     let config = broker.config.current();
     let client = ClientConfig {
@@ -43,8 +47,8 @@ pub(super) fn leaders(broker: &Broker) -> Peers {
     Peers::new(config.inter_broker_listener_name.clone(), client)
 }
 
-/// A topic, and its partitions with their committed offsets.
-type Commits = (Arc<str>, Vec<(i32, i64)>);
+/// A topic, and its partitions with their offsets. That of a share group is `None` until its share coordinator has told it.
+type Commits = (Arc<str>, Vec<(i32, Option<i64>)>);
 
 struct Group {
     id: GroupId,
@@ -64,8 +68,8 @@ pub(crate) struct Lags {
 }
 
 impl Lags {
-    /// Reads the groups, and the ends of the partitions that this broker leads. It takes the coordinator's locks.
-    pub(super) fn read(broker: &Broker) -> Self {
+    /// Reads the groups. It takes the coordinator's locks.
+    pub(super) fn of_groups(broker: &Broker) -> Self {
         let mut lags = Lags {
             image: broker.image(),
             groups: Vec::new(),
@@ -74,7 +78,6 @@ impl Lags {
             elsewhere: BTreeMap::new(),
         };
         lags.read_groups(broker);
-        lags.read_ends(broker);
         lags
     }
 
@@ -84,18 +87,19 @@ impl Lags {
         all.sort_unstable_by(|(a, in_a), (b, in_b)| (*in_a == 0, a).cmp(&(*in_b == 0, b)));
         let mut room = broker.metrics_config.max_group_offsets;
         for (id, members) in all {
-            let if_it_fits = |offsets: Option<&TopicOffsets>| {
-                let count: usize = offsets
-                    .iter()
-                    .flat_map(|it| it.values())
-                    .map(BTreeMap::len)
-                    .sum();
-                // A group without offsets still has a series.
-                room = room.checked_sub(count.max(1))?;
-                Some(offsets.map_or_else(Vec::new, |offsets| current(&self.image, offsets)))
-            };
-            let read =
-                (id.len() <= MAX_ID_BYTES).then(|| broker.groups.with_offsets(&id, if_it_fits));
+            // A group without offsets still has a series.
+            let mut fits = |count: usize| room.checked_sub(count.max(1)).map(|left| room = left);
+            let read = (id.len() <= MAX_ID_BYTES).then(|| {
+                let shared = broker.groups.initialized_share_partitions(&id);
+                if let Some(shared) = shared.ok().filter(|shared| !shared.is_empty()) {
+                    return Ok(fits(shared.len()).map(|()| without_offsets(&self.image, &shared)));
+                }
+                broker.groups.with_offsets(&id, |offsets| {
+                    let topics = offsets.iter().flat_map(|it| it.values());
+                    fits(topics.map(BTreeMap::len).sum())?;
+                    Some(offsets.map_or_else(Vec::new, |offsets| current(&self.image, offsets)))
+                })
+            });
             match read {
                 Some(Ok(Some(topics))) => self.groups.push(Group {
                     id,
@@ -109,7 +113,45 @@ impl Lags {
         }
     }
 
-    fn read_ends(&mut self, broker: &Broker) {
+    /// Asks for the offsets of share groups, and leaves out the partitions that a group has not begun to read.
+    pub(super) async fn ask_share_offsets(&mut self, persister: &dyn Persister) {
+        const NOT_BEGUN: Option<i64> = Some(-1);
+        let calls = FuturesUnordered::new();
+        for Group { id, topics, .. } in &mut self.groups {
+            for (name, offsets) in topics {
+                for (index, offset) in offsets.iter_mut().filter(|(_, it)| it.is_none()) {
+                    let Some(topic) = self.image.topic(name) else {
+                        continue;
+                    };
+                    let call = persister.summary(&SharePartitionKey {
+                        group_id: Arc::clone(id),
+                        topic_id: topic.id.0,
+                        partition: *index,
+                    });
+                    calls.push(async move {
+                        *offset = call.await.ok().and_then(|state| match state.start_offset {
+                            ..0 => NOT_BEGUN,
+                            start => Some(
+                                start.saturating_add(state.delivery_complete_count.max(0).into()),
+                            ),
+                        });
+                    });
+                }
+            }
+        }
+        if timeout(SCRAPE_PATIENCE, calls.count()).await.is_err() {
+            tracing::debug!("not all share coordinators have answered for the lag of groups");
+        }
+        for group in &mut self.groups {
+            group.topics.retain_mut(|(_, offsets)| {
+                offsets.retain(|(_, offset)| *offset != NOT_BEGUN);
+                !offsets.is_empty()
+            });
+        }
+    }
+
+    /// Reads the ends of the partitions that this broker leads.
+    pub(super) fn with_own_ends(mut self, broker: &Broker) -> Self {
         for (topic, offsets) in self.groups.iter().flat_map(|group| &group.topics) {
             let ends = self.ends.entry(Arc::clone(topic)).or_default();
             ends.extend(offsets.iter().map(|(index, _)| (*index, None)));
@@ -132,10 +174,11 @@ impl Lags {
                 }
             }
         }
+        self
     }
 
     /// Asks the leaders of the other partitions for their ends.
-    pub(super) async fn ask(&mut self, leaders: &Peers) {
+    pub(super) async fn ask_ends(&mut self, leaders: &Peers) {
         let calls =
             std::mem::take(&mut self.elsewhere)
                 .into_iter()
@@ -173,13 +216,15 @@ impl Lags {
                     [("consumergroup", &*group.id), ("topic", &**topic)],
                     self.ends.get(topic),
                 );
-                let lag_of = |&(index, offset): &(i32, i64)| {
-                    Some(lag::between(offset, (*ends?.get(&index)?)?))
+                let lag_of = |&(index, offset): &(i32, Option<i64>)| {
+                    Some(lag::between(offset?, (*ends?.get(&index)?)?))
                 };
-                let mut offset_sum = 0_i64;
+                let mut offset_sum = Some(0_i64);
                 for each @ &(index, offset) in offsets {
                     let lag = lag_of(each);
-                    offset_sum = offset_sum.saturating_add(offset);
+                    offset_sum = offset_sum
+                        .zip(offset)
+                        .map(|(sum, offset)| sum.saturating_add(offset));
                     unknown += usize::from(lag.is_none());
                     if broker.metrics_config.is_per_partition {
                         partitions.push((labels, index.to_string(), offset, lag));
@@ -202,7 +247,7 @@ impl Lags {
             "The offset that a group has committed.",
             partitions
                 .clone()
-                .map(|(labels, offset, _)| (labels, offset)),
+                .filter_map(|(labels, offset, _)| Some((labels, offset?))),
         )?;
         families.gauges(
             "kafka_consumergroup_lag",
@@ -212,7 +257,8 @@ impl Lags {
         families.gauges(
             "kafka_consumergroup_current_offset_sum",
             "The sum of the offsets that a group has committed in a topic.",
-            sums.iter().map(|(labels, offset, _)| (*labels, *offset)),
+            sums.iter()
+                .filter_map(|(labels, offset, _)| Some((*labels, (*offset)?))),
         )?;
         families.gauges(
             "kafka_consumergroup_lag_sum",
@@ -229,7 +275,7 @@ impl Lags {
         )?;
         families.gauge(
             "highwater_consumergroup_unknown_lags",
-            "Committed offsets without a lag, because no leader has said where their partition ends.",
+            "Offsets of groups without a lag, because a leader or a share coordinator has not answered.",
             number(unknown),
         )?;
         families.gauge(
@@ -247,8 +293,23 @@ fn current(image: &ClusterImage, offsets: &TopicOffsets) -> Vec<Commits> {
         let current = partitions
             .iter()
             .filter(|(_, it)| it.offset >= 0 && (it.topic_id.is_nil() || it.topic_id == id));
-        let current = Vec::from_iter(current.map(|(index, it)| (*index, it.offset)));
+        let current = Vec::from_iter(current.map(|(index, it)| (*index, Some(it.offset))));
         (!current.is_empty()).then(|| (Arc::clone(name), current))
     };
     offsets.iter().filter_map(of_topic).collect()
+}
+
+/// The partitions of a share group, whose offsets are not known yet.
+fn without_offsets(image: &ClusterImage, partitions: &Partitions) -> Vec<Commits> {
+    let of_topic = |(id, indexes): (_, Vec<i32>)| {
+        let name = Arc::clone(&image.topic_by_id(TopicId(id))?.name);
+        Some((
+            name,
+            indexes.into_iter().map(|index| (index, None)).collect(),
+        ))
+    };
+    by_topic(partitions)
+        .into_iter()
+        .filter_map(of_topic)
+        .collect()
 }

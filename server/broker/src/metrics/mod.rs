@@ -17,6 +17,7 @@ mod process;
 mod quorum;
 mod recent;
 mod security;
+mod share;
 mod threads;
 mod topics;
 mod transactions;
@@ -30,6 +31,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
+use tokio::task::JoinError;
 
 #[doc(hidden)]
 pub use self::process::LINES_LEFT_OUT;
@@ -41,7 +43,7 @@ use crate::console::Peers;
 use crate::node::Broker;
 
 /// What a broker counts; it is read when the registry is encoded. Encoding asks no other broker, so it has the lag of
-/// consumers only in the partitions that this one leads.
+/// consumers only in the partitions that this one leads, and none of share groups.
 pub fn registry(broker: Arc<Broker>) -> Registry {
     Metrics::new(broker).registry(None)
 }
@@ -72,18 +74,26 @@ impl Metrics {
         })
     }
 
-    /// Asks other brokers where their partitions end, and returns what writes the page.
+    /// Asks other brokers what the lag of groups needs, and returns what writes the page.
     pub(crate) async fn scrape(self: Arc<Self>) -> WriteMetrics {
-        let broker = Arc::clone(&self.broker);
-        let mut lags = match task::spawn_blocking(move || Lags::read(&broker)).await {
-            Ok(lags) => lags,
+        match self.lags().await {
+            Ok(lags) => Box::new(move || self.page(Some(lags))),
             Err(error) => {
                 tracing::error!(%error, "reading the offsets of groups failed");
-                return Box::new(|| Err(fmt::Error));
+                Box::new(|| Err(fmt::Error))
             }
-        };
-        lags.ask(&self.leaders).await;
-        Box::new(move || self.page(Some(lags)))
+        }
+    }
+
+    async fn lags(&self) -> Result<Lags, JoinError> {
+        let broker = Arc::clone(&self.broker);
+        let mut lags = task::spawn_blocking(move || Lags::of_groups(&broker)).await?;
+        lags.ask_share_offsets(&*self.broker.parts.groups.persister)
+            .await;
+        let broker = Arc::clone(&self.broker);
+        let mut lags = task::spawn_blocking(move || lags.with_own_ends(&broker)).await?;
+        lags.ask_ends(&self.leaders).await;
+        Ok(lags)
     }
 
     /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
@@ -141,8 +151,11 @@ impl Collector for Scrape {
             groups::encode(families, broker)?;
             match &self.lags {
                 Some(lags) => lags.encode(families, broker)?,
-                None => Lags::read(broker).encode(families, broker)?,
+                None => Lags::of_groups(broker)
+                    .with_own_ends(broker)
+                    .encode(families, broker)?,
             }
+            share::encode(families, broker)?;
             transactions::encode(families, broker)?;
         }
         process::encode(families)

@@ -13,8 +13,8 @@ use highwater_peer::share::LatestOffsets;
 use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
-use highwater_share::Persister;
 use highwater_records::share::SharePart;
+use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
 
 use crate::security::NodeSecurity;

@@ -1,0 +1,102 @@
+//! What the console's calls cause in the brokers, where no page can show it.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::process::{eventually, free_port};
+use serde_json::{Value, json};
+
+/// Three brokers, and the port of the first one's console.
+fn with_console() -> (ClusterOptions, u16) {
+    let port = free_port().unwrap();
+    let options = ClusterOptions::new()
+        .unset("replica.lag.time.max.ms")
+        .unset("broker.session.timeout.ms")
+        .set_on(1, "http.console.access", "write")
+        .set_on(1, "http.listeners", format!("127.0.0.1:{port}"));
+    (options, port)
+}
+
+fn send(port: u16, method_and_path: &str, body: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    let request = format!(
+        "{method_and_path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).unwrap();
+    stream
+}
+
+fn answer(mut stream: TcpStream) -> String {
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+}
+
+fn call(port: u16, name: &str, body: &Value) -> Value {
+    let sent = send(port, &format!("POST /console/{name}"), &body.to_string());
+    serde_json::from_str(&answer(sent)).unwrap()
+}
+
+/// The sum of the series that have all of `parts`.
+fn metric(port: u16, parts: [&str; 2]) -> f64 {
+    let page = answer(send(port, "GET /metrics", ""));
+    let lines = page.lines();
+    let lines = lines.filter(|line| parts.iter().all(|part| line.contains(part)));
+    let values = lines.map(|line| line.rsplit_once(' ').unwrap().1.parse::<f64>().unwrap());
+    values.sum()
+}
+
+#[test]
+fn a_change_is_logged_and_made_although_the_browser_hangs_up() {
+    let (options, port) = with_console();
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic("t", &[&[1, 2, 3]], &[]);
+        // The write waits for this follower, so the call has no answer yet when it ends.
+        cluster.pause(2).unwrap();
+        let record = json!({"topic": "t", "partition": 0, "value": "dg=="});
+        let browser = send(port, "POST /console/produce", &record.to_string());
+        eventually(Cluster::PATIENCE, "the leader appends", || {
+            (metric(port, ["kafka_log_log_logendoffset", r#"topic="t""#]) == 1.0).then_some(())
+        });
+        drop(browser);
+        let lines = |cluster: &Cluster| {
+            let log = cluster.node(1).unwrap().log();
+            log.matches("to produce a record to t-0").count()
+        };
+        eventually(Cluster::PATIENCE, "the line", || {
+            (lines(cluster) > 0).then_some(())
+        });
+        cluster.resume(2).unwrap();
+        eventually(Cluster::PATIENCE, "the record is committed", || {
+            let page = call(port, "records", &json!({"topic": "t", "start": "newest"}));
+            (page["records"][0]["value"]["base64"] == "dg==").then_some(())
+        });
+        assert_eq!(lines(cluster), 1);
+    });
+}
+
+#[test]
+fn only_the_first_page_from_a_time_searches_for_it() {
+    let (options, port) = with_console();
+    let options = options
+        .shape(Shape::Combined(1))
+        .set("min.insync.replicas", 1);
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic("t", &[&[1]], &[]);
+        call(port, "produce", &json!({"topic": "t", "value": ""}));
+        let requests = || metric(port, ["_requests_total", r#""ListOffsets""#]);
+        let page = |cursors: Value| {
+            let before = requests();
+            let wanted = json!({"topic": "t", "start": {"from": {"time": 1}}, "cursors": cursors});
+            let page = call(port, "records", &wanted);
+            let records = page["records"].as_array().unwrap().len();
+            (records, page["cursors"].clone(), requests() - before)
+        };
+        // The start and the end of the log are asked for each time.
+        assert_eq!(page(json!({})), (1, json!({"0": 1}), 3.0));
+        assert_eq!(page(json!({"0": 1})), (0, json!({"0": 1}), 2.0));
+    });
+}

@@ -118,6 +118,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/security.md", "echo hello | kcat $alice -t orders -P\n", FailsWith("Topic authorization failed")),
     ("docs/security.md", "CLUSTER_ID=$ID ", After(SECURED_CLUSTER)),
 
+    ("docs/share-groups.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create --topic jobs", After("highwater")),
+
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
     ("docs/tools.md", "highwater link-tools bin", After("^C")),
     ("docs/tools.md", "highwater link-tools bin", After(SERVER_PROPERTIES)),

@@ -226,6 +226,13 @@ impl Led {
         });
     }
 
+    /// Has the share coordinator confirm that the state is still the group's. The session of a member that hangs keeps it
+    /// in memory, although the group is empty and an operator may have altered its offsets.
+    pub(crate) fn verify(self: &Arc<Self>, part: &Arc<SharePart>, settings: &Settings) {
+        // One that is retired is loaded anew anyway.
+        let _ = self.serve(part, settings, |state, _| state.ask_for_write());
+    }
+
     /// Whether the log has records that a fetch could acquire.
     pub(crate) fn has_available(&self, settings: &Settings) -> bool {
         let wanted = self

@@ -277,7 +277,7 @@ impl World {
     /// Members that accept all that they get, and no more faults.
     fn finish(&mut self) {
         for _ in 0..2000 {
-            if self.stored.start_offset == self.log_end_offset() && !self.leader.is_write_due() {
+            if self.stored.start_offset == self.log_end_offset() && !self.leader.is_write_due {
                 return;
             }
             self.fetch("a");

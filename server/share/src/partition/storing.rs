@@ -40,9 +40,9 @@ impl SharePartition {
         }
     }
 
-    /// Whether [`begin_write`](Self::begin_write) has something, now or after the write that is under way.
-    pub fn is_write_due(&self) -> bool {
-        self.is_write_due
+    /// Makes a write due even if nothing has changed. Only a write shows that the state was begun anew or deleted.
+    pub fn ask_for_write(&mut self) {
+        self.is_write_due = true;
     }
 
     /// What to store, if anything has changed and no write is under way. [`on_written`](Self::on_written) must follow.

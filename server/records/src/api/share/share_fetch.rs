@@ -237,6 +237,11 @@ impl Fetch {
         let id = in_session.id;
         let wants_any = self.demand.max_records > 0 && self.max_bytes > 0;
         let led = led_partition(&self.part, &self.ctx, id).and_then(|partition| {
+            if !in_session.was_served
+                && let Some(led) = self.part.find(&self.member, id)
+            {
+                led.verify(&self.part, &self.settings);
+            }
             partition.traffic().fetches.add(1);
             let led = wants_any.then(|| self.part.find_or_load(&self.member, id, partition));
             led.transpose()

@@ -2,7 +2,7 @@
 //!
 //! - [`admin`]: properties, errors, and the [`Cluster`](admin::Cluster) that finds nodes, leaders and coordinators;
 //! - [`producer`]: batches records and sends them to the leaders;
-//! - [`consumer`]: fetches records, alone or as a member of a group.
+//! - [`consumer`]: fetches records, alone or as a member of a consumer group or a share group.
 //!
 //! The crate prints nothing: see [`set_warning_handler`].
 

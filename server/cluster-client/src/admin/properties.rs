@@ -29,6 +29,7 @@ const LONGS: &[&str] = &[
 const AT_LEAST_ONE: &[&str] = &[
     "max.in.flight.requests.per.connection",
     "max.poll.interval.ms",
+    "max.poll.records",
 ];
 
 /// Properties that every client here knows.

@@ -29,7 +29,7 @@ const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 const OUT_OF_RANGE: i16 = 1;
 
 /// How long closing may take, as in Kafka.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a leader has answered.
 pub(super) enum Answer {

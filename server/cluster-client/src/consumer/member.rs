@@ -22,11 +22,11 @@ use super::group::millis;
 use crate::admin::{Cluster, Committer, KafkaError, TopicPartition, topic_name};
 
 /// The epoch with which a member joins.
-const JOINING: i32 = 0;
+pub(super) const JOINING: i32 = 0;
 /// The epoch with which a member leaves.
-const LEAVING: i32 = -1;
+pub(super) const LEAVING: i32 = -1;
 /// UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH: the group goes on without this member.
-const FENCED: [i16; 2] = [25, 110];
+pub(super) const FENCED: [i16; 2] = [25, 110];
 /// STALE_MEMBER_EPOCH
 pub(super) const STALE_EPOCH: i16 = 113;
 

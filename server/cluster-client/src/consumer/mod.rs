@@ -11,6 +11,7 @@ mod member;
 mod position;
 mod protocol;
 mod records;
+pub mod share;
 mod subscription;
 #[cfg(test)]
 mod tests;

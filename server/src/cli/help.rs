@@ -10,11 +10,11 @@ const GROUPS: [(&str, &str); 6] = [
     ),
     (
         "Write and read records",
-        "console-producer console-consumer producer-perf-test consumer-perf-test",
+        "console-producer console-consumer console-share-consumer producer-perf-test consumer-perf-test",
     ),
     (
         "Topics, groups and transactions",
-        "topics get-offsets delete-records consumer-groups groups transactions",
+        "topics get-offsets delete-records consumer-groups share-groups groups transactions",
     ),
     (
         "Administer a cluster",
@@ -28,7 +28,7 @@ const GROUPS: [(&str, &str); 6] = [
     ("Other commands", ""),
 ];
 
-const NAME_WIDTH: usize = 21;
+const NAME_WIDTH: usize = 23;
 const LINE_WIDTH: usize = 100;
 
 /// The program with a help that lists its commands by [`GROUPS`].

@@ -2,7 +2,7 @@
 //!
 //! Names of groups, clients and principals are chosen by whoever connects, and a control character in one could move the
 //! cursor, rewrite earlier lines or set the clipboard. Such characters are printed as `\u001b`, which is also right
-//! inside a JSON string. All that a tool prints goes through [`Printable`], except the console consumer's records.
+//! inside a JSON string. All that a tool prints goes through [`Printable`], except the console consumers' records.
 
 use std::borrow::Cow;
 use std::io::{self, Write};

@@ -15,7 +15,7 @@ use crate::{
     acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
     consumer_groups, consumer_perf_test, delegation_tokens, delete_records, dump_log, features,
     get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
-    topics, transactions,
+    share_groups, topics, transactions,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
@@ -57,9 +57,15 @@ pub enum Tool {
     /// List, describe and delete consumer groups, and set their offsets
     #[command(display_order = 120)]
     ConsumerGroups(consumer_groups::ConsumerGroupsArguments),
+    /// List, describe and delete share groups, and set their offsets
+    #[command(display_order = 122)]
+    ShareGroups(share_groups::ShareGroupsArguments),
     /// Print the records of topics
     #[command(display_order = 130)]
     ConsoleConsumer(console_consumer::ConsoleConsumerArguments),
+    /// Print records of a topic as a member of a share group
+    #[command(display_order = 132)]
+    ConsoleShareConsumer(console_consumer::share::ConsoleShareConsumerArguments),
     /// Produce a record for each line of standard input
     #[command(display_order = 131)]
     ConsoleProducer(console_producer::ConsoleProducerArguments),
@@ -150,6 +156,10 @@ impl Tool {
             Tool::DeleteRecords(arguments) => delete_records::run(arguments, out).await,
             Tool::ConsumerGroups(arguments) => consumer_groups::run(arguments, out).await,
             Tool::ConsoleConsumer(arguments) => console_consumer::run(arguments, out.0).await,
+            Tool::ShareGroups(arguments) => share_groups::run(arguments, out).await,
+            Tool::ConsoleShareConsumer(arguments) => {
+                console_consumer::share::run(arguments, out.0).await
+            }
             Tool::ConsoleProducer(arguments) => console_producer::run(arguments, out).await,
             Tool::ConsumerPerfTest(arguments) => consumer_perf_test::run(arguments, out).await,
             Tool::ProducerPerfTest(arguments) => producer_perf_test::run(arguments, out).await,

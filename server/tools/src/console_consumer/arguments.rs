@@ -1,18 +1,16 @@
 //! What `console-consumer` can be asked.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use anyhow::{Error, Result, bail};
+use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, TopicPartition};
 use highwater_cluster_client::consumer::{Start, Subscription};
 
-use super::formatter::{DEFAULT, Formatter};
+use super::formatter::Formatter;
+use super::options::{ConsoleOptions, deprecations};
 use crate::options::Given;
 use crate::patterns::included_topics;
-use crate::properties::{Properties, client_properties};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -20,9 +18,8 @@ pub struct ConsoleConsumerArguments {
     #[command(flatten)]
     given: Given,
 
-    /// Brokers to connect to
-    #[arg(long, value_name = "HOST:PORT,...")]
-    pub(super) bootstrap_server: String,
+    #[command(flatten)]
+    pub(super) common: ConsoleOptions,
 
     /// Topic to read
     #[arg(long, value_name = "TOPIC")]
@@ -44,24 +41,6 @@ pub struct ConsoleConsumerArguments {
     #[arg(long)]
     from_beginning: bool,
 
-    /// Consumer group to join
-    #[arg(long, value_name = "GROUP")]
-    group: Option<String>,
-
-    /// Exit after this many records; -1 for no limit
-    #[arg(
-        long,
-        value_name = "COUNT",
-        default_value_t = -1,
-        hide_default_value = true,
-        allow_negative_numbers = true
-    )]
-    max_messages: i64,
-
-    /// Exit if no record arrives for this many milliseconds
-    #[arg(long, value_name = "MS", allow_negative_numbers = true)]
-    timeout_ms: Option<i64>,
-
     /// read_committed skips the records of open and aborted transactions
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
@@ -69,45 +48,6 @@ pub struct ConsoleConsumerArguments {
     /// Skip a record that cannot be printed instead of exiting
     #[arg(long)]
     pub(super) skip_message_on_error: bool,
-
-    /// Class that prints records: DefaultMessageFormatter, LoggingMessageFormatter, NoOpMessageFormatter,
-    /// OffsetsMessageFormatter, GroupMetadataMessageFormatter, TransactionLogMessageFormatter
-    #[arg(long, value_name = "CLASS", default_value = DEFAULT)]
-    formatter: String,
-
-    /// Property of the formatter: print.timestamp, print.partition, print.offset, print.epoch, print.headers,
-    /// print.key, print.value, key.separator, line.separator, headers.separator, null.literal, key.deserializer,
-    /// value.deserializer, headers.deserializer
-    #[arg(long, value_name = "KEY=VALUE")]
-    formatter_property: Vec<String>,
-
-    /// Deprecated name of --formatter-property
-    #[arg(long, value_name = "KEY=VALUE", conflicts_with = "formatter_property")]
-    property: Vec<String>,
-
-    /// Properties file of the formatter
-    #[arg(long, value_name = "FILE")]
-    formatter_config: Option<PathBuf>,
-
-    /// Class that reads keys
-    #[arg(long, value_name = "CLASS")]
-    key_deserializer: Option<String>,
-
-    /// Class that reads values
-    #[arg(long, value_name = "CLASS")]
-    value_deserializer: Option<String>,
-
-    /// Property of the consumer
-    #[arg(long, value_name = "KEY=VALUE")]
-    command_property: Vec<String>,
-
-    /// Deprecated name of --command-property
-    #[arg(long, value_name = "KEY=VALUE", conflicts_with = "command_property")]
-    consumer_property: Vec<String>,
-
-    /// Properties file of the consumer
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
 
     /// Deprecated name of --command-config
     #[arg(
@@ -129,27 +69,12 @@ pub(super) struct Plan {
     pub(super) subscription: Subscription,
     pub(super) properties: ClientProperties,
     pub(super) formatter: Formatter,
-    /// How long to wait for a record.
-    pub(super) timeout: Option<Duration>,
 }
 
 impl ConsoleConsumerArguments {
-    /// Whether so many records are less than were asked for. No negative number but -1 is one that can be reached, as in
-    /// Kafka.
-    pub(super) fn wants_more(&self, count: u64) -> bool {
-        self.max_messages == -1 || i128::from(count) < i128::from(self.max_messages)
-    }
-
     /// What Kafka's tool says about options with old names.
-    pub(super) fn deprecations(&self) -> impl Iterator<Item = String> {
-        const RENAMED: &[(&str, &str)] = &[
-            ("consumer-property", "command-property"),
-            ("consumer.config", "command-config"),
-            ("property", "formatter-property"),
-        ];
-        self.given.renamed(RENAMED).map(|(old, new)| {
-            format!("Option --{old} is deprecated and will be removed in a future version. Use --{new} instead.")
-        })
+    pub(super) fn deprecations(&self) -> String {
+        deprecations(&self.given, "consumer.config")
     }
 
     /// Works out what is to be done; refuses options that do not go together.
@@ -170,12 +95,10 @@ impl ConsoleConsumerArguments {
         } else if self.offset.is_some() {
             bail!("The partition is required when offset is specified.");
         }
-        let timeout = self.timeout_ms.and_then(|ms| u64::try_from(ms).ok());
         Ok(Plan {
             subscription: self.subscription()?,
             properties: self.properties()?,
-            formatter: self.formatter()?,
-            timeout: timeout.map(Duration::from_millis),
+            formatter: self.common.formatter()?,
         })
     }
 
@@ -212,24 +135,9 @@ impl ConsoleConsumerArguments {
     }
 
     fn properties(&self) -> Result<ClientProperties> {
-        let files = [&self.command_config, &self.consumer_config];
-        let options = self.command_property.iter().chain(&self.consumer_property);
-        let mut properties = client_properties(files, options)?;
-        let mut groups: BTreeSet<String> = self.group.iter().cloned().collect();
-        groups.extend(properties.given("group.id").map(str::to_owned));
-        if groups.len() > 1 {
-            let groups: Vec<_> = groups.iter().map(|group| format!("'{group}'")).collect();
-            bail!(
-                "The group ids provided in different places (directly using '--group', via '--command-property', or \
-                 via '--command-config') do not match. Detected group ids: {}",
-                groups.join(", ")
-            );
-        }
-        if !groups.is_empty() && self.partition.is_some() {
+        let mut properties = self.common.properties(&self.consumer_config)?;
+        if properties.get("group.id").is_some() && self.partition.is_some() {
             bail!("Options group and partition cannot be specified together.");
-        }
-        if let Some(group) = &self.group {
-            properties.set("group.id", group);
         }
         match properties.get("auto.offset.reset") {
             Some(reset) if self.from_beginning && reset != "earliest" => {
@@ -248,23 +156,6 @@ impl ConsoleConsumerArguments {
         }
         Ok(properties)
     }
-
-    fn formatter(&self) -> Result<Formatter> {
-        let classes = [
-            ("key", &self.key_deserializer),
-            ("value", &self.value_deserializer),
-        ];
-        let mut options = Vec::new();
-        for (part, class) in classes {
-            options.extend(class.iter().map(|it| format!("{part}.deserializer={it}")));
-        }
-        let options = options
-            .iter()
-            .chain(&self.formatter_property)
-            .chain(&self.property);
-        let properties = Properties::load(self.formatter_config.as_deref(), options)?;
-        Formatter::new(&self.formatter, &properties).map_err(Error::msg)
-    }
 }
 
 #[cfg(test)]
@@ -282,7 +173,7 @@ mod tests {
 
     #[test]
     fn no_count_and_minus_one_are_no_limit() {
-        let wants = |line, count| parse(line).wants_more(count);
+        let wants = |line, count| parse(line).common.still_wanted(count) > 0;
         assert!(wants("", u64::MAX) && wants("--max-messages -1", u64::MAX));
         assert!(wants("--max-messages 2", 1) && !wants("--max-messages 2", 2));
         assert!(!wants("--max-messages 0", 0) && !wants("--max-messages -2", 0));
@@ -290,12 +181,13 @@ mod tests {
 
     #[test]
     fn a_plan_follows_from_the_options() {
-        let plan = plan("--topic t --partition 1 --offset 5 --timeout-ms 9").expect("sound");
+        let plan = plan("--topic t --partition 1 --offset 5").expect("sound");
         assert!(matches!(
             plan.subscription,
             Subscription::Partition(partition, Start::At(5)) if partition.partition == 1
         ));
-        assert_eq!(plan.timeout, Some(Duration::from_millis(9)));
+        let timeout = parse("--timeout-ms 9").common.timeout();
+        assert_eq!(timeout, Some(std::time::Duration::from_millis(9)));
         let plan = super::tests::plan("--include a|b --from-beginning --group g").expect("sound");
         assert_eq!(plan.properties.get("auto.offset.reset"), Some("earliest"));
         assert_eq!(plan.properties.get("group.id"), Some("g"));

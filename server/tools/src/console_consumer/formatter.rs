@@ -68,12 +68,17 @@ impl Formatter {
         })
     }
 
-    /// Prints a record.
-    pub(super) fn write(&self, received: &Received, out: &mut dyn Write) -> Result<()> {
+    /// Prints a record; one of a share group has its delivery count.
+    pub(super) fn write(
+        &self,
+        received: &Received,
+        deliveries: Option<i16>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
         match self {
-            Formatter::Default(formatter) => formatter.write(received, out),
+            Formatter::Default(formatter) => formatter.write(received, deliveries, out),
             Formatter::Logging(formatter) => {
-                formatter.write(received, out)?;
+                formatter.write(received, deliveries, out)?;
                 warn(&log_line(received));
                 Ok(())
             }
@@ -195,7 +200,12 @@ impl DefaultFormatter {
         }
     }
 
-    fn write(&self, received: &Received, out: &mut dyn Write) -> Result<()> {
+    fn write(
+        &self,
+        received: &Received,
+        deliveries: Option<i16>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
         let record = &received.fetched.record;
         let timestamp_type = received.fetched.timestamp_type.name();
         let mut columns: Vec<Vec<u8>> = Vec::new();
@@ -204,7 +214,10 @@ impl DefaultFormatter {
                 "print.timestamp" => format!("{timestamp_type}:{}", record.timestamp).into(),
                 "print.partition" => format!("Partition:{}", received.partition.partition).into(),
                 "print.offset" => format!("Offset:{}", record.offset).into(),
-                "print.delivery" => "Delivery:NOT_PRESENT".into(),
+                "print.delivery" => match deliveries {
+                    Some(count) => format!("Delivery:{count}").into(),
+                    None => "Delivery:NOT_PRESENT".into(),
+                },
                 // Kafka's tool takes the epoch off before it hands a record to its formatter.
                 "print.epoch" => "Epoch:NOT_PRESENT".into(),
                 "print.headers" => self.header_column(received)?,
@@ -273,7 +286,7 @@ mod tests {
     fn print(class: &str, properties: &[(&str, &str)], received: &Received) -> String {
         let formatter = Formatter::new(class, &Properties::from(properties)).expect("known");
         let mut out = Vec::new();
-        formatter.write(received, &mut out).expect("written");
+        formatter.write(received, None, &mut out).expect("written");
         String::from_utf8(out).expect("text")
     }
 

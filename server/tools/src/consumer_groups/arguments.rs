@@ -1,13 +1,10 @@
 //! What `consumer-groups` can be asked.
 
-use std::path::PathBuf;
-
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use highwater_cluster_client::admin::{ClientProperties, Cluster};
 
-use crate::cluster_options::CLIENT_ID;
 use crate::error::warn;
+use crate::group_admin::{GroupOptions, choose};
 use crate::options::{Given, only_action};
 
 /// Options of the tool.
@@ -16,117 +13,20 @@ pub struct ConsumerGroupsArguments {
     #[command(flatten)]
     given: Given,
 
-    /// Brokers to connect to; required except with --validate-regex
-    #[arg(long, value_name = "HOST:PORT,...")]
-    pub(super) bootstrap_server: Option<String>,
-
-    /// Properties file of the client
-    #[arg(long, value_name = "FILE")]
-    pub(super) command_config: Option<PathBuf>,
-
-    /// Milliseconds that a request may take with all its attempts
-    #[arg(long, value_name = "MS", default_value_t = 30_000)]
-    pub(super) timeout: u64,
-
-    /// List groups
-    #[arg(long)]
-    pub(super) list: bool,
-
-    /// Describe groups: committed offsets and lag, or --members, or --state
-    #[arg(long)]
-    pub(super) describe: bool,
-
-    /// Delete groups
-    #[arg(long)]
-    pub(super) delete: bool,
-
-    /// Reset the offsets of inactive groups, with one of --to-..., --by-duration, --shift-by or --from-file
-    #[arg(long)]
-    pub(super) reset_offsets: bool,
-
-    /// Delete offsets of a group's topics
-    #[arg(long)]
-    pub(super) delete_offsets: bool,
+    #[command(flatten)]
+    pub(super) common: GroupOptions,
 
     /// Check that a regular expression is valid RE2
     #[arg(long, value_name = "REGEX")]
     pub(super) validate_regex: Option<String>,
 
-    /// A group; may be given several times
-    #[arg(long, value_name = "GROUP")]
-    pub(super) group: Vec<String>,
-
-    /// All groups
-    #[arg(long)]
-    pub(super) all_groups: bool,
-
-    /// A topic, or partitions of it as topic:0,1,2; may be given several times
-    #[arg(long, value_name = "TOPIC")]
-    pub(super) topic: Vec<String>,
-
-    /// All topics that the group has offsets of
-    #[arg(long)]
-    pub(super) all_topics: bool,
-
-    /// With --describe: the members
-    #[arg(long)]
-    pub(super) members: bool,
-
-    /// With --describe: the offsets (the default)
-    #[arg(long)]
-    pub(super) offsets: bool,
-
-    /// With --describe: the state; with --list: the states, or only the groups in these states
-    #[arg(long, value_name = "STATE,...", num_args = 0..=1, default_missing_value = "")]
-    pub(super) state: Option<String>,
-
     /// With --list: the types, or only the groups of these types
     #[arg(id = "type", long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "")]
     pub(super) type_: Option<String>,
 
-    /// With --describe: print additional columns
-    #[arg(long)]
-    pub(super) verbose: bool,
-
-    /// With --reset-offsets: only print the new offsets (the default)
-    #[arg(long)]
-    pub(super) dry_run: bool,
-
-    /// With --reset-offsets: set the new offsets
-    #[arg(long)]
-    pub(super) execute: bool,
-
-    /// With --reset-offsets: print the new offsets as CSV
-    #[arg(long)]
-    pub(super) export: bool,
-
-    /// Reset to this offset
-    #[arg(long, value_name = "OFFSET")]
-    pub(super) to_offset: Option<i64>,
-
-    /// Reset to the offsets in a CSV file
-    #[arg(long, value_name = "FILE")]
-    pub(super) from_file: Option<PathBuf>,
-
-    /// Reset to the first offset at or after a time, such as 2026-01-31T12:00:00.000
-    #[arg(long, value_name = "TIME")]
-    pub(super) to_datetime: Option<String>,
-
     /// Reset to the offset of this long ago, such as P1DT2H3M4S
     #[arg(long, value_name = "DURATION")]
     pub(super) by_duration: Option<String>,
-
-    /// Reset to the earliest offset
-    #[arg(long)]
-    pub(super) to_earliest: bool,
-
-    /// Reset to the latest offset
-    #[arg(long)]
-    pub(super) to_latest: bool,
-
-    /// Reset to the committed offset
-    #[arg(long)]
-    pub(super) to_current: bool,
 
     /// Shift the committed offset by this number; negative moves it back
     #[arg(long, value_name = "COUNT")]
@@ -159,11 +59,11 @@ impl ConsumerGroupsArguments {
     pub(super) fn checked(&self) -> Result<Action<'_>> {
         let regex = self.validate_regex.as_deref();
         let actions = [
-            (self.list, Action::List),
-            (self.describe, Action::Describe),
-            (self.delete, Action::Delete),
-            (self.reset_offsets, Action::ResetOffsets),
-            (self.delete_offsets, Action::DeleteOffsets),
+            (self.common.list, Action::List),
+            (self.common.describe, Action::Describe),
+            (self.common.delete, Action::Delete),
+            (self.common.reset_offsets, Action::ResetOffsets),
+            (self.common.delete_offsets, Action::DeleteOffsets),
             (regex.is_some(), Action::ValidateRegex(regex.unwrap_or(""))),
         ];
         let names =
@@ -175,7 +75,7 @@ impl ConsumerGroupsArguments {
         self.given.require("bootstrap-server")?;
         self.check_scope(action)?;
         match action {
-            Action::Describe => self.check_describe()?,
+            Action::Describe => self.common.check_describe()?,
             Action::ResetOffsets => self.check_reset()?,
             _ => {}
         }
@@ -188,15 +88,17 @@ impl ConsumerGroupsArguments {
         given.exclude("group", &["all-groups", "list"])?;
         if let [name] = given.among(&["describe", "delete", "reset-offsets"])[..] {
             ensure!(
-                !self.group.is_empty() || self.all_groups,
+                !self.common.group.is_empty() || self.common.all_groups,
                 "Option [{name}] takes one of these options: [group], [all-groups]"
             );
         }
-        if self.delete_offsets && (self.group.len() != 1 || self.topic.is_empty()) {
+        if self.common.delete_offsets
+            && (self.common.group.len() != 1 || self.common.topic.is_empty())
+        {
             bail!("Option [delete-offsets] takes the following options: [group], [topic]");
         }
         ensure!(
-            !self.delete || self.topic.is_empty(),
+            !self.common.delete || self.common.topic.is_empty(),
             "The consumer does not support topic-specific offset deletion from a consumer group."
         );
         given.exclude("topic", &["list", "describe"])?;
@@ -213,24 +115,9 @@ impl ConsumerGroupsArguments {
         Ok(())
     }
 
-    fn check_describe(&self) -> Result<()> {
-        let forms = [self.members, self.offsets, self.state.is_some()];
-        if forms.into_iter().filter(|is_given| *is_given).count() > 1 {
-            bail!(
-                "Option [describe] takes at most one of these options: [members], [offsets], [state]"
-            );
-        }
-        match self.state.as_deref() {
-            None | Some("") => Ok(()),
-            Some(_) => bail!("Option [describe] does not take a value for [state]"),
-        }
-    }
-
     fn check_reset(&self) -> Result<()> {
-        if self.dry_run && self.execute {
-            bail!("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
-        }
-        if !self.dry_run && !self.execute {
+        self.common.check_one_mode()?;
+        if !self.common.dry_run && !self.common.execute {
             warn(
                 "WARN: No action will be performed as the --execute option is missing. In version 5.0, this command will \
                  require either --dry-run or --execute to be specified. You should add the --dry-run option explicitly \
@@ -251,10 +138,7 @@ impl ConsumerGroupsArguments {
 
     /// The states to list, in Kafka's spelling.
     pub(super) fn states(&self) -> Result<Vec<String>> {
-        let input = self.state.as_deref().unwrap_or_default();
-        let valid = STATES.join(", ");
-        choose(input, &STATES)
-            .with_context(|| format!("Invalid state list '{input}'. Valid states are: {valid}"))
+        self.common.states(&STATES)
     }
 
     /// The types to list, in Kafka's spelling.
@@ -264,24 +148,6 @@ impl ConsumerGroupsArguments {
             format!("Invalid types list '{input}'. Valid types are: Classic, Consumer")
         })
     }
-
-    /// The client.
-    pub(super) fn cluster(&self) -> Result<Cluster> {
-        let mut properties = ClientProperties::load(self.command_config.as_deref())?;
-        properties.set("default.api.timeout.ms", &self.timeout.to_string());
-        let servers = self.bootstrap_server.as_deref().unwrap_or_default();
-        Ok(Cluster::new(servers, &properties, CLIENT_ID)?)
-    }
-}
-
-/// The entries of a list, in the spelling of `known`; `None` if one is not known.
-fn choose(input: &str, known: &[&str]) -> Option<Vec<String>> {
-    let bare = |text: &str| text.trim().replace(['-', '_'], "").to_ascii_lowercase();
-    let find = |entry| known.iter().find(|known| bare(known) == bare(entry));
-    let entries = input.split(',').filter(|_| !input.is_empty());
-    entries
-        .map(|entry| Some(find(entry)?.to_string()))
-        .collect()
 }
 
 #[cfg(test)]

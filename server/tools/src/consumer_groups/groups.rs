@@ -3,16 +3,9 @@
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, TopicPartition};
 use highwater_cluster_client::consumer::decode_assignment;
 use kafka_protocol::messages::consumer_group_describe_response::Assignment;
-use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
-    GroupId,
-};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use super::arguments::ConsumerGroupsArguments;
-
-/// GROUP_ID_NOT_FOUND
-pub(super) const NOT_FOUND: i16 = 69;
+use crate::group_admin::{GroupOptions, NOT_FOUND, group_id, node};
 
 /// A group in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,10 +41,6 @@ pub(super) struct Member {
     pub(super) is_upgraded: Option<bool>,
 }
 
-pub(super) fn group_id(id: &str) -> GroupId {
-    GroupId(StrBytes::from_string(id.to_owned()))
-}
-
 /// The groups of consumers in these states and of these types; no state and no type are all of them.
 pub(super) async fn list(
     cluster: &Cluster,
@@ -77,12 +66,6 @@ pub(super) async fn list(
         })
     });
     Ok(listed.collect())
-}
-
-/// A coordinator that has just answered.
-fn node(cluster: &Cluster, id: i32) -> Result<NodeInfo, KafkaError> {
-    // COORDINATOR_NOT_AVAILABLE
-    cluster.info(id).ok_or_else(|| KafkaError::new(15, None))
 }
 
 /// What is known of a group.
@@ -180,30 +163,13 @@ async fn describe_classic(cluster: &Cluster, id: &str) -> Result<Description, Ka
         .await
 }
 
-/// Deletes a group.
-///
-/// # Errors
-/// When it is not there or has members, for example.
-pub(super) async fn delete(cluster: &Cluster, id: &str) -> Result<(), KafkaError> {
-    let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(id)]);
-    let code =
-        |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
-    let response = cluster
-        .call_coordinator("deleteConsumerGroups", id, &request, code)
-        .await?;
-    KafkaError::check(code(&response), None)
-}
-
 /// The groups that are named, or all.
 pub(super) async fn wanted(
-    arguments: &ConsumerGroupsArguments,
+    options: &GroupOptions,
     cluster: &Cluster,
 ) -> Result<Vec<String>, KafkaError> {
-    if !arguments.all_groups {
-        let mut named = arguments.group.clone();
-        named.sort();
-        named.dedup();
-        return Ok(named);
+    if !options.all_groups {
+        return Ok(options.named_groups());
     }
     let listed = list(cluster, &[], &[]).await?;
     Ok(listed.into_iter().map(|group| group.id).collect())

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use highwater_cluster_client::admin::{
     Cluster, Committed, KafkaError, LATEST, TopicPartition, by_topic, topic_name,
 };
@@ -12,10 +12,11 @@ use kafka_protocol::messages::offset_delete_request::{
 };
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-use super::arguments::ConsumerGroupsArguments;
-use super::groups::{Description, group_id};
-use super::print_error;
-use super::tables::{MISSING, Row, or_missing};
+use super::groups::Description;
+use super::tables::Row;
+use crate::group_admin::reset::parse_partitions;
+use crate::group_admin::tables::{MISSING, or_missing};
+use crate::group_admin::{GroupOptions, group_id, print_error};
 use crate::table::Table;
 
 /// The partitions of a group: those of its members, then those that nobody reads.
@@ -70,14 +71,14 @@ fn arrange(
 
 /// Deletes the offsets of topics or partitions.
 pub(super) async fn delete(
-    arguments: &ConsumerGroupsArguments,
+    options: &GroupOptions,
     cluster: &Cluster,
     out: &mut dyn Write,
 ) -> Result<()> {
-    let group = arguments.group.first().map_or("", String::as_str);
+    let group = options.group.first().map_or("", String::as_str);
     let mut results: BTreeMap<(String, i32), Option<KafkaError>> = BTreeMap::new();
     let mut partitions = BTreeSet::new();
-    for topic in &arguments.topic {
+    for topic in &options.topic {
         if topic.contains(':') {
             partitions.extend(parse_partitions(topic)?);
             continue;
@@ -161,19 +162,6 @@ fn deletions(results: &BTreeMap<(String, i32), Option<KafkaError>>) -> String {
         None => "Successful".to_owned(),
     });
     table.text("\n", "") + "\n"
-}
-
-/// `topic:0,1,2`.
-pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
-    let (topic, indexes) = argument.split_once(':').unwrap_or_default();
-    if indexes.is_empty() || indexes.contains(':') {
-        bail!("Invalid topic arg '{argument}', expected topic name and partitions");
-    }
-    let partition = |index: &str| match index.parse() {
-        Ok(index) => Ok(TopicPartition::new(topic, index)),
-        Err(_) => bail!("Invalid partition '{index}' specified in topic arg '{argument}''"),
-    };
-    indexes.split(',').map(partition).collect()
 }
 
 #[cfg(test)]

@@ -1,11 +1,9 @@
 //! The tables of `consumer-groups`, column by column as Kafka's tool pads them.
 
-use std::collections::BTreeMap;
-
-use highwater_cluster_client::admin::{NodeInfo, TopicPartition, by_topic};
+use highwater_cluster_client::admin::TopicPartition;
 
 use super::groups::{Description, Listed, Member};
-use crate::lists::joined;
+use crate::group_admin::tables::{assignment, coordinator, or_missing};
 use crate::table::{Table, widest};
 
 /// A partition of a group.
@@ -26,13 +24,6 @@ impl Row {
     pub(super) fn lag(&self) -> Option<i64> {
         Some(self.log_end_offset? - self.offset?)
     }
-}
-
-/// What stands for no value.
-pub(super) const MISSING: &str = "-";
-
-pub(super) fn or_missing<T: ToString>(value: Option<T>) -> String {
-    value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }
 
 pub(super) fn listing(groups: &[Listed], with_type: bool, with_state: bool) -> String {
@@ -65,22 +56,6 @@ pub(super) fn offsets(rows: &[Row], is_verbose: bool) -> String {
     table.text("\n", "") + "\n"
 }
 
-/// `topic:0,1;other:0`.
-fn assignment(partitions: &[TopicPartition]) -> String {
-    if partitions.is_empty() {
-        return MISSING.to_owned();
-    }
-    let mut texts: Vec<_> = by_topic(partitions)
-        .into_iter()
-        .map(|(topic, mut indexes)| {
-            indexes.sort_unstable();
-            format!("{topic}:{}", joined(&indexes))
-        })
-        .collect();
-    texts.sort();
-    texts.join(";")
-}
-
 /// The table of members; its heading stands there for a group without members, too.
 pub(super) fn members(group: &Description, is_verbose: bool) -> String {
     let instance = |member: &Member| member.instance_id.clone().unwrap_or_default();
@@ -110,11 +85,10 @@ pub(super) fn members(group: &Description, is_verbose: bool) -> String {
 }
 
 pub(super) fn state(group: &Description, is_verbose: bool) -> String {
-    let NodeInfo { id, host, port, .. } = &group.coordinator;
     let assignor = Some(&group.assignor).filter(|name| !name.is_empty());
     let mut table = Table::new(std::slice::from_ref(group));
     table.fitted("GROUP", 15, |group| &group.id);
-    table.fitted("COORDINATOR (ID)", 25, |_| format!("{host}:{port}  ({id})"));
+    table.fitted("COORDINATOR (ID)", 25, |it| coordinator(&it.coordinator));
     table.fixed("ASSIGNMENT-STRATEGY", 20, |_| or_missing(assignor));
     table.fixed("STATE", 20, |group| &group.state);
     if is_verbose {
@@ -126,33 +100,9 @@ pub(super) fn state(group: &Description, is_verbose: bool) -> String {
     table.text("\n", "") + "\n"
 }
 
-/// New offsets, as `--reset-offsets` prints them.
-pub(super) fn new_offsets(plans: &BTreeMap<String, BTreeMap<TopicPartition, i64>>) -> String {
-    if plans.is_empty() {
-        return "\n".to_owned();
-    }
-    let mut rows = Vec::new();
-    for (group, offsets) in plans {
-        rows.extend(offsets.iter().map(|(partition, to)| (group, partition, to)));
-    }
-    let mut table = Table::new(&rows);
-    table.fixed("GROUP", widest(15, plans.keys()), |(group, ..)| group);
-    table.fitted("TOPIC", 15, |(_, partition, _)| &partition.topic);
-    table.fixed("PARTITION", 10, |(_, partition, _)| partition.partition);
-    table.fixed("NEW-OFFSET", 0, |(.., offset)| offset);
-    table.text("\n", "") + "\n"
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn assignments_are_sorted() {
-        let partitions = [("b", 1), ("a", 2), ("b", 0)].map(|(t, p)| TopicPartition::new(t, p));
-        assert_eq!(assignment(&partitions), "a:2;b:0,1");
-        assert_eq!(assignment(&[]), "-");
-    }
 
     #[test]
     fn a_list_has_the_columns_that_were_asked_for() {

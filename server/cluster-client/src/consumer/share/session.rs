@@ -142,11 +142,16 @@ impl Request {
         leader.on_throttle(response.throttle_time_ms);
         check(response.error_code, &response.error_message)?;
         for topic in response.responses {
-            found.extend(topic.partitions.into_iter().map(|data| Found {
-                partition: (topic.topic_id, data.partition_index),
-                acknowledged: check(data.acknowledge_error_code, &data.acknowledge_error_message),
-                fetched: check(data.error_code, &data.error_message)
-                    .map(|()| (data.records, data.acquired_records)),
+            found.extend(topic.partitions.into_iter().map(|data| {
+                Found {
+                    partition: (topic.topic_id, data.partition_index),
+                    acknowledged: check(
+                        data.acknowledge_error_code,
+                        &data.acknowledge_error_message,
+                    ),
+                    fetched: check(data.error_code, &data.error_message)
+                        .map(|()| (data.records, data.acquired_records)),
+                }
             }));
         }
         Ok(found)

@@ -205,7 +205,11 @@ async fn acknowledgements_go_with_the_next_fetch_and_the_last_ones_with_the_clos
 
 #[tokio::test]
 async fn a_lost_session_is_opened_again() {
-    for loss in [122, 123, 133].map(Step::Failed).into_iter().chain([Step::HangUp]) {
+    for loss in [122, 123, 133]
+        .map(Step::Failed)
+        .into_iter()
+        .chain([Step::HangUp])
+    {
         let steps = vec![Step::Acquired(0, 0), loss, Step::Acquired(0, 0)];
         let (offsets, seen) = accept(2, 2, &[], steps).await;
         assert_eq!(offsets, Ok(vec![0, 0]));

@@ -10,7 +10,7 @@ use highwater_config::text::{is_invisible, numbered_lines};
 
 use crate::printable::{cell, is_unprintable};
 
-pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
+pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 
 pub(super) fn write(plans: &BTreeMap<String, Offsets>, is_single_group: bool) -> String {
     let mut text = String::new();

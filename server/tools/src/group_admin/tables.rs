@@ -1,0 +1,64 @@
+//! The cells and tables that both tools print.
+
+use std::collections::BTreeMap;
+
+use highwater_cluster_client::admin::{NodeInfo, TopicPartition, by_topic};
+
+use crate::lists::joined;
+use crate::table::{Table, widest};
+
+/// What stands for no value.
+pub(crate) const MISSING: &str = "-";
+
+pub(crate) fn or_missing<T: ToString>(value: Option<T>) -> String {
+    value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
+}
+
+pub(crate) fn coordinator(NodeInfo { id, host, port, .. }: &NodeInfo) -> String {
+    format!("{host}:{port}  ({id})")
+}
+
+/// `topic:0,1;other:0`.
+pub(crate) fn assignment(partitions: &[TopicPartition]) -> String {
+    if partitions.is_empty() {
+        return MISSING.to_owned();
+    }
+    let mut texts: Vec<_> = by_topic(partitions)
+        .into_iter()
+        .map(|(topic, mut indexes)| {
+            indexes.sort_unstable();
+            format!("{topic}:{}", joined(&indexes))
+        })
+        .collect();
+    texts.sort();
+    texts.join(";")
+}
+
+/// New offsets, as `--reset-offsets` prints them.
+pub(super) fn new_offsets(plans: &BTreeMap<String, BTreeMap<TopicPartition, i64>>) -> String {
+    if plans.is_empty() {
+        return "\n".to_owned();
+    }
+    let mut rows = Vec::new();
+    for (group, offsets) in plans {
+        rows.extend(offsets.iter().map(|(partition, to)| (group, partition, to)));
+    }
+    let mut table = Table::new(&rows);
+    table.fixed("GROUP", widest(15, plans.keys()), |(group, ..)| group);
+    table.fitted("TOPIC", 15, |(_, partition, _)| &partition.topic);
+    table.fixed("PARTITION", 10, |(_, partition, _)| partition.partition);
+    table.fixed("NEW-OFFSET", 0, |(.., offset)| offset);
+    table.text("\n", "") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn assignments_are_sorted() {
+        let partitions = [("b", 1), ("a", 2), ("b", 0)].map(|(t, p)| TopicPartition::new(t, p));
+        assert_eq!(assignment(&partitions), "a:2;b:0,1");
+        assert_eq!(assignment(&[]), "-");
+    }
+}

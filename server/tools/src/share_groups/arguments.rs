@@ -1,0 +1,118 @@
+//! What `share-groups` can be asked.
+
+use anyhow::{Result, bail, ensure};
+use clap::Args;
+
+use crate::group_admin::GroupOptions;
+use crate::options::{Given, only_action};
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+pub struct ShareGroupsArguments {
+    #[command(flatten)]
+    given: Given,
+
+    #[command(flatten)]
+    pub(super) options: GroupOptions,
+}
+
+/// The one thing that is to be done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    List,
+    Describe,
+    Delete,
+    ResetOffsets,
+    DeleteOffsets,
+}
+
+impl ShareGroupsArguments {
+    /// The action; refuses options that do not go together.
+    pub(super) fn checked(&self) -> Result<Action> {
+        use Action::{Describe, List};
+        let (given, options) = (&self.given, &self.options);
+        given.require("bootstrap-server")?;
+        let actions = [
+            (options.list, List),
+            (options.describe, Describe),
+            (options.delete, Action::Delete),
+            (options.reset_offsets, Action::ResetOffsets),
+            (options.delete_offsets, Action::DeleteOffsets),
+        ];
+        let names = "--list, --describe, --delete, --reset-offsets, --delete-offsets.";
+        let action = only_action(&actions, names)?;
+        let goes_with: &[(&str, &[Action])] = &[
+            ("members", &[Describe]),
+            ("offsets", &[Describe]),
+            ("verbose", &[Describe]),
+            ("state", &[Describe, List]),
+        ];
+        if let Some(name) = given.misplaced(action, goes_with).first() {
+            bail!("Option(s) [{name}] are unavailable given other options on the command line");
+        }
+        match action {
+            List => {}
+            Describe => {
+                self.require_any("describe", &["all-groups", "group"])?;
+                options.check_describe()?;
+            }
+            Action::Delete => self.check_delete()?,
+            Action::ResetOffsets => self.check_reset()?,
+            Action::DeleteOffsets => ensure!(
+                !options.group.is_empty() && !options.topic.is_empty(),
+                "Option [delete-offsets] takes the following options: [group], [topic]"
+            ),
+        }
+        given.exclude("group", &["all-groups", "list"])?;
+        given.exclude("topic", &["list", "describe"])?;
+        Ok(action)
+    }
+
+    fn require_any(&self, action: &str, options: &[&str]) -> Result<()> {
+        ensure!(
+            !self.given.among(options).is_empty(),
+            "Option [{action}] takes one of these options: [{}]",
+            options.join("], [")
+        );
+        Ok(())
+    }
+
+    fn check_delete(&self) -> Result<()> {
+        match self.given.among(&["group", "all-groups"]).len() {
+            0 => bail!("Option [delete] takes the options [group] or [all-groups]."),
+            1 => {}
+            _ => bail!("Option [delete] takes either [group] or [all-groups], not both."),
+        }
+        ensure!(
+            self.given.among(&["topic", "all-topics"]).is_empty(),
+            "Option [delete] does not take the options [topic] or [all-topics]."
+        );
+        Ok(())
+    }
+
+    fn check_reset(&self) -> Result<()> {
+        let (given, options) = (&self.given, &self.options);
+        options.check_one_mode()?;
+        ensure!(
+            options.dry_run || options.execute,
+            "Option [reset-offsets] takes the option: [execute] or [dry-run]"
+        );
+        ensure!(
+            !options.group.is_empty(),
+            "Option [reset-offsets] takes the option: [group]"
+        );
+        self.require_any("reset-offsets", &["all-topics", "from-file", "topic"])?;
+        given.at_most_one(&["topic", "all-topics", "from-file"])?;
+        let mut scenarios = [
+            "to-offset",
+            "to-datetime",
+            "to-earliest",
+            "to-latest",
+            "to-current",
+            "from-file",
+        ];
+        given.at_most_one(&scenarios)?;
+        scenarios.sort_unstable();
+        self.require_any("reset-offsets", &scenarios)
+    }
+}

@@ -1,0 +1,195 @@
+//! `share-groups`: share groups (KIP-932), their members and start offsets.
+
+mod arguments;
+mod requests;
+mod tables;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+
+use anyhow::{Result, bail};
+pub(crate) use arguments::ShareGroupsArguments;
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use kafka_protocol::ResponseError;
+
+use self::arguments::Action;
+use crate::error::warn;
+use crate::group_admin::reset::Reset;
+use crate::group_admin::{
+    self, Failure, GroupOptions, NOT_FOUND, bare, print_error, report_deletions, report_failure,
+};
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
+use crate::printable::cell;
+
+/// What messages call these groups.
+const KIND: &str = "share";
+const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
+
+/// Runs the tool.
+pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) -> Result<()> {
+    let action = arguments.checked()?;
+    let options = &arguments.options;
+    let cluster = options.cluster()?;
+    let result = match action {
+        Action::List => list(options, &cluster, out).await,
+        Action::Describe => describe(options, &cluster, out).await,
+        Action::Delete => delete(options, &cluster, out).await,
+        Action::ResetOffsets => reset_offsets(options, &cluster, out).await,
+        Action::DeleteOffsets => delete_offsets(options, &cluster, out).await,
+    };
+    report_failure(KIND, result, out)
+}
+
+/// The state of each share group.
+async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> {
+    let groups = requests::list(cluster, &[])
+        .await
+        .map_err(bare)?
+        .into_iter();
+    Ok(groups
+        .map(|it| (it.group_id.to_string(), it.group_state.to_string()))
+        .collect())
+}
+
+async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    if options.state.is_some() {
+        let groups = requests::list(cluster, &options.states(&STATES)?).await?;
+        return Ok(write!(out, "{}", tables::listing(&groups))?);
+    }
+    for group in requests::list(cluster, &[]).await.map_err(bare)? {
+        writeln!(out, "{}", cell(&group.group_id))?;
+    }
+    Ok(())
+}
+
+async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    let wanted = match options.all_groups {
+        true => states(cluster).await?.into_keys().collect(),
+        false => options.named_groups(),
+    };
+    let mut described = Vec::new();
+    for id in &wanted {
+        described.push(requests::describe(cluster, id).await?);
+    }
+    for (id, (group, coordinator)) in wanted.iter().zip(&described) {
+        let shown = cell(id);
+        if !options.members && options.state.is_none() {
+            let progress = requests::progress(cluster, id).await.map_err(bare)?;
+            match progress.is_empty() {
+                true => writeln!(out, "\nShare group '{shown}' has no offset information.")?,
+                false => write!(out, "{}", tables::offsets(id, &progress, options.verbose))?,
+            }
+            continue;
+        }
+        match group.group_state.as_str() {
+            "Dead" => print_error(out, &format!("Share group '{shown}' does not exist."))?,
+            "Empty" => {
+                out.flush()?;
+                warn(&format!("\nShare group '{shown}' has no active members."));
+            }
+            _ => {}
+        }
+        if !options.members {
+            write!(
+                out,
+                "{}",
+                tables::state(group, coordinator, options.verbose)
+            )?;
+        } else if !group.members.is_empty() {
+            write!(out, "{}", tables::members(group, options.verbose))?;
+        }
+    }
+    Ok(())
+}
+
+async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    // The request would delete a group of another type as well.
+    let states = states(cluster).await?;
+    let mut wanted = match options.all_groups {
+        true => states.keys().cloned().collect(),
+        false => options.named_groups(),
+    };
+    hash_map_order(&mut wanted, DEFAULT_CAPACITY, |id| id);
+    let mut results = Vec::new();
+    for id in wanted {
+        let refuse = |code, text: String| Err(KafkaError::new(code, Some(&cell(&text))));
+        let result = match states.get(&id).map(String::as_str) {
+            Some("Empty") => group_admin::delete(cluster, "deleteShareGroups", &id).await,
+            Some(_) => refuse(
+                ResponseError::NonEmptyGroup.code(),
+                format!("Share group '{id}' is not EMPTY."),
+            ),
+            None => refuse(NOT_FOUND, format!("Group '{id}' is not a share group.")),
+        };
+        results.push((id, result));
+    }
+    report_deletions(KIND, &results, out)
+}
+
+fn only_group(options: &GroupOptions) -> Result<&String, Failure> {
+    let text = "Found multiple arguments for option group, but you asked for only one";
+    match &options.group[..] {
+        [group] => Ok(group),
+        _ => Err(Failure(text.to_owned())),
+    }
+}
+
+async fn reset_offsets(
+    options: &GroupOptions,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let id = only_group(options)?;
+    match requests::describe(cluster, id).await {
+        Ok((group, _)) if !matches!(group.group_state.as_str(), "Empty" | "Dead") => {
+            bail!("Share group '{id}' is not empty.")
+        }
+        Err(error) if error.code != NOT_FOUND => bail!("{}", error.message),
+        _ => {}
+    }
+    let mut reset = Reset::new(options)?;
+    reset.for_groups(&options.group);
+    let current = async || {
+        let progress = requests::progress(cluster, id)
+            .await
+            .map_err(bare)?
+            .into_iter();
+        Ok(progress.map(|(it, at)| (it, at.start_offset)).collect())
+    };
+    let offsets = reset.plan(cluster, id, current, out).await?;
+    let mut plans = BTreeMap::new();
+    if !offsets.is_empty() {
+        if options.execute {
+            requests::alter(cluster, id, &offsets).await.map_err(bare)?;
+        }
+        plans.insert(id.clone(), offsets);
+    }
+    reset.print(&plans, out)
+}
+
+async fn delete_offsets(
+    options: &GroupOptions,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let topics = BTreeSet::from_iter(options.topic.iter().map(String::as_str));
+    let refusals = requests::delete_offsets(cluster, only_group(options)?, &topics).await;
+    let results = topics.iter().map(|&topic| match &refusals {
+        Ok(refusals) => (topic, refusals.get(topic)),
+        Err(error) => (topic, Some(error)),
+    });
+    let results = Vec::from_iter(results);
+    if let Some(error) = results.iter().find_map(|(_, error)| *error) {
+        match error.code {
+            // INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED, NON_EMPTY_GROUP
+            24 | 69 | 30 | 68 => print_error(out, &error.message)?,
+            // TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION: the table says it.
+            29 | 3 => {}
+            _ => print_error(
+                out,
+                &format!("Encounter some unknown error: {}", error.in_full()),
+            )?,
+        }
+    }
+    Ok(write!(out, "{}", tables::deletions(&results))?)
+}

@@ -1,0 +1,186 @@
+//! The requests about share groups.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, NodeInfo, TopicPartition, by_topic, topic_name,
+};
+use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use highwater_wire::messages::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
+};
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
+use kafka_protocol::messages::list_groups_response::ListedGroup;
+use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
+use kafka_protocol::messages::{
+    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest,
+};
+
+use crate::error::warn;
+use crate::group_admin::{Offsets, group_id, node};
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
+
+/// Where a group is in a partition; what is not known is negative.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Progress {
+    pub(super) start_offset: i64,
+    pub(super) leader_epoch: i32,
+    pub(super) lag: i64,
+}
+
+/// The share groups in these states, or all, in the order of Kafka's tool.
+pub(super) async fn list(
+    cluster: &Cluster,
+    states: &[String],
+) -> Result<Vec<ListedGroup>, KafkaError> {
+    let mut groups = crate::groups::list(cluster, states, &["Share".to_owned()]).await?;
+    groups.retain(|group| group.group_type.eq_ignore_ascii_case("share"));
+    hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
+    Ok(groups)
+}
+
+/// A group and its coordinator.
+///
+/// # Errors
+/// When there is no such share group, too.
+pub(super) async fn describe(
+    cluster: &Cluster,
+    id: &str,
+) -> Result<(DescribedGroup, NodeInfo), KafkaError> {
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(id)]);
+    cluster
+        .ask_coordinator("describeShareGroups", id, async |coordinator| {
+            let response = cluster.try_node(coordinator, &request).await?;
+            let group = response.groups.into_iter().next();
+            let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+            KafkaError::check(group.error_code, group.error_message.as_deref())?;
+            Ok((group, node(cluster, coordinator)?))
+        })
+        .await
+}
+
+/// The partitions in which a group has state. One that cannot be described is left out, with a warning.
+pub(super) async fn progress(
+    cluster: &Cluster,
+    id: &str,
+) -> Result<BTreeMap<TopicPartition, Progress>, KafkaError> {
+    let request = DescribeShareGroupOffsetsRequest {
+        groups: vec![DescribeShareGroupOffsetsRequestGroup {
+            group_id: group_id(id).0,
+            topics: None,
+        }],
+    };
+    let code = |response: &DescribeShareGroupOffsetsResponse| {
+        response.groups.first().map_or(-1, |group| group.error_code)
+    };
+    let response = cluster
+        .call_coordinator("describeShareGroupOffsets", id, &request, code)
+        .await?;
+    let group = response.groups.first();
+    let group = group.ok_or_else(|| KafkaError::new(-1, None))?;
+    KafkaError::check(group.error_code, group.error_message.as_deref())?;
+    let mut all = BTreeMap::new();
+    for topic in &group.topics {
+        for found in &topic.partitions {
+            let partition = TopicPartition::new(topic.topic_name.as_str(), found.partition_index);
+            if let Err(error) = KafkaError::check(found.error_code, found.error_message.as_deref())
+            {
+                warn(&format!("WARN Skipping the offset of {partition}: {error}"));
+                continue;
+            }
+            let progress = Progress {
+                start_offset: found.start_offset,
+                leader_epoch: found.leader_epoch,
+                lag: found.lag,
+            };
+            all.insert(partition, progress);
+        }
+    }
+    Ok(all)
+}
+
+/// Sets start offsets.
+///
+/// # Errors
+/// The first refusal, with all partitions that were refused.
+pub(super) async fn alter(
+    cluster: &Cluster,
+    id: &str,
+    offsets: &Offsets,
+) -> Result<(), KafkaError> {
+    let topics = by_topic(offsets.keys())
+        .into_iter()
+        .map(|(topic, indexes)| {
+            let partition = |index| {
+                AlterShareGroupOffsetsRequestPartition::default()
+                    .with_partition_index(index)
+                    .with_start_offset(offsets[&TopicPartition::new(topic, index)])
+            };
+            AlterShareGroupOffsetsRequestTopic::default()
+                .with_topic_name(topic_name(topic))
+                .with_partitions(indexes.into_iter().map(partition).collect())
+        });
+    let request = AlterShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(id))
+        .with_topics(topics.collect());
+    let response = cluster
+        .call_coordinator("alterShareGroupOffsets", id, &request, |it| it.error_code)
+        .await?;
+    let mut first = KafkaError::check(response.error_code, response.error_message.as_deref()).err();
+    let mut refused = BTreeSet::from_iter(offsets.keys().filter(|_| first.is_some()).cloned());
+    for topic in &response.responses {
+        for found in topic.partitions.iter().filter(|it| it.error_code != 0) {
+            first.get_or_insert(KafkaError::new(
+                found.error_code,
+                found.error_message.as_deref(),
+            ));
+            refused.insert(TopicPartition::new(
+                topic.topic_name.as_str(),
+                found.partition_index,
+            ));
+        }
+    }
+    first.map_or(Ok(()), |mut error| {
+        let refused = Vec::from_iter(refused.iter().map(ToString::to_string)).join(", ");
+        error.message +=
+            &format!(" Failed altering group offsets for the following partitions: [{refused}]");
+        Err(error)
+    })
+}
+
+/// Deletes the state of topics; returns the refusals of single topics.
+pub(super) async fn delete_offsets(
+    cluster: &Cluster,
+    id: &str,
+    topics: &BTreeSet<&str>,
+) -> Result<BTreeMap<String, KafkaError>, KafkaError> {
+    let topic = |name: &&str| {
+        DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(topic_name(name))
+    };
+    let request = DeleteShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(id))
+        .with_topics(topics.iter().map(topic).collect());
+    let response = cluster
+        .call_coordinator("deleteShareGroupOffsets", id, &request, |it| it.error_code)
+        .await?;
+    KafkaError::check(response.error_code, response.error_message.as_deref())?;
+    let refusals = topics.iter().filter_map(|&name| {
+        let mut answers = response.responses.iter();
+        let error = match answers.find(|topic| topic.topic_name.as_str() == name) {
+            Some(topic) => {
+                KafkaError::check(topic.error_code, topic.error_message.as_deref()).err()?
+            }
+            None => KafkaError::of_client(
+                "IllegalArgumentException",
+                format!(
+                    "Offset deletion result for topic \"{name}\" was not included in the response"
+                ),
+            ),
+        };
+        Some((name.to_owned(), error))
+    });
+    Ok(refusals.collect())
+}

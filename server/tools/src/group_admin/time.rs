@@ -1,6 +1,7 @@
 //! Points in time and durations as `--to-datetime` and `--by-duration` take them.
 
 use chrono::DateTime;
+use highwater_config::iso_duration_ms;
 
 /// Milliseconds since 1970 of `2026-01-31T12:00:00.000`, in UTC unless a zone follows (`Z`, `+01`, `+0100`, `+01:00`).
 ///
@@ -25,62 +26,11 @@ pub(super) fn parse_datetime(text: &str) -> Result<i64, String> {
         .ok_or_else(|| format!("java.text.ParseException: Unparseable date: \"{text}\""))
 }
 
-fn number(text: &str) -> Option<i64> {
-    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    is_number.then(|| text.parse().ok()).flatten()
-}
-
 /// Milliseconds of `P1DT2H3M4.5S`, with signs where they are wanted.
 ///
 /// The text of an error is Java's.
 pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
-    duration(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
-}
-
-fn duration(text: &str) -> Option<i64> {
-    let text = text.to_ascii_uppercase();
-    let (sign, body) = match text.strip_prefix('-') {
-        Some(body) => (-1, body),
-        None => (1, text.strip_prefix('+').unwrap_or(&text)),
-    };
-    let body = body.strip_prefix('P')?;
-    let (days, time) = match body.split_once('T') {
-        Some((_, "")) => return None,
-        Some((days, time)) => (days, time),
-        None => (body, ""),
-    };
-    let mut total = 0i64;
-    if !days.is_empty() {
-        total = amount(days.strip_suffix('D')?, false)?.checked_mul(86_400)?;
-    } else if time.is_empty() {
-        return None;
-    }
-    let mut rest = time;
-    for (unit, millis, is_decimal) in [('H', 3_600, false), ('M', 60, false), ('S', 1, true)] {
-        if let Some((text, after)) = rest.split_once(unit) {
-            total = total.checked_add(amount(text, is_decimal)?.checked_mul(millis)?)?;
-            rest = after;
-        }
-    }
-    rest.is_empty().then_some(sign * total)
-}
-
-/// A number with an optional sign, times 1000.
-fn amount(text: &str, is_decimal: bool) -> Option<i64> {
-    let (sign, digits) = match text.strip_prefix('-') {
-        Some(digits) => (-1, digits),
-        None => (1, text.strip_prefix('+').unwrap_or(text)),
-    };
-    let (whole, fraction) = match digits.split_once('.') {
-        Some((whole, fraction)) if is_decimal && fraction.len() <= 9 => (whole, fraction),
-        Some(_) => return None,
-        None => (digits, ""),
-    };
-    let millis = match fraction {
-        "" => 0,
-        fraction => number(format!("{fraction:0<3}").get(..3)?)?,
-    };
-    Some(sign * (number(whole)?.checked_mul(1000)? + millis))
+    iso_duration_ms(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
 }
 
 #[cfg(test)]

@@ -7,10 +7,12 @@ use kafka_protocol::ResponseError;
 use crate::ids::TopicIdPartition;
 use crate::state::{Call, Outcome, Round};
 
-/// What the share coordinator had, where that was not as expected.
-enum Found {
+/// How the calls for one partition have ended.
+enum Ended {
+    AsExpected,
     NoState,
-    Epoch(i32),
+    FencedBy(i32),
+    Initialize(Result<(), Failure>),
 }
 
 impl Round {
@@ -21,9 +23,15 @@ impl Round {
         let mut outcome = Outcome::default();
         for (partition, result) in self.calls.keys().zip(join_all(results).await) {
             match result {
-                Ok(None) => {}
-                Ok(Some(Found::NoState)) => _ = outcome.lost.insert(*partition),
-                Ok(Some(Found::Epoch(epoch))) => {
+                Ok(Ended::AsExpected) => {}
+                Ok(Ended::Initialize(result)) => {
+                    outcome.has_used_epoch = true;
+                    outcome
+                        .failures
+                        .extend(result.err().map(|failure| (*partition, failure)));
+                }
+                Ok(Ended::NoState) => _ = outcome.lost.insert(*partition),
+                Ok(Ended::FencedBy(epoch)) => {
                     outcome.fenced_by = outcome.fenced_by.max(Some(epoch));
                     let message = format!("The partition's state has the epoch {epoch} already.");
                     let failure = Failure::new(ResponseError::FencedStateEpoch, message);
@@ -50,28 +58,29 @@ impl Round {
         persister: &dyn Persister,
         (topic_id, partition): TopicIdPartition,
         call: Call,
-    ) -> Result<Option<Found>, Failure> {
+    ) -> Result<Ended, Failure> {
         let key = SharePartitionKey {
             group_id: self.group_id.clone(),
             topic_id,
             partition,
         };
         if call == Call::Delete {
-            return persister.delete(&key).await.map(|()| None);
+            return persister.delete(&key).await.map(|()| Ended::AsExpected);
         }
         // State that an earlier group of this id has left may have any epoch, and an equal one would be kept.
         let stored = persister.summary(&key).await?;
         let start_offset = match call {
-            Call::Check => return Ok(is_missing(&stored).then_some(Found::NoState)),
+            Call::Check if is_missing(&stored) => return Ok(Ended::NoState),
+            Call::Check => return Ok(Ended::AsExpected),
             _ if stored.state_epoch >= self.state_epoch => {
-                return Ok(Some(Found::Epoch(stored.state_epoch)));
+                return Ok(Ended::FencedBy(stored.state_epoch));
             }
             Call::Initialize(start_offset) => start_offset,
             _ if is_missing(&stored) => 0,
             _ => stored.start_offset,
         };
         let initialized = persister.initialize(&key, self.state_epoch, start_offset);
-        initialized.await.map(|()| None)
+        Ok(Ended::Initialize(initialized.await))
     }
 }
 

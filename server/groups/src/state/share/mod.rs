@@ -103,7 +103,7 @@ impl GroupShard {
         for (group_id, stored) in &mut self.shares.committed {
             stored.adopt_orphans();
             let mut group = Box::new(ConsumerGroup::new(stored.clone()));
-            group.rounds = Rounds::after(stored.epoch());
+            group.rounds = Rounds::after_load(stored.epoch(), now);
             self.shares.appended.insert(group_id.clone(), group);
         }
         for group_id in Vec::from_iter(self.shares.appended.keys().cloned()) {

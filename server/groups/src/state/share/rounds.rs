@@ -68,6 +68,8 @@ pub(crate) struct Outcome {
     pub(crate) lost: Partitions,
     /// The highest state epoch that was in the way of an Initialize.
     pub(crate) fenced_by: Option<i32>,
+    /// Whether any Initialize was sent.
+    pub(crate) has_used_epoch: bool,
 }
 
 /// What a group knows of its rounds. It is not stored.
@@ -88,6 +90,14 @@ impl Rounds {
         Rounds {
             used_epoch,
             ..Rounds::default()
+        }
+    }
+
+    /// An earlier coordinator may have used the group's epoch, and may have left a Delete on its way.
+    pub(super) fn after_load(group_epoch: i32, now: Now) -> Self {
+        Rounds {
+            check_at_ms: Some(now.monotonic_ms),
+            ..Rounds::after(group_epoch)
         }
     }
 
@@ -342,6 +352,11 @@ impl Change<'_> {
     fn note_outcome(&mut self, round: &Round, outcome: &Outcome) {
         let rounds = &mut self.group.rounds;
         rounds.look_again();
+        let initializes = |call: &Call| matches!(call, Call::Initialize(_) | Call::Reinitialize);
+        if !outcome.has_used_epoch && round.calls.values().any(initializes) {
+            // While the share coordinator is away, the retries need no new epochs.
+            rounds.used_epoch = round.state_epoch - 1;
+        }
         rounds.used_epoch = rounds.used_epoch.max(outcome.fenced_by.unwrap_or(0));
         // A check that has failed has changed nothing, and is made again in its time.
         let mut failures = outcome.failures.iter();

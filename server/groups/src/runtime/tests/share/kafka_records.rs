@@ -1,5 +1,7 @@
 //! The records of a share group as Apache Kafka 4.4.0 wrote them.
 
+use std::collections::BTreeMap;
+
 use super::world::RawRecord;
 use super::*;
 use crate::records::{GroupRecord, share};
@@ -45,6 +47,10 @@ const RECORDS: [&str; 35] = [
 ];
 /// So many are there when both members have their partition.
 const WITH_TWO_MEMBERS: usize = 18;
+
+fn initialized_by_kafka() -> BTreeMap<TopicIdPartition, (i32, i64)> {
+    [((FOO, 0), (2, -1)), ((FOO, 1), (2, -1))].into()
+}
 
 fn raw(line: &str) -> RawRecord {
     let bytes = |hex: &str| {
@@ -116,12 +122,13 @@ async fn a_group_of_apache_kafka_goes_on_in_its_epoch() {
         if is_compacted {
             world.log.compact();
         }
+        world.states().stored = initialized_by_kafka();
         let length = world.log.records.lock().len();
         world.fail_over().await;
         assert_eq!(world.told(beat("a", 4)).await, Ok((4, None)));
         assert_eq!(world.told(joining("b")).await, Ok((4, Some(vec![1]))));
         assert_eq!(world.log.records.lock().len(), length);
-        assert_eq!(world.stored(), []);
+        assert_eq!(world.states().stored, initialized_by_kafka());
 
         *world.log.records.lock() = RECORDS.map(raw).to_vec();
         world.fail_over().await;
@@ -133,6 +140,7 @@ async fn a_group_of_apache_kafka_goes_on_in_its_epoch() {
 async fn what_kafka_has_initialized_and_not_yet_assigned_is_assigned() {
     let mut world = World::new();
     *world.log.records.lock() = RECORDS.map(raw)[..7].to_vec();
+    world.states().stored = initialized_by_kafka();
     world.fail_over().await;
     assert_eq!(world.told(beat("a", 2)).await, Ok((2, None)));
     assert_eq!(world.told(beat("a", 2)).await, Ok((3, Some(vec![0, 1]))));

@@ -150,7 +150,8 @@ impl World {
     }
 
     fn heal(&self) {
-        self.states().fates = None;
+        let mut states = self.states();
+        (states.fates, states.failing_summaries) = (None, 0);
     }
 
     /// Lets a round end that the heartbeat begins, unless that has to wait.

@@ -86,7 +86,7 @@ impl Model {
             self.random.i32(0..self.partitions),
         );
         let (groups, group_id) = (self.world.groups.clone(), GroupId::from("g"));
-        match self.random.u8(..32) {
+        match self.random.u8(..33) {
             0..=9 => self.heartbeat(id, false).await,
             10 => self.heartbeat(id, true).await,
             11..=13 => self.leave_all().await,
@@ -127,6 +127,7 @@ impl Model {
                     let _ = states.apply(change);
                 }
             }
+            29 => self.world.states().failing_summaries = self.random.usize(..6),
             _ => pass([5, 300, 3_000, 20_000][self.random.usize(..4)]).await,
         }
         self.check();

@@ -174,3 +174,26 @@ async fn state_that_a_late_delete_has_removed_begins_again_without_a_gap() {
     assert_eq!(world.assigned("a").await, [0, 1]);
     assert_eq!(world.stored(), [(6, 0), (6, 0)]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_first_heartbeat_after_a_load_finds_lost_state() {
+    let mut world = World::with_member().await;
+    world.states().stored.remove(&(FOO, 1));
+    world.fail_over().await;
+    world.told(beat("a", 3)).await.unwrap();
+    assert_eq!(world.assigned("a").await, [0, 1]);
+    assert_eq!(world.stored(), [(2, -1), (4, 0)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn retries_that_send_no_initialize_keep_their_epoch() {
+    let world = World::new();
+    world.states().failing_summaries = usize::MAX;
+    for _ in 0..5 {
+        assert_eq!(world.told(joining("a")).await, Ok((2, Some(vec![]))));
+        pass(8_000).await;
+    }
+    world.heal();
+    assert_eq!(world.assigned("a").await, [0, 1]);
+    assert_eq!(world.stored(), [(2, -1), (2, -1)]);
+}

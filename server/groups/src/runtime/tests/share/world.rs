@@ -147,6 +147,8 @@ pub(super) struct States {
     /// Calls that are still on their way.
     pub(super) late: Vec<StateChange>,
     pub(super) fates: Option<Fates>,
+    /// So many of the next summaries fail.
+    pub(super) failing_summaries: usize,
     /// Each partition that an Initialize has begun anew.
     pub(super) begun: Vec<TopicIdPartition>,
 }
@@ -209,7 +211,12 @@ impl Persister for ShareCoordinator {
     fn summary(&self, key: &SharePartitionKey) -> Call<'_, StateSummary> {
         let partition = (key.topic_id, key.partition);
         Box::pin(async move {
-            let stored = self.0.lock().stored.get(&partition).copied();
+            let mut states = self.0.lock();
+            if let Some(left) = states.failing_summaries.checked_sub(1) {
+                states.failing_summaries = left;
+                return Err(Failure::new(UNAVAILABLE, "away"));
+            }
+            let stored = states.stored.get(&partition).copied();
             let (state_epoch, start_offset) = stored.unwrap_or((0, -1));
             Ok(StateSummary {
                 state_epoch,

@@ -201,6 +201,7 @@ impl Model {
 }
 
 #[test]
+#[allow(clippy::print_stdout, reason = "a failure shows its seed last")]
 fn no_partition_in_use_begins_anew() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse().unwrap());
     let seeds = match number("HIGHWATER_GROUP_SEED") {

@@ -69,6 +69,12 @@ const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
         "partition_size",
         "internal topics hold records of other sizes",
     ),
+    (
+        ApiKey::ShareFetch,
+        "opens",
+        "ours has",
+        "ours names a partition that is new in the session also if no record is asked for",
+    ),
 ];
 
 /// Makes what the requests are about.
@@ -143,13 +149,13 @@ fn normalised(reply: &str) -> String {
     text
 }
 
-/// One field a piece.
+/// One field a piece, without the brackets that close after it: they depend on the order of a list.
 fn fields(reply: &str) -> Vec<String> {
-    reply
+    (reply.strip_suffix(')').unwrap_or(reply))
         .replace(", ", ",\n")
         .replace("[", "[\n")
         .lines()
-        .map(str::to_owned)
+        .map(|piece| piece.trim_end_matches([' ', '}', ']', ',']).to_owned())
         .collect()
 }
 

@@ -140,7 +140,7 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
 
 /// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
 /// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 61] = [
+const APIS: [(&str, &str, Option<&str>); 73] = [
     ("Produce(0)", "0 to 13", None),
     ("Fetch(1)", "4 to 18", None),
     ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
@@ -200,8 +200,20 @@ const APIS: [(&str, &str, Option<&str>); 61] = [
     ("ConsumerGroupDescribe(69)", "0 to 1", None),
     ("ListConfigResources(74)", "0 to 1", None),
     ("DescribeTopicPartitions(75)", "0", None),
+    ("ShareGroupHeartbeat(76)", "1", None),
+    ("ShareGroupDescribe(77)", "1", None),
+    ("ShareFetch(78)", "1 to 2", None),
+    ("ShareAcknowledge(79)", "1 to 2", None),
     ("AddRaftVoter(80)", "0 to 1", Some("0")),
     ("RemoveRaftVoter(81)", "0", None),
+    ("InitializeShareGroupState(83)", "0", None),
+    ("ReadShareGroupState(84)", "0", None),
+    ("WriteShareGroupState(85)", "0 to 1", None),
+    ("DeleteShareGroupState(86)", "0", None),
+    ("ReadShareGroupStateSummary(87)", "0 to 1", None),
+    ("DescribeShareGroupOffsets(90)", "0 to 1", None),
+    ("AlterShareGroupOffsets(91)", "0", None),
+    ("DeleteShareGroupOffsets(92)", "0", None),
 ];
 
 #[test]

@@ -25,6 +25,8 @@ pub struct Member {
     pub group_id: Arc<str>,
     /// The id that the client has chosen.
     pub member_id: Arc<str>,
+    /// Tells a session from the one that it has replaced.
+    serial: u64,
 }
 
 /// A partition in a session.
@@ -44,6 +46,8 @@ struct Session {
     member: Member,
     connection_id: u64,
     next_epoch: i32,
+    /// Its epoch would not do to rotate the partitions: a client that acknowledges after each fetch has only even ones.
+    fetches: usize,
     /// In the order in which they were added.
     partitions: Vec<SessionPartition>,
 }
@@ -54,6 +58,7 @@ pub struct Sessions {
     by_group: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Session>>,
     by_connection: BTreeSet<(u64, Member)>,
     partitions: usize,
+    opened: u64,
 }
 
 impl Sessions {
@@ -73,6 +78,13 @@ impl Sessions {
         members.is_some_and(|members| members.contains_key(&member.member_id))
     }
 
+    /// Whether the member still has the session for which it was returned.
+    pub fn is_current(&self, member: &Member) -> bool {
+        let members = self.by_group.get(&member.group_id);
+        let session = members.and_then(|members| members.get(&member.member_id));
+        session.is_some_and(|session| session.member.serial == member.serial)
+    }
+
     /// Opens a session without partitions. It takes the place of one that the member has, which releases nothing.
     ///
     /// # Errors
@@ -83,10 +95,12 @@ impl Sessions {
         connection_id: u64,
         max_sessions: usize,
     ) -> Result<Member, ResponseError> {
+        self.opened += 1;
         let known = self.by_group.get_key_value(group_id);
         let member = Member {
             group_id: known.map_or_else(|| group_id.into(), |(id, _)| Arc::clone(id)),
             member_id: member_id.into(),
+            serial: self.opened,
         };
         if !self.close(&member) && self.count() >= max_sessions {
             return Err(ResponseError::ShareSessionLimitReached);
@@ -96,6 +110,7 @@ impl Sessions {
             member: member.clone(),
             connection_id,
             next_epoch: 1,
+            fetches: 0,
             partitions: Vec::new(),
         };
         let members = self.by_group.entry(Arc::clone(&member.group_id));
@@ -122,22 +137,19 @@ impl Sessions {
         Ok(session.member.clone())
     }
 
-    /// Adds and removes the partitions that a fetch names, and returns all, rotated by its epoch so that each comes
-    /// first in turn.
+    /// Adds and removes the partitions that a fetch names, and returns all, rotated so that each comes first in turn.
     ///
     /// # Errors
     /// SHARE_SESSION_LIMIT_REACHED when the sessions would have too many partitions. None is added then.
     pub fn update(
         &mut self,
         member: &Member,
-        epoch: i32,
         named: &[TopicIdPartition],
         forgotten: &[TopicIdPartition],
     ) -> Result<Vec<SessionPartition>, ResponseError> {
         let session = find(&mut self.by_group, (&member.group_id, &member.member_id));
-        let partitions = &mut session
-            .ok_or(ResponseError::ShareSessionNotFound)?
-            .partitions;
+        let session = session.ok_or(ResponseError::ShareSessionNotFound)?;
+        let partitions = &mut session.partitions;
         let before = partitions.len();
         if !named
             .iter()
@@ -161,7 +173,8 @@ impl Sessions {
         }
         self.partitions = self.partitions - before + partitions.len();
         let mut rotated = partitions.clone();
-        rotated.rotate_left(epoch.unsigned_abs() as usize % partitions.len().max(1));
+        rotated.rotate_left(session.fetches % partitions.len().max(1));
+        session.fetches = session.fetches.wrapping_add(1);
         Ok(rotated)
     }
 
@@ -203,6 +216,7 @@ impl Sessions {
         let lowest = Member {
             group_id: "".into(),
             member_id: "".into(),
+            serial: 0,
         };
         let from = self.by_connection.range((connection_id, lowest)..);
         let own = from.take_while(|(id, _)| *id == connection_id);
@@ -233,7 +247,7 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         let member = sessions.go_on(A, epoch).unwrap();
-        let all = sessions.update(&member, epoch, &ids(named), &ids(forgotten));
+        let all = sessions.update(&member, &ids(named), &ids(forgotten));
         all.unwrap().iter().map(|one| one.id.1).collect()
     }
 
@@ -256,9 +270,11 @@ mod tests {
     fn partitions_are_added_forgotten_and_rotated() {
         let mut sessions = Sessions::default();
         let member = sessions.open(A, 1, 10).unwrap();
-        assert_eq!(indexes(&mut sessions, 1, &[5, 3, 5, 4], &[]), [3, 4, 5]);
-        assert_eq!(indexes(&mut sessions, 2, &[3], &[]), [4, 5, 3]);
-        assert_eq!(indexes(&mut sessions, 3, &[6], &[3, 9]), [5, 4, 6]);
+        assert_eq!(indexes(&mut sessions, 1, &[5, 3, 5, 4], &[]), [5, 3, 4]);
+        // A ShareAcknowledge.
+        sessions.go_on(A, 2).unwrap();
+        assert_eq!(indexes(&mut sessions, 3, &[3], &[]), [3, 4, 5]);
+        assert_eq!(indexes(&mut sessions, 4, &[6], &[3, 9]), [6, 5, 4]);
         assert!(sessions.close(&member));
         assert_eq!((sessions.partitions, sessions.has_group("g")), (0, false));
     }
@@ -266,9 +282,12 @@ mod tests {
     #[test]
     fn the_end_of_an_older_connection_leaves_a_newer_session() {
         let mut sessions = Sessions::default();
-        sessions.open(A, 1, 10).unwrap();
+        let older = sessions.open(A, 1, 10).unwrap();
         let other = sessions.open(("h", "b"), 1, 10).unwrap();
         let member = sessions.open(A, 2, 10).unwrap();
+        assert!(
+            sessions.has(&older) && !sessions.is_current(&older) && sessions.is_current(&member)
+        );
         assert_eq!(sessions.of_connection(1), [other]);
         assert_eq!(sessions.of_connection(2), [member]);
     }
@@ -285,12 +304,9 @@ mod tests {
         sessions.partitions = MAX_PARTITIONS - 1;
         let two = [(Uuid::nil(), 0), (Uuid::nil(), 1)];
         assert_eq!(
-            sessions.update(&member, 0, &two, &[]),
+            sessions.update(&member, &two, &[]),
             Err(ShareSessionLimitReached)
         );
-        assert_eq!(
-            sessions.update(&member, 0, &two[1..], &[]).unwrap().len(),
-            1
-        );
+        assert_eq!(sessions.update(&member, &two[1..], &[]).unwrap().len(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! The dead letters of one share partition (KIP-1191).
 //!
-//! A record stays in the window until its letter is committed, and is tried again for as long as that takes. Only one
-//! case gives letters up: they wait for an operator, and the window is full, so that the whole queue would stand still.
+//! A record stays in the window until its letter is committed, and is tried again for as long as that takes. Letters that
+//! the group wants are given up only if they wait for an operator, and the window is full, so that the whole queue would stand still.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,12 +21,14 @@ const MAX_LETTERS: usize = 2000;
 const MAX_COPIED_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 256 << 10;
 const PAUSE_AFTER_PASSING_FAILURE: Duration = Duration::from_millis(200);
+/// A failure that should pass is logged after so many attempts.
+const QUIET_ATTEMPTS: u32 = 25;
 const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
 
 /// Runs until no record waits for its letter, or the next load has to take over.
 pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
     let (group_id, topic_partition) = (&*led.key.group_id, led.partition.topic_partition());
-    let mut logged = String::new();
+    let (mut logged, mut failures) = (String::new(), 0u32);
     loop {
         let settings = part.settings(group_id);
         let waiting = led.change(&part, &settings, |guarded| {
@@ -43,12 +45,18 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
         let (done, left) = waiting.split_at(done);
         archive(&part, &led, &settings, done);
         let (Some(error), [first, ..]) = (failed, left) else {
+            failures = 0;
             continue;
         };
         let is_full =
             |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
-        let is_unwanted = settings.dead_letter_topic.is_none();
+        let is_unwanted = topic_for(&led, &settings).is_err();
         if is_unwanted || (!error.is_transient && led.look(is_full) == Some(true)) {
+            let left = if error.is_of_one_letter {
+                &left[..1]
+            } else {
+                left
+            };
             let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
             tracing::error!(
                 group_id, %topic_partition, first_offset, last_offset, records = left.len(), %error,
@@ -58,7 +66,8 @@ pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
             archive(&part, &led, &settings, left);
             continue;
         }
-        if !error.is_transient && error.message != logged {
+        failures = failures.saturating_add(1);
+        if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
             tracing::warn!(group_id, %topic_partition, %error, "dead letters wait until they can be written");
             logged = error.message;
         }
@@ -95,6 +104,17 @@ fn first_waiting(state: &SharePartition) -> Vec<DeadLetter> {
     letters.take(MAX_LETTERS).collect()
 }
 
+/// The topic for the letters, or why there are to be none.
+fn topic_for<'a>(led: &Led, settings: &'a Settings) -> Result<&'a str, &'static str> {
+    match settings.dead_letter_topic.as_deref() {
+        None => Err("the group no longer has a dead-letter topic"),
+        Some(topic) if *topic == *led.partition.topic_partition().topic => Err(
+            "the group reads its own dead-letter topic, where each letter would lead to another",
+        ),
+        Some(topic) => Ok(topic),
+    }
+}
+
 /// Returns how many from the front are done with, and the error that has stopped the rest, if any.
 async fn attempt(
     part: &SharePart,
@@ -105,16 +125,15 @@ async fn attempt(
     let failed = |is_transient, message| {
         let error = DeadLetterError {
             is_transient,
+            is_of_one_letter: false,
             written: 0,
             message,
         };
         (0, Some(error))
     };
-    let Some(topic) = &settings.dead_letter_topic else {
-        return failed(
-            false,
-            "the group no longer has a dead-letter topic".to_owned(),
-        );
+    let topic = match topic_for(led, settings) {
+        Ok(topic) => topic,
+        Err(cause) => return failed(false, cause.to_owned()),
     };
     let (log, letters) = (Arc::clone(led.partition.log()), waiting.to_vec());
     let copies = settings.copies_dead_letters;

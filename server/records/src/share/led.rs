@@ -371,7 +371,7 @@ impl Led {
             false => for_members(failure),
         };
         if !is_passing || self.is_retired() {
-            self.close(part, &failure);
+            self.close(part, &for_members(failure.clone()));
         }
         failure
     }
@@ -396,7 +396,9 @@ impl Led {
 pub(super) fn for_members(mut failure: Failure) -> Failure {
     use ResponseError::*;
     failure.error = match failure.error {
-        FencedLeaderEpoch | FencedStateEpoch => NotLeaderOrFollower,
+        FencedLeaderEpoch | FencedStateEpoch | NotLeaderOrFollower | CoordinatorNotAvailable => {
+            NotLeaderOrFollower
+        }
         UnknownTopicOrPartition => UnknownTopicOrPartition,
         _ => UnknownServerError,
     };

@@ -79,11 +79,16 @@ async fn attempt(
         // Before anything is delivered: the next leader would decide anew, and skip what was produced in between.
         part.persister.write(&led.key, stored.clone()).await?;
     }
-    Ok(SharePartition::load(
-        &stored,
-        leader_epoch,
-        &settings.limits,
-    ))
+    let state = SharePartition::load(&stored, leader_epoch, &settings.limits);
+    let log_end_offset = led.partition.log().log_end_offset();
+    let known_end_offset = state.start_offset() + state.window_len();
+    if known_end_offset > log_end_offset {
+        tracing::warn!(
+            group_id = &*led.key.group_id, topic_partition = %led.partition.topic_partition(), known_end_offset, log_end_offset,
+            "a share group is ahead of the log and will skip records; if the log has lost its end, reset the group's offsets"
+        );
+    }
+    Ok(state)
 }
 
 /// Fails for a moment after an election, and until the end of the leadership or a failed log is noticed.

@@ -64,9 +64,9 @@ impl SharePartition {
             if left <= 0 {
                 break;
             }
-            let last_offset = match run.delivery_count {
-                0 => run.last_offset.min(first_offset.saturating_add(left - 1)),
-                _ => run.range.1,
+            let last_offset = match run.has_range {
+                true => run.range.1,
+                false => run.last_offset.min(first_offset.saturating_add(left - 1)),
             };
             add(first_offset, last_offset);
             left -= run.last_offset - first_offset + 1;
@@ -127,7 +127,7 @@ impl SharePartition {
                 break;
             };
             let at_most = first_offset.saturating_add(most - 1);
-            let (range, last_offset) = if run.delivery_count == 0 {
+            let (range, last_offset) = if !run.has_range {
                 let size = if demand.is_record_limit {
                     left
                 } else {
@@ -155,7 +155,7 @@ impl SharePartition {
             for (_, run) in self.window.cut_out(first_offset, last_offset) {
                 run.state = DeliveryState::Acquired;
                 run.delivery_count = delivery_count;
-                run.range = range;
+                (run.range, run.has_range) = (range, true);
                 run.lock = Some(lock.clone());
             }
             let acquired = Acquired {
@@ -166,6 +166,9 @@ impl SharePartition {
             taking.add(acquired, range);
             if is_new {
                 room -= range.1 - range.0 + 1;
+                if room <= 0 {
+                    break;
+                }
             }
             offset = last_offset + 1;
         }
@@ -183,7 +186,7 @@ impl Taking {
         let (count, limit) = (run.delivery_count, limits.delivery_count_limit);
         let threshold = ((limit + 1) / 2).max(2);
         let suspects = (count >= threshold).then_some(count);
-        let is_same_range = count > 0 && self.range == Some(run.range);
+        let is_same_range = run.has_range && self.range == Some(run.range);
         if self.records > 0 && (suspects != self.suspects || (suspects.is_some() && !is_same_range))
         {
             return None;

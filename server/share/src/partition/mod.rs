@@ -186,12 +186,13 @@ impl SharePartition {
     }
 
     /// Archives what retention or DeleteRecords has removed, but for records in transition and those that wait for a
-    /// dead letter.
-    pub fn follow_log_start(&mut self, log_start_offset: i64) {
+    /// dead letter or may yet get one.
+    pub fn follow_log_start(&mut self, log_start_offset: i64, limits: &Limits) {
         let start_offset = self.start_offset();
         if start_offset < log_start_offset {
             self.archive(start_offset, log_start_offset - 1, |run| {
-                run.is_available() || (run.lock.is_some() && run.next_state.is_none())
+                let is_held = run.lock.is_some() && run.next_state.is_none();
+                run.is_available() || (is_held && !limits.has_dead_letters)
             });
         }
     }

@@ -136,7 +136,8 @@ impl World {
             self.random.i64(0..10),
             self.random.bool(),
         );
-        self.leader.follow_log_start(self.log_start_offset);
+        self.leader
+            .follow_log_start(self.log_start_offset, &self.limits);
         let Some(wanted) = self.leader.wanted(demand.max_records, &self.limits) else {
             return;
         };

@@ -224,7 +224,7 @@ fn what_compaction_has_removed_is_a_gap_within_a_range_and_archived_before_one()
 fn nothing_below_the_log_start_is_delivered() {
     let mut queue = Queue::with_batches_of(10, 4);
     assert_eq!(queue.fetch(10), [(0, 9, 1)]);
-    queue.partition.follow_log_start(25);
+    queue.partition.follow_log_start(25, &queue.limits);
     // Apache Kafka delivers from 20 on.
     assert_eq!(queue.fetch(1), [(25, 29, 1)]);
     queue.acknowledge(0, 9, RELEASE);
@@ -331,7 +331,7 @@ fn the_start_waits_for_dead_letters_also_after_a_load() {
     assert_eq!(queue.partition.given_up().count(), 0);
     queue.write(true);
     queue.reload();
-    queue.partition.follow_log_start(3);
+    queue.partition.follow_log_start(3, &queue.limits);
     let letter = GivenUp {
         first_offset: 1,
         last_offset: 1,
@@ -369,4 +369,36 @@ fn stored_batches_have_holes_and_ignore_the_borders_of_the_log_s_batches() {
     assert_eq!(queue.fetch(500), [(2, 19, 1)]);
     queue.acknowledge(2, 19, ACCEPT);
     assert_eq!(queue.fetch(500), []);
+}
+
+#[test]
+fn a_record_limit_ends_with_the_window() {
+    let mut queue = Queue::with_batches_of(30, 10);
+    queue.limits.max_record_locks = 100;
+    assert_eq!(queue.fetch_as("a", demand(500, 500, true)), [(0, 99, 1)]);
+    assert_eq!(queue.fetch_as("a", demand(500, 500, true)), [(100, 119, 1)]);
+}
+
+/// Apache Kafka delivers all that was stored as one batch, under one lock.
+#[test]
+fn after_a_load_a_fetch_gets_no_more_than_before() {
+    let mut queue = Queue::with_batches_of(10, 100);
+    (0..100).for_each(|_| drop(queue.fetch(10)));
+    queue.partition.release_all("a", &LIMITS, 0);
+    queue.write(true);
+    queue.reload();
+    assert_eq!(queue.fetch(15), [(0, 19, 2)]);
+}
+
+/// Apache Kafka confirms the rejection and writes no letter.
+#[test]
+fn a_record_that_is_deleted_while_it_is_held_can_still_get_its_dead_letter() {
+    let mut queue = Queue::with_batches_of(10, 4);
+    queue.limits.has_dead_letters = true;
+    queue.fetch(10);
+    queue.partition.follow_log_start(25, &queue.limits);
+    assert_eq!(queue.fetch(1), [(25, 29, 1)]);
+    queue.acknowledge(0, 9, REJECT);
+    let counts = queue.partition.given_up().map(|given_up| given_up.count());
+    assert_eq!(counts.sum::<u64>(), 10);
 }

@@ -13,6 +13,8 @@ pub(super) struct Run {
     pub(super) delivery_count: i16,
     /// The first and last offset that were delivered together the first time. They are delivered together again.
     pub(super) range: (i64, i64),
+    /// Whether this leader has delivered it. Otherwise its range is yet to be cut to the size of a fetch.
+    pub(super) has_range: bool,
     /// Set while it is acquired.
     pub(super) lock: Option<Lock>,
     /// The state that an acknowledgement gives it once that is stored. Until then it stays acquired, and is *in
@@ -45,6 +47,7 @@ impl Run {
             state: DeliveryState::Available,
             delivery_count: 0,
             range: (first_offset, last_offset),
+            has_range: false,
             lock: None,
             next_state: None,
             is_rejected: false,

@@ -7,7 +7,7 @@ use highwater_network::RequestContext;
 use highwater_share::{Acknowledgement, Failure, Member, TopicIdPartition};
 use kafka_protocol::ResponseError;
 
-use super::{bare, led_partition};
+use super::led_partition;
 use crate::share::{Settings, SharePart, Stored};
 
 /// The acknowledgements of each partition that a request of either API names. They are taken out of it.
@@ -50,7 +50,10 @@ impl Begun {
                 return Ok(None);
             }
             let led = part.find(member, id);
-            let led = led.ok_or_else(|| bare(ResponseError::UnknownTopicOrPartition))?;
+            let led = led.ok_or_else(|| {
+                let cause = "The group has not fetched from this partition on this broker.";
+                Failure::new(ResponseError::UnknownTopicOrPartition, cause)
+            })?;
             led.acknowledge(part, settings, &member.member_id, acknowledgements)
         };
         let all = by_partition.into_iter();

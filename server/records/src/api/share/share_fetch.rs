@@ -167,7 +167,7 @@ fn enter(
     if epoch == FINAL_EPOCH {
         return Ok((member, Vec::new()));
     }
-    let partitions = sessions.update(&member, epoch, &named, &forgotten);
+    let partitions = sessions.update(&member, &named, &forgotten);
     drop(registry);
     match partitions {
         Ok(partitions) => Ok((member, partitions)),
@@ -335,7 +335,7 @@ impl Fetch {
     fn look(&mut self, may_wait: bool) -> Next {
         self.follow_metadata();
         let (part, member, settings) = (&self.part, &self.member, &self.settings);
-        if self.leds().next().is_none() || !part.registry.lock().sessions.has(member) {
+        if self.leds().next().is_none() || !part.registry.lock().sessions.is_current(member) {
             return Next::Answer;
         }
         let sharing = match self.targets.len() {

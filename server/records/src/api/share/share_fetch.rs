@@ -84,6 +84,7 @@ pub fn handle(
         max_bytes,
         deadline,
         judged_at: part.records.controller.publisher().peek().offset(),
+        takes_one_partition: false,
         targets: Vec::new(),
     };
     if !request.is_renew_ack {
@@ -211,6 +212,9 @@ struct Fetch {
     deadline: Instant,
     /// The offset of the metadata by which the rights were judged.
     judged_at: i64,
+    /// Set if it has share partitions loaded. Apache Kafka answers such a fetch as soon as the first is ready, and
+    /// librdkafka's tests count on that. Here the loads end almost together.
+    takes_one_partition: bool,
     targets: Vec<Target>,
 }
 
@@ -233,14 +237,15 @@ enum Next {
 }
 
 impl Fetch {
-    fn target(&self, in_session: SessionPartition) -> Target {
+    fn target(&mut self, in_session: SessionPartition) -> Target {
         let id = in_session.id;
         let wants_any = self.demand.max_records > 0 && self.max_bytes > 0;
         let led = led_partition(&self.part, &self.ctx, id).and_then(|partition| {
-            if !in_session.was_served
-                && let Some(led) = self.part.find(&self.member, id)
-            {
-                led.verify(&self.part, &self.settings);
+            if !in_session.was_served {
+                match self.part.find(&self.member, id) {
+                    Some(led) => led.verify(&self.part, &self.settings),
+                    None => self.takes_one_partition = true,
+                }
             }
             partition.traffic().fetches.add(1);
             let led = wants_any.then(|| self.part.find_or_load(&self.member, id, partition));
@@ -370,6 +375,9 @@ impl Fetch {
                         left_bytes = left_bytes.saturating_sub(records.len());
                         reading.max_bytes = reading.max_bytes.min(left_bytes);
                         reading.at_least_one_batch = false;
+                        if self.takes_one_partition {
+                            demand.max_records = 0;
+                        }
                         (target.records, target.acquired) = (records, acquired);
                         Next::Answer
                     }

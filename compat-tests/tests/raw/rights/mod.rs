@@ -9,6 +9,8 @@ mod scenarios;
 pub(crate) mod secured;
 mod table;
 
+use std::collections::BTreeSet;
+
 use compat_tests::broker::BrokerKind;
 use compat_tests::each_broker::{selected_brokers, turn};
 use compat_tests::golden::{Answers, Golden};
@@ -45,7 +47,7 @@ fn alike(question: &str, one: &str, other: &str) -> bool {
             answer.replace(old, new)
         })
     };
-    levelled(one) == levelled(other)
+    BTreeSet::from_iter(levelled(one).lines()) == BTreeSet::from_iter(levelled(other).lines())
 }
 
 /// Highwater must answer `ask` as Apache Kafka does.

@@ -121,7 +121,7 @@ impl ClusterPlan {
         };
         let factor = self.brokers.min(REPLICATION_FACTOR).to_string();
         // Two copies before an answer where a third may be down.
-        let transaction_min_isr = self.brokers.min(2).to_string();
+        let state_min_isr = self.brokers.min(2).to_string();
         let settings = [
             ("process.roles", roles.to_owned()),
             ("node.id", id.to_string()),
@@ -136,8 +136,16 @@ impl ClusterPlan {
             ("log.dirs", escape(&log_dir.display().to_string())),
             ("default.replication.factor", factor.clone()),
             ("offsets.topic.replication.factor", factor.clone()),
+            (
+                "share.coordinator.state.topic.replication.factor",
+                factor.clone(),
+            ),
+            (
+                "share.coordinator.state.topic.min.isr",
+                state_min_isr.clone(),
+            ),
             ("transaction.state.log.replication.factor", factor),
-            ("transaction.state.log.min.isr", transaction_min_isr),
+            ("transaction.state.log.min.isr", state_min_isr),
         ];
         let mut text = String::from(
             "# Written by `highwater cluster` at each start: use --override to change settings.\n",

@@ -30,6 +30,8 @@ mod running;
 mod scripts;
 #[path = "cli/security_flags.rs"]
 mod security_flags;
+#[path = "cli/share_groups.rs"]
+mod share_groups;
 #[path = "cli/starting.rs"]
 mod starting;
 #[path = "cli/stored_data.rs"]

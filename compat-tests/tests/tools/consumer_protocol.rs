@@ -13,20 +13,20 @@ use tempfile::NamedTempFile;
 use super::frame::{Both, both, ours};
 use super::groups::produce;
 
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 const NEW: &str = "--command-property group.protocol=consumer";
 
-fn words(text: &str) -> Vec<&str> {
+pub(crate) fn words(text: &str) -> Vec<&str> {
     text.split_whitespace().collect()
 }
 
 #[track_caller]
-fn call(cluster: &Cluster, tool: &str, args: &str) -> Both {
+pub(crate) fn call(cluster: &Cluster, tool: &str, args: &str) -> Both {
     both(cluster, tool, &words(args))
 }
 
 /// The lines about the groups whose names begin so, with single spaces: other tests have groups too.
-fn lines_of(prefix: &str) -> impl Fn(&str) -> String {
+pub(crate) fn lines_of(prefix: &str) -> impl Fn(&str) -> String {
     move |text| {
         let lines = text.lines().filter(|line| line.starts_with(prefix));
         let lines: BTreeSet<_> = lines.map(|line| words(line).join(" ")).collect();
@@ -152,7 +152,8 @@ fn groups_of_both_kinds_are_shown_and_changed_alike() {
             let both = call(cluster, "groups", &format!("--list {filter}"));
             assert_eq!(both.same_after(own()), listed);
         }
-        call(cluster, "groups", "--list --share").same();
+        let shared = call(cluster, "groups", "--list --share");
+        assert_eq!(shared.same_after(own()), "");
         call(cluster, "groups", "--list --group-type other")
             .refused_with("must be a valid group type");
         call(cluster, "groups", "--consumer").refused_with("exactly one action: --list");

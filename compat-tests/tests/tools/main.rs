@@ -20,6 +20,7 @@ mod offsets;
 mod reassign;
 mod recorded;
 mod security;
+mod share_groups;
 mod topics;
 mod transactions;
 mod undelivered;

@@ -7,6 +7,7 @@ use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::{ClusterImage, TopicImage};
 use super::placement::{PlacementRequest, new_partition, place, validate_manual_assignment};
 use super::records::MetadataRecord;
+use super::topic_name::SHARE_GROUP_STATE_TOPIC;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// One topic that shall have more partitions.
@@ -88,6 +89,12 @@ fn add_partitions(
         return Err(ClusterError::InvalidPartitions(format!(
             "The topic {} currently has {current} partition(s); {} would not be an increase.",
             request.name, request.count
+        )));
+    }
+    if request.name == SHARE_GROUP_STATE_TOPIC {
+        return Err(ClusterError::InvalidRequest(format!(
+            "{SHARE_GROUP_STATE_TOPIC} cannot get more partitions: share groups find their state by the number of \
+             partitions, and would lose it."
         )));
     }
     let additional = request.count - current;

@@ -60,6 +60,13 @@ fn what_is_no_increase_or_does_not_fit_is_refused() {
 }
 
 #[test]
+fn the_state_of_share_groups_keeps_its_partitions() {
+    let image = with_topic(&cluster_of(&[1]), "__share_group_state", 2);
+    let error = refusal(&image, more("__share_group_state", 3, None));
+    assert!(matches!(error, ClusterError::InvalidRequest(_)), "{error}");
+}
+
+#[test]
 fn a_name_that_repeats_is_refused_once() {
     let image = with_topic(&cluster_of(&[1]), "t", 2);
     let (records, results) =

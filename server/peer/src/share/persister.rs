@@ -14,7 +14,8 @@ use highwater_share_coordinator::{
 };
 use highwater_storage::BrokerId;
 use kafka_protocol::ResponseError;
-use tokio::time::{timeout, timeout_at};
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::state_calls::StateLinks;
 use crate::auto_topics::AutoTopicCreation;
@@ -24,6 +25,15 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after a failed attempt, which doubles. It ends early when another broker becomes the coordinator.
 const FIRST_BACKOFF: Duration = Duration::from_millis(2);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
+/// How often the controller is asked for `__share_group_state` while that is missing.
+const CREATION_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The latest attempt to have `__share_group_state` made.
+#[derive(Default)]
+struct Creation {
+    asked_at: Option<Instant>,
+    refusal: Option<String>,
+}
 
 /// Stores the state of share partitions at this node's share coordinator or at another's.
 pub struct SharePersister {
@@ -31,12 +41,13 @@ pub struct SharePersister {
     metadata: Arc<MetadataPublisher>,
     coordinator: Arc<ShareCoordinator>,
     auto_topics: AutoTopicCreation,
+    creation: Mutex<Creation>,
     links: StateLinks,
     stop: StopFlag,
 }
 
 impl SharePersister {
-    /// A persister that has `__share_group_state` made at its first call, and tries nothing again once `stop` is set.
+    /// A persister that has `__share_group_state` made when a call first needs it, and tries nothing again once `stop` is set.
     pub fn new(
         config: &BrokerConfig,
         metadata: Arc<MetadataPublisher>,
@@ -49,6 +60,7 @@ impl SharePersister {
             metadata,
             coordinator,
             auto_topics,
+            creation: Mutex::default(),
             links: StateLinks::new(config),
             stop,
         }
@@ -122,11 +134,14 @@ impl SharePersister {
         key: &SharePartitionKey,
         operation: &Operation,
     ) -> Outcome {
-        let unavailable = |message| Failure::new(ResponseError::CoordinatorNotAvailable, message);
+        let unavailable =
+            |message: &str| Failure::new(ResponseError::CoordinatorNotAvailable, message);
         let image = self.metadata.image();
         if image.topic(SHARE_GROUP_STATE_TOPIC).is_none() {
-            (self.auto_topics.create_and_wait(&[SHARE_GROUP_STATE_TOPIC])).await;
-            return Err(unavailable("__share_group_state has not been created."));
+            return match operation {
+                Operation::Delete | Operation::Summary => Ok(NO_STATE),
+                _ => Err(unavailable(&self.create_topic().await)),
+            };
         }
         let registration = broker.and_then(|broker| image.broker(broker));
         let registration = registration
@@ -137,6 +152,36 @@ impl SharePersister {
                 outcome.unwrap_or_else(|| Err(unavailable("Its broker cannot be reached.")))
             }
             () = self.until_moved(key, broker) => Err(failure(ResponseError::NotCoordinator)),
+        }
+    }
+
+    /// Asks the controller for the topic, unless a call has done so lately. Returns why it was missing.
+    async fn create_topic(&self) -> String {
+        let now = clock::now();
+        let is_due = {
+            let mut creation = self.creation.lock();
+            creation
+                .asked_at
+                .take_if(|at| now - *at >= CREATION_INTERVAL);
+            let is_due = creation.asked_at.is_none();
+            creation.asked_at.get_or_insert(now);
+            is_due
+        };
+        if is_due {
+            let made = self.auto_topics.ensure(SHARE_GROUP_STATE_TOPIC).await;
+            let refusal = made.err().map(|error| error.to_string());
+            let earlier = std::mem::replace(&mut self.creation.lock().refusal, refusal.clone());
+            if let Some(error) = refusal.filter(|refusal| Some(refusal) != earlier.as_ref()) {
+                tracing::warn!(
+                    topic = SHARE_GROUP_STATE_TOPIC,
+                    error,
+                    "internal topic cannot be made"
+                );
+            }
+        }
+        match &self.creation.lock().refusal {
+            Some(refusal) => format!("{SHARE_GROUP_STATE_TOPIC} cannot be created: {refusal}"),
+            None => format!("{SHARE_GROUP_STATE_TOPIC} is being created."),
         }
     }
 

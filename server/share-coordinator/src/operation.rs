@@ -43,9 +43,24 @@ pub enum Operation {
 /// The state after an [`Operation`]. Only that of a read has the batches.
 pub type Outcome = Result<StoredState, Failure>;
 
-/// An error with Kafka's sentence for it.
+/// An error with Kafka's sentence for it, if it is one of a share coordinator.
 pub fn failure(error: ResponseError) -> Failure {
-    Failure::new(error, error.to_string())
+    use ResponseError::*;
+    let message = match error {
+        UnknownTopicOrPartition => "This server does not host this topic-partition.",
+        CoordinatorLoadInProgress => "The coordinator is loading and hence can't process requests.",
+        CoordinatorNotAvailable => "The coordinator is not available.",
+        NotCoordinator => "This is not the correct coordinator.",
+        ClusterAuthorizationFailed => "Cluster authorization failed.",
+        FencedLeaderEpoch => {
+            "The leader epoch in the request is older than the epoch on the broker."
+        }
+        FencedStateEpoch => {
+            "The coordinator rejected the request because the state epoch did not match."
+        }
+        _ => return Failure::new(error, error.to_string()),
+    };
+    Failure::new(error, message)
 }
 
 pub(crate) fn invalid(message: impl Into<String>) -> Failure {

@@ -5,5 +5,7 @@
 
 mod entry;
 mod shard;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use shard::{Append, Context, Prune, ShareShard};

@@ -373,7 +373,7 @@ impl StateMachine for ShareShard {
             Err(error) => {
                 self.schedule_snapshots(now);
                 self.on_refused(&append.record.key, append.purpose);
-                let message = format!("The share state cannot be stored: {error}");
+                let message = format!("The share state cannot be stored: {error}.");
                 Err(Failure::new(coordinator_error(error), message))
             }
         };

@@ -1,0 +1,4 @@
+mod harness;
+mod kafka_records;
+mod model;
+mod rules;

@@ -27,6 +27,7 @@ mod refusals;
 mod registration;
 mod replicas;
 mod restarts;
+mod share_groups;
 mod support;
 mod tools;
 mod truncation;

@@ -2,10 +2,12 @@
 //!
 //! The faults write the first. From that and from the nodes' files, the observer decides at each election whether a
 //! loss is excused (`invariants/judges/excuses.rs`) and writes the second, which is all that the clients go by.
+//! Share consumers also look up the leader epochs of the replicas here.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use highwater_replication::runtime::partition::Partition;
 use highwater_storage::{BrokerEpoch, TopicId, TopicPartition};
 use parking_lot::Mutex;
 use simulation_machine::now_ms;
@@ -32,6 +34,8 @@ struct Node {
     /// How many faults keep it from reporting its logs now, and when one last did.
     hindrances: usize,
     hindered_ms: Option<u64>,
+    /// Those of its present run.
+    replicas: BTreeMap<(TopicId, i32), Weak<Partition>>,
 }
 
 /// The excused losses of one partition.
@@ -76,7 +80,23 @@ impl Exposure {
 
     /// `epoch` is that of the node's newest registration.
     pub(crate) fn on_down(&self, node: i32, epoch: Option<BrokerEpoch>) {
-        self.node(node, |node| node.ended_epoch = epoch);
+        self.node(node, |node| {
+            node.ended_epoch = epoch;
+            node.replicas.clear();
+        });
+    }
+
+    pub(crate) fn on_replica(&self, node: i32, replica: &Arc<Partition>) {
+        let key = (replica.topic_id(), replica.topic_partition().partition);
+        self.node(node, |node| {
+            node.replicas.insert(key, Arc::downgrade(replica))
+        });
+    }
+
+    /// The leader epoch that the node's replica has at this moment, for requests that name none.
+    pub(crate) fn leader_epoch(&self, node: i32, topic: TopicId, index: i32) -> Option<i32> {
+        let replica = self.node(node, |node| node.replicas.get(&(topic, index))?.upgrade())?;
+        Some(replica.leader_epoch().0)
     }
 
     /// Whether the run that registered with `epoch` is over.

@@ -92,6 +92,10 @@ impl Plan {
         self.seed % 3 == 1
     }
 
+    pub(crate) fn has_share_group(&self) -> bool {
+        has_share_group(self.seed)
+    }
+
     pub(crate) fn aims_at_quorum(&self) -> bool {
         self.seed % 4 == 3
     }
@@ -109,6 +113,11 @@ impl Plan {
             .filter(|node| node.is_controller)
             .map(|node| node.id)
     }
+}
+
+/// Two of five seeds do, whatever their other clients and their settings.
+pub(crate) fn has_share_group(seed: u64) -> bool {
+    seed % 5 >= 3
 }
 
 pub(crate) fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use fastrand::Rng;
 
-use crate::plan::one_of;
+use crate::plan::{has_share_group, one_of};
 
 pub(crate) type Settings = Vec<(&'static str, String)>;
 
@@ -14,6 +14,9 @@ pub(crate) const DEFAULT_MIN_INSYNC_REPLICAS: usize = 2;
 
 /// Of `__consumer_offsets`.
 pub(crate) const OFFSETS_PARTITIONS: i32 = 2;
+
+/// Of `__share_group_state`.
+pub(crate) const SHARE_STATE_PARTITIONS: i32 = 2;
 
 /// The settings that never have their default, each with the values that a seed chooses from. `docs/testing.md` gives
 /// the reasons.
@@ -26,6 +29,34 @@ const ALWAYS_SET: &[(&str, &[i64])] = &[
     ("group.consumer.session.timeout.ms", &[4000]),
     ("group.consumer.min.heartbeat.interval.ms", &[500]),
     ("group.consumer.heartbeat.interval.ms", &[500]),
+];
+
+/// As [`ALWAYS_SET`], in the seeds with a share group.
+const WITH_SHARE_GROUP: &[(&str, &[i64])] = &[
+    (
+        "share.coordinator.state.topic.num.partitions",
+        &[SHARE_STATE_PARTITIONS as i64],
+    ),
+    ("group.share.min.record.lock.duration.ms", &[1000]),
+    ("group.share.min.session.timeout.ms", &[1000]),
+    ("group.share.session.timeout.ms", &[4000]),
+    ("group.share.min.heartbeat.interval.ms", &[500]),
+    ("group.share.heartbeat.interval.ms", &[500]),
+];
+
+/// As [`HURRIED`], in the seeds with a share group.
+const HURRIED_WITH_SHARE_GROUP: &[(&str, &[i64])] = &[
+    (
+        "share.coordinator.snapshot.update.records.per.snapshot",
+        &[0, 3, 500],
+    ),
+    ("share.coordinator.state.topic.prune.interval.ms", &[2000]),
+    (
+        "share.coordinator.cold.partition.snapshot.interval.ms",
+        &[3000, 300_000],
+    ),
+    ("share.coordinator.write.timeout.ms", &[2000]),
+    ("group.share.initialize.retry.interval.ms", &[3000, 30_000]),
 ];
 
 /// In place of a value: the key is left out.
@@ -138,9 +169,15 @@ pub(crate) fn runs_defaults(seed: u64) -> bool {
 }
 
 fn draw(seed: u64, rng: &mut Rng) -> Settings {
-    let hurried = if runs_defaults(seed) { &[] } else { HURRIED };
-    let choices = ALWAYS_SET.iter().chain(hurried);
-    choices
+    let (is_hurried, has_share_group) = (!runs_defaults(seed), has_share_group(seed));
+    let tables = [
+        (ALWAYS_SET, true),
+        (HURRIED, is_hurried),
+        (WITH_SHARE_GROUP, has_share_group),
+        (HURRIED_WITH_SHARE_GROUP, is_hurried && has_share_group),
+    ];
+    let used = tables.into_iter().filter(|(_, is_used)| *is_used);
+    used.flat_map(|(table, _)| table)
         .map(|(key, values)| (*key, one_of(rng, values)))
         .filter(|(_, value)| *value != UNSET)
         .map(|(key, value)| (key, value.to_string()))
@@ -174,6 +211,7 @@ mod tests {
         // It has no default.
         counts.remove("controller.listener.names");
         counts.retain(|_, count| *count * 2 >= SEEDS);
+        counts.extend(WITH_SHARE_GROUP.iter().map(|(key, _)| (*key, SEEDS)));
         let manual = include_str!("../../../docs/testing.md");
         let (_, table) = manual.split_once("| never at its default |").unwrap();
         let rows = table.lines().skip(2).take_while(|row| row.starts_with('|'));

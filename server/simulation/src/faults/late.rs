@@ -53,6 +53,7 @@ const METADATA_FETCH: Call = Call {
 const HEARTBEAT: Call = call("BrokerHeartbeat", ApiKey::BrokerHeartbeat, false);
 const ALTER_PARTITION: Call = call("AlterPartition", ApiKey::AlterPartition, true);
 const MARKERS: Call = call("WriteTxnMarkers", ApiKey::WriteTxnMarkers, false);
+const WRITE_SHARE_STATE: Call = call("WriteShareGroupState", ApiKey::WriteShareGroupState, false);
 const QUORUM: Call = Call {
     name: "quorum RPC",
     api_key: QUORUM_API_KEY,
@@ -82,17 +83,28 @@ const TRANSACTION_CALLS: &[Call] = &[
     call("AddPartitionsToTxn", ApiKey::AddPartitionsToTxn, false),
 ];
 
+const SHARE_CALLS: &[Call] = &[
+    call(
+        "InitializeShareGroupState",
+        ApiKey::InitializeShareGroupState,
+        false,
+    ),
+    call("ReadShareGroupState", ApiKey::ReadShareGroupState, true),
+    WRITE_SHARE_STATE,
+    WRITE_SHARE_STATE,
+];
+
 /// Holds any kind of message back while one of its two nodes restarts or is deposed, or while leaders change.
 pub(super) fn any_message(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
-    let has_transactions = stage.cluster.plan.has_transactions() && rng.bool();
-    let call = one_of(
-        rng,
-        if has_transactions {
-            TRANSACTION_CALLS
-        } else {
-            CALLS
-        },
-    );
+    let plan = &stage.cluster.plan;
+    let calls = if plan.has_transactions() && rng.bool() {
+        TRANSACTION_CALLS
+    } else if plan.has_share_group() && rng.bool() {
+        SHARE_CALLS
+    } else {
+        CALLS
+    };
+    let call = one_of(rng, calls);
     let is_answer = rng.u8(..3) == 0;
     let restarted = match call.follows_start {
         true => Some(stage.claim(rng, |node| node.is_broker)?),

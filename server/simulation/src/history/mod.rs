@@ -11,6 +11,7 @@ mod group;
 mod ownership;
 mod partition;
 mod register;
+mod share;
 mod transactions;
 
 pub(crate) use answer::{Answer, MayHaveLost};
@@ -19,4 +20,5 @@ pub(crate) use group::{Commit, GroupHistory};
 pub(crate) use partition::{
     Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,
 };
+pub(crate) use share::{Acknowledge, Acquired, DeliveryId, LeaderAnswer, ShareHistory, ShareRules};
 pub(crate) use transactions::{StableFetch, StableRecord, TransactionHistory, TransactionId};

@@ -191,6 +191,7 @@ impl Probe {
     }
 
     fn look_at(&mut self, partition: &Arc<Partition>, metadata_offset: Option<i64>) -> Verdict {
+        self.exposure.on_replica(self.reporter.id, partition);
         let key = key_of(partition);
         let entry = self.replicas.entry(key);
         let (sampler, registration) = entry.or_insert_with(|| (Sampler::new(partition), None));

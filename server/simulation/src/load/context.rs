@@ -138,9 +138,7 @@ impl Context {
 
     /// Whether the partition of `__consumer_offsets` that has the group may have lost records.
     pub(super) fn may_have_lost_group(&self, group: &str, since_ms: u64) -> bool {
-        let java_hash = |hash: i32, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte));
-        let hash = group.bytes().fold(0, java_hash);
-        let is_own = |index| index == hash.checked_abs().unwrap_or(0) % OFFSETS_PARTITIONS;
+        let is_own = |index| index == partition_for(group, OFFSETS_PARTITIONS);
         self.exposure
             .may_have_lost_in(OFFSETS_TOPIC, is_own, since_ms)
     }
@@ -162,6 +160,12 @@ impl Context {
             enforce(subject, verdict);
         }
     }
+}
+
+/// The partition of a coordinator's topic that has `key`.
+pub(super) fn partition_for(key: &str, partitions: i32) -> i32 {
+    let java_hash = |hash: i32, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte));
+    key.bytes().fold(0, java_hash).checked_abs().unwrap_or(0) % partitions
 }
 
 /// Ends the seed if the verdict is a violation.

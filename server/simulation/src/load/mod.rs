@@ -17,6 +17,7 @@ mod moves;
 mod offsets;
 mod operator;
 mod producer;
+mod share;
 mod topics;
 mod transactions;
 
@@ -29,6 +30,7 @@ use self::consumer::Consumer;
 use self::context::Context;
 use self::member::Member;
 use self::producer::Producer;
+use self::share::{ShareConsumer, ShareGroup};
 pub(crate) use self::topics::FLAPPING_TOPIC;
 use self::transactions::{Reader, TRANSACTIONAL_IDS, TransactionalProducer};
 use crate::exposure::Exposure;
@@ -37,6 +39,7 @@ use crate::plan::Plan;
 /// All clients of a seed.
 pub(crate) struct Load {
     context: Arc<Context>,
+    share_group: Option<Arc<ShareGroup>>,
     clients: JoinSet<()>,
     operator: JoinHandle<()>,
 }
@@ -53,6 +56,13 @@ impl Load {
         let mut admin = Admin::new(&context);
         admin.create_first_topics().await;
         let mut clients = JoinSet::new();
+        let mut share_group = None;
+        if plan.has_share_group() {
+            let group = share_group.insert(Box::pin(ShareGroup::start(&context)).await);
+            for number in 1..=rng.u32(2..=3) {
+                clients.spawn(ShareConsumer::new(group, format!("share-consumer-{number}")).run());
+            }
+        }
         clients.spawn(admin.run());
         clients.spawn(offsets::run(Arc::clone(&context)));
         clients.spawn(moves::run(Arc::clone(&context), plan.nodes.clone()));
@@ -80,6 +90,7 @@ impl Load {
         let operator = tokio::spawn(operator::run(Arc::clone(&context)));
         Load {
             context,
+            share_group,
             clients,
             operator,
         }
@@ -101,6 +112,9 @@ impl Load {
             .any(|topic| topic.is_transactional)
         {
             Box::pin(transactions::finish(&self.context)).await;
+        }
+        if let Some(group) = &self.share_group {
+            Box::pin(share::finish(group)).await;
         }
         self.operator.abort();
     }

@@ -10,7 +10,8 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 
 use super::client::{Client, Outcome, TIMEOUT_MS, check};
 use super::context::Context;
-use super::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use super::share::DEAD_LETTER_TOPIC;
+use super::topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use crate::settings::DEFAULT_MIN_INSYNC_REPLICAS;
 
 /// A partition gets its election when it has no leader at two looks in a row.
@@ -48,12 +49,12 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
     if is_calm && metadata.brokers.len() < context.brokers.len() {
         return waiting;
     }
-    for name in context
-        .topics
-        .iter()
-        .map(|topic| topic.name)
-        .chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC])
-    {
+    for name in context.topics.iter().map(|topic| topic.name).chain([
+        OFFSETS_TOPIC,
+        TRANSACTIONS_TOPIC,
+        SHARE_STATE_TOPIC,
+        DEAD_LETTER_TOPIC,
+    ]) {
         let is_exposed = damaged
             >= context
                 .topic(name)

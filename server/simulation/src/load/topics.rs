@@ -13,6 +13,7 @@ use crate::plan::one_of;
 
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub(super) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+pub(super) const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The transactional topic that is not compacted.
 pub(super) const LEDGER_TOPIC: &str = "x";
 /// The other topic of transactions. A fault reorders its replicas, so the admin client leaves them alone.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::state::{NOTHING_LOST, PartitionHistory};
+use super::state::{NOTHING_LOST, PartitionHistory, Record};
 use crate::history::answer::{Answer, MayHaveLost};
 use crate::verdict::{Verdict, Violation, ensure};
 
@@ -33,15 +33,7 @@ impl PartitionHistory {
             answer,
             lost,
         )?;
-        if let Some((before, deleted)) = self.deleted
-            && offset < before
-        {
-            ensure!(
-                !self.must_know_deletion(&answer, &deleted) || lost(0),
-                "deleted records stay deleted",
-                "the log starts at {offset} for {answer}, but {deleted} deleted up to {before}"
-            );
-        }
+        self.check_not_below_deletion(offset, answer, lost)?;
         let mut judged = offset.max(self.judged_log_start);
         for entry in self.between(self.judged_log_start, offset) {
             if !lost(entry.sent_ms) && !self.may_be_removed(entry, &answer, lost) {
@@ -55,6 +47,36 @@ impl PartitionHistory {
             }
         }
         self.judged_log_start = judged;
+        Ok(())
+    }
+
+    /// A share fetch has acquired `record`.
+    pub(crate) fn on_delivered(
+        &mut self,
+        offset: i64,
+        record: &Record,
+        answer: Answer,
+        lost: MayHaveLost<'_>,
+    ) -> Verdict {
+        self.check_not_below_deletion(offset, answer, lost)?;
+        self.commit(offset, record, answer, lost)
+    }
+
+    fn check_not_below_deletion(
+        &self,
+        offset: i64,
+        answer: Answer,
+        lost: MayHaveLost<'_>,
+    ) -> Verdict {
+        if let Some((before, deleted)) = self.deleted
+            && offset < before
+        {
+            ensure!(
+                !self.must_know_deletion(&answer, &deleted) || lost(0),
+                "deleted records stay deleted",
+                "{answer} has offset {offset}, but {deleted} deleted up to {before}"
+            );
+        }
         Ok(())
     }
 

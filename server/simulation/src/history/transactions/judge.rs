@@ -154,6 +154,21 @@ impl TransactionHistory {
         Ok(write)
     }
 
+    /// A share fetch has acquired the record.
+    pub(crate) fn on_delivered(
+        &mut self,
+        partition: &str,
+        id: RecordId,
+        is_read_committed: bool,
+        answer: Answer,
+    ) -> Verdict {
+        if is_read_committed {
+            self.on_shown(partition, id, answer).map(drop)
+        } else {
+            self.sent(partition, id, answer).map(drop)
+        }
+    }
+
     /// Holds for a deposed leader too: what is below its last stable offset is final.
     pub(crate) fn on_fetched(
         &mut self,

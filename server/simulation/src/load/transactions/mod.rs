@@ -9,4 +9,4 @@ mod transport;
 
 pub(super) use finish::finish;
 pub(super) use producer::{TRANSACTIONAL_IDS, TransactionalProducer};
-pub(super) use reader::Reader;
+pub(super) use reader::{READ_COMMITTED, Reader, decode};

@@ -21,7 +21,7 @@ use crate::load::topics::{Partition, PartitionId};
 use crate::plan::one_of;
 use crate::story;
 
-const READ_COMMITTED: i8 = 1;
+pub(in crate::load) const READ_COMMITTED: i8 = 1;
 
 pub(crate) struct Reader {
     pub(super) client: Client,
@@ -157,7 +157,7 @@ pub(super) fn describe(fetch: &StableFetch) -> String {
 }
 
 /// As Kafka's clients do it: a producer's records are dropped from a listed first offset to its next abort marker.
-fn decode(fetch_offset: i64, data: &PartitionData) -> Result<StableFetch> {
+pub(in crate::load) fn decode(fetch_offset: i64, data: &PartitionData) -> Result<StableFetch> {
     let mut fetch = StableFetch {
         fetch_offset,
         next_offset: fetch_offset,

@@ -25,6 +25,8 @@ mod requests_admin;
 mod requests_cluster;
 #[path = "../../../compat-tests/tests/raw/requests_consumer_groups.rs"]
 mod requests_consumer_groups;
+#[path = "../../../compat-tests/tests/raw/requests_share_groups.rs"]
+mod requests_share_groups;
 #[path = "../../../compat-tests/tests/raw/requests_transactions.rs"]
 mod requests_transactions;
 #[path = "../../../compat-tests/tests/raw/rights/mod.rs"]

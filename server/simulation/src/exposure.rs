@@ -2,7 +2,7 @@
 //!
 //! The faults write the first. From that and from the nodes' files, the observer decides at each election whether a
 //! loss is excused (`invariants/judges/excuses.rs`) and writes the second, which is all that the clients go by.
-//! Share consumers also look up the leader epochs of the replicas here.
+//! Share consumers also look up the leader epochs and log starts of the replicas here.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -52,6 +52,8 @@ struct State {
     /// When an operator last asked for an unclean election.
     requests: BTreeMap<(String, i32), u64>,
     given_up: BTreeMap<(TopicId, i32), GivenUp>,
+    /// The highest that any replica was seen to have.
+    log_starts: BTreeMap<(TopicId, i32), i64>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -88,9 +90,18 @@ impl Exposure {
 
     pub(crate) fn on_replica(&self, node: i32, replica: &Arc<Partition>) {
         let key = (replica.topic_id(), replica.topic_partition().partition);
+        let log_start = replica.log().log_start_offset();
+        let known = self.highest_log_start(key.0, key.1);
+        self.0.lock().log_starts.insert(key, known.max(log_start));
         self.node(node, |node| {
             node.replicas.insert(key, Arc::downgrade(replica))
         });
+    }
+
+    /// A later leader may have a lower log start, and so records that a share group has rightly passed.
+    pub(crate) fn highest_log_start(&self, topic: TopicId, index: i32) -> i64 {
+        let state = self.0.lock();
+        state.log_starts.get(&(topic, index)).copied().unwrap_or(0)
     }
 
     /// The leader epoch that the node's replica has at this moment, for requests that name none.

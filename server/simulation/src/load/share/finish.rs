@@ -115,6 +115,11 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outc
                 .filter(|record| record.offset >= offset),
         );
     }
+    let highest_start = group
+        .context
+        .exposure
+        .highest_log_start(TopicId(id.0), id.1);
+    log.retain(|record| record.offset >= highest_start);
     let began_at_start = group.began_at_start(&partition);
     group.judge(&partition, |history, _| {
         history.check_end(&log, began_at_start)

@@ -28,7 +28,7 @@ const GROUPS: [(&str, &str); 6] = [
     ("Other commands", ""),
 ];
 
-const NAME_WIDTH: usize = 23;
+const NAME_WIDTH: usize = 24;
 const LINE_WIDTH: usize = 100;
 
 /// The program with a help that lists its commands by [`GROUPS`].

@@ -146,7 +146,8 @@ mod tests {
     #[test]
     fn a_port_in_use_is_named_with_its_purpose() {
         let (first, _page) = take_ports(0).expect("free ports");
-        let other = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 7)).expect("free again");
+        // This fails only if another test has taken the port meanwhile, which does as well.
+        let other = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 7));
         let error = take_ports(first).expect_err("in use");
         assert!(error.contains("cannot be used"), "{error}");
         drop(other);

@@ -535,20 +535,22 @@ impl Cluster {
     /// Every node has the same records, and each epoch one leader.
     fn check_logs(&self) {
         let nodes = self.running();
+        // Only up to this end: an election on a busy machine may append more at any moment.
+        let mut end = 0;
         wait_until("all logs end alike", || {
             let ends = Vec::from_iter(
                 nodes
                     .iter()
                     .map(|id| self.handle(*id).metadata_log().log().log_end_offset()),
             );
-            ends.iter().all(|end| *end == ends[0])
+            end = ends[0];
+            ends.iter().all(|other| *other == end)
         });
         let log = |id| Arc::clone(self.handle(id).metadata_log().log());
         let start = nodes.iter().map(|id| log(*id).log_start_offset());
         let start = start.max().expect("one runs");
         let records = |id| {
             let log = log(id);
-            let end = log.log_end_offset();
             let mut bytes = Vec::new();
             let mut offset = start;
             while offset < end {
@@ -564,7 +566,7 @@ impl Cluster {
             bytes
         };
         let first = records(nodes[0]);
-        assert!(!first.is_empty() || start == log(nodes[0]).log_end_offset());
+        assert!(!first.is_empty() || start >= end);
         for id in &nodes[1..] {
             assert!(
                 records(*id) == first,

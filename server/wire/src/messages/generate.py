@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes generated.rs: the messages of which kafka-protocol lacks a version, from the schemas in Kafka's clients jar.
 
-    .ci/check-generated --write
+.ci/check-generated --write
 """
 
 import json

@@ -249,5 +249,6 @@ fn frame_from(
 
 /// The version of the request header for a key and version; 1 for keys that nobody knows.
 pub fn request_header_version(key: i16, version: i16) -> i16 {
-    ApiKey::try_from(key).map_or(1, |key| key.request_header_version(version))
+    let otherwise = 1 + i16::from(super::messages::NEW_KEYS.contains(&key));
+    ApiKey::try_from(key).map_or(otherwise, |key| key.request_header_version(version))
 }

@@ -8,10 +8,12 @@ mod batch;
 pub mod code;
 mod connection;
 mod group_script;
+pub mod messages;
 mod newer;
 mod patch;
 mod requests;
 mod share_consumer;
+mod streams_member;
 mod txn_producer;
 
 pub use batch::{
@@ -29,4 +31,5 @@ pub use requests::{
     produce_request, s, topic_name,
 };
 pub use share_consumer::{Acknowledgement, ShareMember, SharePartition, ShareSession};
+pub use streams_member::{StreamsMember, counting_topology};
 pub use txn_producer::TxnProducer;

@@ -102,9 +102,13 @@ table! {
     85 WriteShareGroupState: Request ClusterAction on Cluster;
     86 DeleteShareGroupState: Request ClusterAction on Cluster;
     87 ReadShareGroupStateSummary: Request ClusterAction on Cluster;
+    88 StreamsGroupHeartbeat: Entry Read on Group, Entry Describe on Topic, AutoCreate Create on Topic or Create;
+    89 StreamsGroupDescribe: Entry Describe on Group, Entry Describe on Topic;
     90 DescribeShareGroupOffsets: Entry Describe on Group, Entry Describe on Topic;
     91 AlterShareGroupOffsets: Entry Read on Group, Entry Read on Topic;
     92 DeleteShareGroupOffsets: Entry Delete on Group, Entry Read on Topic;
+    93 StreamsGroupTopologyDescriptionUpdate: Entry Read on Group;
+    94 UnregisterController: Request Alter on Cluster;
     0x4857 QuorumMessage: Request ClusterAction on Cluster;
 }
 

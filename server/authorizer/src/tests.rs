@@ -79,10 +79,7 @@ fn denials(authorizer: &Authorizer) -> Vec<(&'static str, u64)> {
 fn the_table_has_kafkas_keys_in_order_and_no_right_that_hides_another() {
     assert!(TABLE.is_sorted_by(|a, b| a.key < b.key));
     for line in &TABLE[..TABLE.len() - 1] {
-        assert_eq!(
-            format!("{:?}", ApiKey::try_from(line.key).unwrap()),
-            line.api
-        );
+        assert_eq!(highwater_wire::Api::of(line.key).unwrap().name(), line.api);
         for right in line.rights {
             assert_eq!(line.right(right.purpose, right.resource_type), Some(right));
         }

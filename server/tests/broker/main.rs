@@ -56,7 +56,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0_and_the_connectio
     let dir = tempfile::tempdir().unwrap();
     let started = Started::on(dir.path());
     let mut client = started.connect();
-    for version in [5, 99, i16::MAX, -1] {
+    for version in [6, 99, i16::MAX, -1] {
         let mut frame = client.header(18, version, version > 0);
         frame.put_slice(&[0xff; 30]);
         client.send_frame(&frame);
@@ -69,7 +69,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0_and_the_connectio
             (listed.len(), listed[0].api_key, listed[0].min_version),
             (1, 18, 0)
         );
-        assert_eq!(listed[0].max_version, 4);
+        assert_eq!(listed[0].max_version, 5);
     }
     let response = client.call(&client_software("test"), 3);
     assert_eq!(response.error_code, 0);
@@ -158,9 +158,9 @@ fn a_request_that_claims_2_to_the_31_elements_closes_its_connection_and_nothing_
     let mut bystander = started.connect();
     let mut sent = 0;
     for entry in apis(ListenerKind::Broker) {
-        let key = ApiKey::try_from(entry.key).unwrap();
+        let api = highwater_wire::Api::of(entry.key).unwrap();
         for version in entry.min_version..=entry.max_version {
-            let is_flexible = key.request_header_version(version) == 2;
+            let is_flexible = api.is_flexible(version);
             let count: &[u8] = if is_flexible {
                 &[0xff, 0xff, 0xff, 0xff, 0x0f]
             } else {

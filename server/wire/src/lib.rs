@@ -5,7 +5,6 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod decode;
-mod flexible;
 pub mod java;
 pub mod kafka_names;
 #[doc(hidden)]
@@ -15,14 +14,13 @@ mod repeats;
 pub mod reply;
 pub mod request_shape;
 pub mod throttle;
-pub mod topic_id_requests;
-pub mod txn_offset_commit;
-pub mod write_txn_markers;
 
 pub use decode::{DecodeError, decode};
 pub use highwater_types::primitives;
 pub use repeats::Repeats;
 pub use reply::{CloseReason, Dispatched, Reply, ResponseBody, ResponseWriter};
+#[doc(hidden)]
+pub use request_shape::Api;
 
 /// One more than the highest api key that a table may hold.
 pub const API_KEYS: usize = 128;

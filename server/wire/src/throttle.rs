@@ -2,6 +2,8 @@
 
 use kafka_protocol::messages::ApiKey;
 
+use crate::Api;
+
 /// Bytes of a frame's length and of the correlation id.
 const HEADER_BYTES: usize = 8;
 const FIELD_BYTES: usize = 4;
@@ -16,8 +18,12 @@ enum Place {
     Other,
 }
 
-fn place(api_key: ApiKey) -> Place {
+fn place(api_key: i16) -> Place {
     use ApiKey::*;
+    // So it is in every API that is newer than kafka-protocol.
+    let Ok(api_key) = ApiKey::try_from(api_key) else {
+        return Place::First(0);
+    };
     match api_key {
         Metadata | OffsetCommit | OffsetFetch => Place::First(3),
         ListOffsets | JoinGroup | CreateTopics | OffsetForLeaderEpoch => Place::First(2),
@@ -74,13 +80,13 @@ fn place(api_key: ApiKey) -> Place {
 
 /// The bytes of the field in `frame`, a whole response with its length prefix.
 fn field(api_key: i16, version: i16, frame: &mut [u8]) -> Option<&mut [u8; FIELD_BYTES]> {
-    let api_key = ApiKey::try_from(api_key).ok()?;
+    let api = Api::of(api_key)?;
     // An empty list of tagged fields ends the header, and the body.
-    let tags = usize::from(api_key.response_header_version(version) >= 1);
+    let tags = usize::from(api.response_header_version(version) >= 1);
     let at = match place(api_key) {
         Place::First(from) if version >= from => HEADER_BYTES + tags,
         // Behind its error code.
-        _ if api_key == ApiKey::OffsetDelete => HEADER_BYTES + 2,
+        _ if api_key == ApiKey::OffsetDelete as i16 => HEADER_BYTES + 2,
         Place::Last => frame.len().checked_sub(FIELD_BYTES + tags)?,
         _ => return None,
     };
@@ -156,6 +162,29 @@ mod tests {
             DescribeClusterRequest DescribeProducersRequest UnregisterBrokerRequest DescribeTransactionsRequest
             ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
             ListConfigResourcesRequest DescribeTopicPartitionsRequest AddRaftVoterRequest RemoveRaftVoterRequest
+        );
+    }
+
+    #[test]
+    fn the_field_is_found_in_the_apis_that_kafka_protocol_lacks() {
+        macro_rules! check {
+            ($($request:ident)*) => {$({
+                type Request = crate::messages::$request;
+                type Response = <Request as kafka_protocol::protocol::Request>::Response;
+                let mut writer = ResponseWriter::new(7, 1, 0);
+                writer.put(&Response::default(), 0);
+                let mut frame = writer.finish().to_vec();
+                raise(Request::KEY, 0, &mut frame, 1234);
+                let response = Response::decode(&mut &frame[HEADER_BYTES + 1..], 0).unwrap();
+                assert_eq!(response.throttle_time_ms, 1234);
+            })*
+            let newer = Api::all().filter(|api| ApiKey::try_from(api.key()).is_err());
+            assert!(newer.map(Api::key).eq([$(crate::messages::$request::KEY),*]));
+            };
+        }
+        check!(
+            StreamsGroupHeartbeatRequest StreamsGroupDescribeRequest StreamsGroupTopologyDescriptionUpdateRequest
+            UnregisterControllerRequest
         );
     }
 

@@ -1,50 +1,79 @@
 //! ApiVersions (key 18): the APIs and versions that have a handler on the listener.
 
-use highwater_controller::{ControllerHandle, finalized_features, supported_features};
-use highwater_network::RequestContext;
+use highwater_config::BrokerConfig;
+use highwater_controller::{finalized_features, supported_features};
+use highwater_network::{Proof, RequestContext};
 use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::records::FeatureRange;
-use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::api_versions_response::{
+use highwater_wire::messages::api_versions_response::{
     ApiVersion, FinalizedFeatureKey, SupportedFeatureKey,
 };
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use highwater_wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::table::ApiEntry;
+use crate::node::ClusterPart;
 
 /// The version from which the client names its software.
 const CLIENT_SOFTWARE_VERSION: i16 = 3;
-/// The version from which the features of broker and cluster are reported.
-const FEATURES_VERSION: i16 = 3;
 /// The version from which a feature's lowest level may be 0.
 const FEATURES_FROM_ZERO_VERSION: i16 = 4;
+/// What a client sends as the node id if it expects no particular node.
+const ANY_NODE: i32 = -1;
 
 /// Answers with every API that the table has for the listener. A client software name or version that Kafka would not take (KIP-511) gets
 /// INVALID_REQUEST; the connection goes on.
 pub(crate) fn handle(
-    controller: &ControllerHandle,
+    part: &ClusterPart,
     served: impl Iterator<Item = &'static ApiEntry>,
     ctx: &RequestContext,
     request: ApiVersionsRequest,
 ) -> Reply {
-    if let Err(error) = check_client_software(ctx, &request) {
+    let image = part.controller.image();
+    let config = part.config.current();
+    let own_ids = compares_ids(&config, ctx).then(|| (&**image.cluster_id(), config.node_id));
+    let checked = check_client_software(ctx, &request).and_then(|()| check_ids(&request, own_ids));
+    let mut response = ApiVersionsResponse::default();
+    if let Err(error) = checked {
         ctx.count_error(error);
-        let response = ApiVersionsResponse::default().with_error_code(error.code());
+        response.error_code = error.code();
         return ctx.encode(&response).into();
     }
-    let response = with_features(
-        ApiVersionsResponse::default().with_api_keys(served.map(api_version).collect()),
+    response.api_keys = served.map(api_version).collect();
+    if ctx.api_version > 0 {
+        response.throttle_time_ms = ctx.throttle(&[QuotaKind::Request]);
+    }
+    let (supported, finalized) = (supported_features(), finalized_features(&image));
+    ctx.encode(&with_features(
+        response,
         ctx.api_version,
-        supported_features(),
-        finalized_features(&controller.image()),
-    );
-    let response = match ctx.api_version {
-        0 => response,
-        _ => response.with_throttle_time_ms(ctx.throttle(&[QuotaKind::Request])),
-    };
-    ctx.encode(&response).into()
+        supported,
+        finalized,
+    ))
+    .into()
+}
+
+/// As in Kafka, neither a controller listener nor one that still waits for the client's login says whether the ids are right.
+fn compares_ids(config: &BrokerConfig, ctx: &RequestContext) -> bool {
+    let has_logged_in = matches!(ctx.session.proof(), Proof::Sasl | Proof::DelegationToken);
+    (config.listeners.iter())
+        .find(|listener| listener.name == ctx.listener.name)
+        .is_some_and(|listener| has_logged_in || !listener.protocol.has_sasl())
+}
+
+/// A client may name the cluster and the node that its metadata has for this address (KIP-1242). If another broker has the address now, the
+/// client is told to begin again with its bootstrap servers.
+fn check_ids(request: &ApiVersionsRequest, own: Option<(&str, i32)>) -> Result<(), ResponseError> {
+    match (request.cluster_id.as_deref(), request.node_id) {
+        (None, ANY_NODE) => Ok(()),
+        (None, _) | (_, ANY_NODE) => Err(ResponseError::InvalidRequest),
+        (Some(cluster_id), node_id) if own.is_some_and(|own| own != (cluster_id, node_id)) => {
+            Err(ResponseError::RebootstrapRequired)
+        }
+        _ => Ok(()),
+    }
 }
 
 fn check_client_software(
@@ -74,7 +103,7 @@ fn check_client_software(
     Ok(())
 }
 
-/// Adds the features (KIP-584) where the version has them. Before version 4 a range that begins with 0 is left out,
+/// Adds the features (KIP-584). Before version 4 a range that begins with 0 is left out,
 /// because clients of that time refuse it.
 fn with_features(
     response: ApiVersionsResponse,
@@ -82,37 +111,38 @@ fn with_features(
     supported: Vec<FeatureRange>,
     (epoch, finalized): (i64, Vec<(String, i16)>),
 ) -> ApiVersionsResponse {
-    if api_version < FEATURES_VERSION {
-        return response;
-    }
     let supported = supported.into_iter().filter(|feature| {
         feature.min_supported_version > 0 || api_version >= FEATURES_FROM_ZERO_VERSION
     });
-    let supported = supported.map(|feature| {
-        SupportedFeatureKey::default()
-            .with_name(StrBytes::from_string(feature.name))
-            .with_min_version(feature.min_supported_version)
-            .with_max_version(feature.max_supported_version)
+    let supported = supported.map(|feature| SupportedFeatureKey {
+        name: StrBytes::from_string(feature.name),
+        min_version: feature.min_supported_version,
+        max_version: feature.max_supported_version,
     });
-    let finalized = finalized.into_iter().map(|(name, level)| {
-        FinalizedFeatureKey::default()
-            .with_name(StrBytes::from_string(name))
-            .with_min_version_level(level)
-            .with_max_version_level(level)
-    });
-    response
-        .with_supported_features(supported.collect())
-        .with_finalized_features_epoch(epoch)
-        .with_finalized_features(finalized.collect())
+    let finalized = finalized
+        .into_iter()
+        .map(|(name, level)| FinalizedFeatureKey {
+            name: StrBytes::from_string(name),
+            min_version_level: level,
+            max_version_level: level,
+        });
+    ApiVersionsResponse {
+        supported_features: supported.collect(),
+        finalized_features_epoch: epoch,
+        finalized_features: finalized.collect(),
+        ..response
+    }
 }
 
 /// The answer to an ApiVersions version that we do not know: in version 0, with UNSUPPORTED_VERSION and the range of
 /// ApiVersions alone, so that the client can ask again on the same connection (KIP-511).
 pub(crate) fn unsupported_version(ctx: &RequestContext, entry: &ApiEntry) -> ResponseBody {
     ctx.count_error(ResponseError::UnsupportedVersion);
-    let response = ApiVersionsResponse::default()
-        .with_error_code(ResponseError::UnsupportedVersion.code())
-        .with_api_keys(vec![api_version(entry)]);
+    let response = ApiVersionsResponse {
+        error_code: ResponseError::UnsupportedVersion.code(),
+        api_keys: vec![api_version(entry)],
+        ..Default::default()
+    };
     RequestContext {
         api_version: 0,
         ..ctx.clone()
@@ -121,10 +151,11 @@ pub(crate) fn unsupported_version(ctx: &RequestContext, entry: &ApiEntry) -> Res
 }
 
 fn api_version(entry: &ApiEntry) -> ApiVersion {
-    ApiVersion::default()
-        .with_api_key(entry.key)
-        .with_min_version(entry.advertised_min_version)
-        .with_max_version(entry.max_version)
+    ApiVersion {
+        api_key: entry.key,
+        min_version: entry.advertised_min_version,
+        max_version: entry.max_version,
+    }
 }
 
 /// Letters, digits, dots and dashes, beginning and ending with a letter or digit.
@@ -153,7 +184,33 @@ mod tests {
     }
 
     #[test]
-    fn ranges_from_zero_are_sent_from_version_4_and_features_from_version_3() {
+    fn a_client_names_both_ids_or_neither_and_they_are_the_brokers() {
+        let code = |cluster_id: Option<&'static str>, node_id, own| {
+            let cluster_id = cluster_id.map(StrBytes::from_static_str);
+            let request = ApiVersionsRequest {
+                cluster_id,
+                node_id,
+                ..Default::default()
+            };
+            check_ids(&request, own)
+                .err()
+                .map_or(0, |error| error.code())
+        };
+        let cases = [
+            (None, -1),
+            (Some("c"), 0),
+            (None, 0),
+            (Some("c"), -1),
+            (Some("d"), 0),
+            (Some("c"), 1),
+        ];
+        let codes = |own| cases.map(|(cluster_id, node_id)| code(cluster_id, node_id, own));
+        assert_eq!(codes(Some(("c", 0))), [0, 0, 42, 42, 129, 129]);
+        assert_eq!(codes(None), [0, 0, 42, 42, 0, 0]);
+    }
+
+    #[test]
+    fn ranges_from_zero_are_sent_from_version_4() {
         let supported = || {
             [("from.one", 1), ("from.zero", 0)]
                 .map(|(name, min_supported_version)| FeatureRange {
@@ -163,11 +220,7 @@ mod tests {
                 })
                 .to_vec()
         };
-        for (version, names) in [
-            (2, vec![]),
-            (3, vec!["from.one"]),
-            (4, vec!["from.one", "from.zero"]),
-        ] {
+        for (version, names) in [(3, vec!["from.one"]), (4, vec!["from.one", "from.zero"])] {
             let finalized = (7, vec![("from.one".to_owned(), 2)]);
             let sent = with_features(
                 ApiVersionsResponse::default(),
@@ -181,7 +234,7 @@ mod tests {
                 .map(|f| f.name.as_str())
                 .collect();
             assert_eq!(sent_names, names, "version {version}");
-            assert_eq!(sent.finalized_features.len(), usize::from(version >= 3));
+            assert_eq!(sent.finalized_features.len(), 1);
         }
     }
 }

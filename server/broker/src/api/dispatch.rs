@@ -10,9 +10,9 @@ use highwater_network::context::RequestContext;
 use highwater_network::{ListenerKind, RequestHandler};
 use highwater_records::api::produce::Together;
 use highwater_replication::cluster::acls::CLUSTER_NAME;
-use highwater_wire::Dispatched;
 use highwater_wire::reply::{CloseReason, Reply, ResponseWriter};
 use highwater_wire::request_shape::{self, take_client_id};
+use highwater_wire::{Api, Dispatched};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::StrBytes;
@@ -167,8 +167,8 @@ fn decode_header(
     frame: &mut Bytes,
     last_client_id: Option<StrBytes>,
 ) -> Result<(), String> {
-    let api_key = ApiKey::try_from(ctx.api_key).map_err(|()| "unknown api key".to_string())?;
-    let is_flexible = api_key.request_header_version(ctx.api_version) >= 2;
+    let api = Api::of(ctx.api_key).ok_or("unknown api key")?;
+    let is_flexible = api.is_flexible(ctx.api_version);
     frame.advance(FIXED_HEADER_BYTES);
     let client_id = take_client_id(frame, is_flexible).map_err(|error| error.to_string())?;
     // The context outlives the request, and a slice would keep the whole frame alive.

@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use highwater_controller::ControllerHandle;
 use highwater_network::{ListenerKind, RequestContext};
+use highwater_wire::messages::ApiVersionsRequest;
 use highwater_wire::{API_KEYS, Reply};
-use kafka_protocol::messages::{ApiVersionsRequest, EnvelopeRequest};
+use kafka_protocol::messages::EnvelopeRequest;
 
 use super::from_broker::FromBroker;
 use super::table::{ApiEntry, api_table};
@@ -13,7 +13,7 @@ use super::{
     api_versions, cluster, configs, controller, envelope, groups, records, sasl, security,
     share_state, topics, transactions,
 };
-use crate::node::Broker;
+use crate::node::{Broker, ClusterPart};
 
 const FAMILIES: &[&[ApiEntry]] = &[
     records::APIS,
@@ -40,11 +40,11 @@ const PROTOCOL: &[ApiEntry] = api_table! {
 };
 
 fn handle_api_versions(
-    controller: &ControllerHandle,
+    part: &ClusterPart,
     ctx: &RequestContext,
     request: ApiVersionsRequest,
 ) -> Reply {
-    api_versions::handle(controller, apis(ctx.listener.kind), ctx, request)
+    api_versions::handle(part, apis(ctx.listener.kind), ctx, request)
 }
 
 impl<'a> FromBroker<'a> for envelope::Dispatcher<'a, Broker> {

@@ -71,7 +71,7 @@ pub struct ApiEntry {
     pub decode: fn(i16, Bytes) -> Result<(), DecodeError>,
 }
 
-/// Makes a table of APIs from lines like these; the versions are those that kafka-protocol knows.
+/// Makes a table of APIs from lines like these; the versions are those of the request's type.
 ///
 /// ```ignore
 /// api_table! {

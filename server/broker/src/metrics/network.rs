@@ -4,8 +4,7 @@ use std::fmt;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_network::{ApiCounters, NetworkMetrics, Stages, TIME_BUCKETS};
-use highwater_wire::{API_KEYS, kafka_names};
-use kafka_protocol::messages::ApiKey;
+use highwater_wire::{API_KEYS, Api, kafka_names};
 
 use super::families::{Families, Histogram};
 use super::recent::Recent;
@@ -197,7 +196,7 @@ fn quantile_ms(buckets: &[u64; TIME_BUCKETS], share: f64) -> f64 {
 }
 
 fn api_name(key: i16) -> Option<String> {
-    ApiKey::try_from(key).ok().map(|key| format!("{key:?}"))
+    Api::of(key).map(|api| api.name().to_owned())
 }
 
 /// Kafka's name of an error, `UNKNOWN_TOPIC_OR_PARTITION`; of one that has none, its number.

@@ -3,9 +3,9 @@
 use bytes::{Buf, Bytes};
 use highwater_wire::reply::response_header_version;
 use highwater_wire::request_shape::{take_client_id, weight};
-use highwater_wire::{ResponseBody, ResponseWriter, decode};
+use highwater_wire::{Api, ResponseBody, ResponseWriter, decode};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse};
+use kafka_protocol::messages::SaslAuthenticateResponse;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 
 const FIXED_HEADER_BYTES: usize = 8;
@@ -36,8 +36,8 @@ impl Header {
             api_version: fixed.get_i16(),
             correlation_id: fixed.get_i32(),
         };
-        let versions = ApiKey::try_from(header.api_key).ok()?.valid_versions();
-        (versions.min..=versions.max)
+        Api::of(header.api_key)?
+            .versions()
             .contains(&header.api_version)
             .then_some(header)
     }

@@ -5,12 +5,11 @@
 
 use bytes::Bytes;
 use highwater_wire::ResponseBody;
+use highwater_wire::messages::ApiVersionsResponse;
 use highwater_wire::request_shape::weight;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
-use kafka_protocol::messages::{
-    ApiKey, ApiVersionsResponse, MetadataRequest, MetadataResponse, SaslHandshakeResponse,
-};
+use kafka_protocol::messages::{ApiKey, MetadataRequest, MetadataResponse, SaslHandshakeResponse};
 
 use super::frames::{self, Header};
 
@@ -27,9 +26,10 @@ pub(super) fn response(frame: Bytes) -> Option<ResponseBody> {
         ApiKey::SaslHandshake => {
             Some(header.respond(&SaslHandshakeResponse::default().with_error_code(illegal)))
         }
-        ApiKey::ApiVersions => {
-            Some(header.respond(&ApiVersionsResponse::default().with_error_code(illegal)))
-        }
+        ApiKey::ApiVersions => Some(header.respond(&ApiVersionsResponse {
+            error_code: illegal,
+            ..Default::default()
+        })),
         ApiKey::Metadata => {
             let request = if weight(&frame, MAX_WEIGHT) <= MAX_WEIGHT {
                 frames::request::<MetadataRequest>(frame).ok()?.1

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 
 use highwater_storage::TopicPartition;
 use highwater_transactions::{EPOCH_PER_TRANSACTION, TxnMarker};
-use highwater_wire::write_txn_markers::{WriteTxnMarkers, WriteTxnMarkersAnswer};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::write_txn_markers_request::{
+use highwater_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
 };
+use highwater_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
 use super::marker_stamp::Stamp;
@@ -30,7 +30,7 @@ impl MarkerCall {
 }
 
 impl Call for MarkerCall {
-    type Request = WriteTxnMarkers;
+    type Request = WriteTxnMarkersRequest;
     type Key = (i64, TopicPartition);
     type Outcome = Result<(), ResponseError>;
 
@@ -45,7 +45,7 @@ impl Call for MarkerCall {
         (self.marker.producer.id, self.partition.clone())
     }
 
-    fn request(calls: &[Self]) -> WriteTxnMarkers {
+    fn request(calls: &[Self]) -> WriteTxnMarkersRequest {
         let mut grouped: BTreeMap<TxnMarker, BTreeMap<_, Vec<i32>>> = BTreeMap::new();
         for call in calls {
             let topics = grouped.entry(call.marker).or_default();
@@ -54,34 +54,37 @@ impl Call for MarkerCall {
         }
         let markers = grouped.into_iter().map(|(marker, topics)| {
             let topics = topics.into_iter().map(|((name, stamp), indexes)| {
-                let mut topic = WritableTxnMarkerTopic::default()
-                    .with_name(StrBytes::from_string(name.to_owned()).into())
-                    .with_partition_indexes(indexes);
+                let mut topic = WritableTxnMarkerTopic {
+                    name: StrBytes::from_string(name.to_owned()),
+                    partition_indexes: indexes,
+                    stamp: None,
+                };
                 if let Some(stamp) = stamp {
                     stamp.put_on(&mut topic);
                 }
                 topic
             });
-            let writable = WritableTxnMarker::default()
-                .with_producer_id(marker.producer.id.into())
-                .with_producer_epoch(marker.producer.epoch)
-                .with_transaction_result(marker.is_commit)
-                .with_coordinator_epoch(marker.coordinator_epoch)
-                .with_topics(topics.collect());
-            (writable, marker.transaction_version as i8)
+            WritableTxnMarker {
+                producer_id: marker.producer.id,
+                producer_epoch: marker.producer.epoch,
+                transaction_result: marker.is_commit,
+                topics: topics.collect(),
+                coordinator_epoch: marker.coordinator_epoch,
+                transaction_version: marker.transaction_version as i8,
+            }
         });
-        WriteTxnMarkers {
+        WriteTxnMarkersRequest {
             markers: markers.collect(),
         }
     }
 
-    fn outcomes(calls: &[Self], response: &WriteTxnMarkersAnswer) -> Vec<Self::Outcome> {
+    fn outcomes(calls: &[Self], response: &WriteTxnMarkersResponse) -> Vec<Self::Outcome> {
         let mut codes = BTreeMap::new();
-        for marker in &response.0.markers {
+        for marker in &response.markers {
             for topic in &marker.topics {
                 for entry in &topic.partitions {
                     let key = (
-                        marker.producer_id.0,
+                        marker.producer_id,
                         topic.name.as_str(),
                         entry.partition_index,
                     );
@@ -105,8 +108,7 @@ impl Call for MarkerCall {
 #[cfg(test)]
 mod tests {
     use highwater_transactions::ProducerIdAndEpoch;
-    use kafka_protocol::messages::WriteTxnMarkersResponse;
-    use kafka_protocol::messages::write_txn_markers_response::*;
+    use highwater_wire::messages::write_txn_markers_response::*;
 
     use super::*;
 
@@ -126,27 +128,34 @@ mod tests {
     #[test]
     fn the_partitions_of_a_transaction_share_one_entry() {
         let entries: Vec<_> = (MarkerCall::request(&calls()).markers.iter())
-            .map(|(marker, version)| (*version, marker.topics[0].partition_indexes.clone()))
+            .map(|marker| {
+                (
+                    marker.transaction_version,
+                    marker.topics[0].partition_indexes.clone(),
+                )
+            })
             .collect();
         assert_eq!(entries, [(1, vec![0, 1]), (2, vec![0])]);
     }
 
     #[test]
     fn a_marker_that_the_response_leaves_out_is_not_written() {
-        let partitions = [(1, 6), (0, 0)].map(|(index, code)| {
-            WritableTxnMarkerPartitionResult::default()
-                .with_partition_index(index)
-                .with_error_code(code)
+        let partitions = [(1, 6), (0, 0)].map(|(partition_index, error_code)| {
+            WritableTxnMarkerPartitionResult {
+                partition_index,
+                error_code,
+            }
         });
-        let topic = WritableTxnMarkerTopicResult::default()
-            .with_name(StrBytes::from_static_str("t").into())
-            .with_partitions(partitions.into());
-        let marker = WritableTxnMarkerResult::default()
-            .with_producer_id(1.into())
-            .with_topics(vec![topic]);
-        let response = WriteTxnMarkersResponse::default().with_markers(vec![marker]);
+        let topic = WritableTxnMarkerTopicResult {
+            name: "t".into(),
+            partitions: partitions.into(),
+        };
+        let markers = vec![WritableTxnMarkerResult {
+            producer_id: 1,
+            topics: vec![topic],
+        }];
         assert_eq!(
-            MarkerCall::outcomes(&calls(), &WriteTxnMarkersAnswer(response)),
+            MarkerCall::outcomes(&calls(), &WriteTxnMarkersResponse { markers }),
             [
                 Ok(()),
                 Err(ResponseError::UnknownServerError),

@@ -9,12 +9,11 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 use highwater_storage::LeaderEpoch;
-use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+use highwater_wire::messages::Opaque;
+use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-/// Far from Apache Kafka's, which count from 0.
-const TAG: i32 = 0x4857;
 /// Each start of a broker is another sender.
 const MAX_SENDERS: usize = 1024;
 
@@ -33,11 +32,11 @@ impl Stamp {
         bytes.put_u128(self.sender.as_u128());
         bytes.put_u64(self.round);
         bytes.put_i32(self.leader_epoch.0);
-        topic.unknown_tagged_fields.insert(TAG, Bytes::from(bytes));
+        topic.stamp = Some(Opaque(Bytes::from(bytes)));
     }
 
     pub(super) fn of(topic: &WritableTxnMarkerTopic) -> Option<Self> {
-        let mut bytes = &topic.unknown_tagged_fields.get(&TAG)?[..];
+        let mut bytes = &topic.stamp.as_ref()?.0[..];
         Some(Stamp {
             sender: Uuid::from_u128(bytes.try_get_u128().ok()?),
             round: bytes.try_get_u64().ok()?,

@@ -15,8 +15,8 @@ use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use highwater_transactions::{Answer, TxnMarker};
+use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 
 use super::marker_stamp::{Rounds, Stamp};
 

@@ -9,13 +9,13 @@ use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
 use highwater_storage::LeaderEpoch;
-use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
-use kafka_protocol::messages::list_offsets_response::{
+use highwater_wire::messages::list_offsets_request::ListOffsetsPartition;
+use highwater_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
-use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
 
 use super::partitions;
 use crate::part::RecordsPart;
@@ -25,13 +25,12 @@ const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
+const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const CONSUMER_REPLICA_ID: i32 = -1;
 /// A consumer that may ask followers too.
 const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
-/// The first version whose answer has a leader epoch.
-const LEADER_EPOCH_FROM: i16 = 4;
 
 /// The first version whose clients know OFFSET_NOT_AVAILABLE; earlier ones look for the leader again.
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
@@ -43,7 +42,7 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
     let known = |timestamp| {
         matches!(
             timestamp,
-            LATEST | EARLIEST | EARLIEST_LOCAL | LATEST_TIERED
+            LATEST | EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD
         )
     };
     if partitions.map(|partition| partition.timestamp).all(known) {
@@ -88,22 +87,29 @@ fn answer(
             };
             result.unwrap_or_else(|error| {
                 ctx.count_error(error);
-                not_found(partition.partition_index).with_error_code(error.code())
+                ListOffsetsPartitionResponse {
+                    error_code: error.code(),
+                    ..not_found(partition.partition_index)
+                }
             })
         });
-        ListOffsetsTopicResponse::default()
-            .with_name(topic.name.clone())
-            .with_partitions(partitions.collect())
+        ListOffsetsTopicResponse {
+            name: topic.name.clone(),
+            partitions: partitions.collect(),
+        }
     });
-    ListOffsetsResponse::default().with_topics(topics.collect())
+    ListOffsetsResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    }
 }
 
+/// Timestamp, offset and leader epoch are -1.
 fn not_found(partition_index: i32) -> ListOffsetsPartitionResponse {
-    ListOffsetsPartitionResponse::default()
-        .with_partition_index(partition_index)
-        .with_timestamp(-1)
-        .with_offset(-1)
-        .with_leader_epoch(-1)
+    ListOffsetsPartitionResponse {
+        partition_index,
+        ..Default::default()
+    }
 }
 
 fn look_up(
@@ -117,12 +123,12 @@ fn look_up(
     let partition = partitions::by_name(part, topic, asked.partition_index)?;
     let epoch =
         (asked.current_leader_epoch >= 0).then_some(LeaderEpoch(asked.current_leader_epoch));
-    let isolation = match (request.replica_id.0, request.isolation_level) {
+    let isolation = match (request.replica_id, request.isolation_level) {
         (CONSUMER_REPLICA_ID, READ_COMMITTED) => ReadIsolation::LastStable,
         (CONSUMER_REPLICA_ID, _) => ReadIsolation::HighWatermark,
         _ => ReadIsolation::LogEnd,
     };
-    let leader_only = request.replica_id.0 != DEBUGGING_REPLICA_ID;
+    let leader_only = request.replica_id != DEBUGGING_REPLICA_ID;
     let found = match query {
         Some(query) => partition.list_offset(query, isolation, epoch, leader_only),
         None => partition.check_served(epoch, leader_only).map(|()| None),
@@ -144,16 +150,15 @@ fn look_up(
     let Some(found) = found else {
         return Ok(response);
     };
-    let response = response
-        .with_timestamp(found.timestamp)
-        .with_offset(found.offset);
-    Ok(match found.leader_epoch {
-        Some(epoch) if ctx.api_version >= LEADER_EPOCH_FROM => response.with_leader_epoch(epoch.0),
-        _ => response,
+    Ok(ListOffsetsPartitionResponse {
+        timestamp: found.timestamp,
+        offset: found.offset,
+        leader_epoch: found.leader_epoch.map_or(-1, |epoch| epoch.0),
+        ..response
     })
 }
 
-/// Reads a timestamp of the wire. `None` asks for the end of tiered storage, of which there is
+/// Reads a timestamp of the wire. `None` asks for an offset of tiered storage, of which there is
 /// none. Each special value came with a version of its own.
 fn query(timestamp: i64, version: i16) -> Result<Option<OffsetQuery>, ResponseError> {
     Ok(Some(match timestamp {
@@ -162,6 +167,7 @@ fn query(timestamp: i64, version: i16) -> Result<Option<OffsetQuery>, ResponseEr
         MAX_TIMESTAMP if version >= 7 => OffsetQuery::MaxTimestamp,
         EARLIEST_LOCAL if version >= 8 => OffsetQuery::Earliest,
         LATEST_TIERED if version >= 9 => return Ok(None),
+        EARLIEST_PENDING_UPLOAD if version >= 11 => return Ok(None),
         time if time >= 0 => OffsetQuery::AtTimestamp(time),
         _ => return Err(ResponseError::UnsupportedVersion),
     }))
@@ -173,7 +179,7 @@ mod tests {
 
     #[test]
     fn each_special_timestamp_needs_its_version() {
-        for (timestamp, first) in [(-1, 1), (-2, 1), (-3, 7), (-4, 8), (-5, 9)] {
+        for (timestamp, first) in [(-1, 1), (-2, 1), (-3, 7), (-4, 8), (-5, 9), (-6, 11)] {
             assert!(query(timestamp, first).is_ok(), "{timestamp} at {first}");
             let earlier = query(timestamp, first - 1);
             assert_eq!(
@@ -182,7 +188,7 @@ mod tests {
                 "{timestamp} before {first}"
             );
         }
-        assert_eq!(query(-6, 10), Err(ResponseError::UnsupportedVersion));
+        assert_eq!(query(-7, 11), Err(ResponseError::UnsupportedVersion));
         assert_eq!(query(0, 1), Ok(Some(OffsetQuery::AtTimestamp(0))));
     }
 }

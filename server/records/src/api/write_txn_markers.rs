@@ -9,14 +9,14 @@ use futures_util::{FutureExt, StreamExt};
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_transactions::{Answer, ProducerIdAndEpoch, TxnMarker};
-use highwater_wire::write_txn_markers::{WriteTxnMarkers, WriteTxnMarkersAnswer};
-use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
-use kafka_protocol::messages::write_txn_markers_response::{
+use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+use highwater_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
-use kafka_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersResponse};
+use highwater_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
+use kafka_protocol::protocol::StrBytes;
 use tokio::time::{Instant, timeout_at};
 
 use crate::part::RecordsPart;
@@ -28,21 +28,26 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 const PATIENCE: Duration = Duration::from_secs(1);
 
 type Written = Result<(), ResponseError>;
-type Target = (ProducerId, TopicName, i32);
+/// A producer id, a topic and a partition.
+type Target = (i64, StrBytes, i32);
 
 /// Handles a WriteTxnMarkers request.
-pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: WriteTxnMarkers) -> Reply {
+pub fn handle(
+    part: &Arc<RecordsPart>,
+    ctx: &RequestContext,
+    request: WriteTxnMarkersRequest,
+) -> Reply {
     let (mut targets, mut results) = (Vec::new(), Vec::new());
     let commits = FuturesUnordered::new();
-    for (entry, transaction_version) in request.markers {
+    for entry in request.markers {
         let marker = TxnMarker {
             producer: ProducerIdAndEpoch {
-                id: entry.producer_id.0,
+                id: entry.producer_id,
                 epoch: entry.producer_epoch,
             },
             is_commit: entry.transaction_result,
             coordinator_epoch: entry.coordinator_epoch,
-            transaction_version: transaction_version.into(),
+            transaction_version: entry.transaction_version.into(),
         };
         for topic in entry.topics {
             for &index in &topic.partition_indexes {
@@ -103,12 +108,12 @@ async fn settle(
 
 /// The response that says `error` of every partition.
 pub fn refused(
-    request: &WriteTxnMarkers,
+    request: &WriteTxnMarkersRequest,
     error: ResponseError,
     _version: i16,
-) -> WriteTxnMarkersAnswer {
+) -> WriteTxnMarkersResponse {
     let mut targets = Vec::new();
-    for (entry, _) in &request.markers {
+    for entry in &request.markers {
         for topic in &entry.topics {
             let indexes = topic.partition_indexes.iter();
             targets.extend(indexes.map(|index| (entry.producer_id, topic.name.clone(), *index)));
@@ -126,28 +131,28 @@ fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> 
 }
 
 /// One entry for each producer id, as Kafka's clients expect.
-fn response(targets: Vec<Target>, results: Vec<Written>) -> WriteTxnMarkersAnswer {
-    let mut grouped: BTreeMap<ProducerId, BTreeMap<TopicName, Vec<_>>> = BTreeMap::new();
+fn response(targets: Vec<Target>, results: Vec<Written>) -> WriteTxnMarkersResponse {
+    let mut grouped: BTreeMap<i64, BTreeMap<StrBytes, Vec<_>>> = BTreeMap::new();
     for ((producer_id, topic, index), written) in targets.into_iter().zip(results) {
-        let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(index);
-        if let Err(error) = written {
-            result.error_code = error.code();
-        }
+        let result = WritableTxnMarkerPartitionResult {
+            partition_index: index,
+            error_code: written.err().map_or(0, |error| error.code()),
+        };
         let topics = grouped.entry(producer_id).or_default();
         topics.entry(topic).or_default().push(result);
     }
     let markers = grouped.into_iter().map(|(producer_id, topics)| {
-        let topics = topics.into_iter().map(|(name, partitions)| {
-            WritableTxnMarkerTopicResult::default()
-                .with_name(name)
-                .with_partitions(partitions)
-        });
-        WritableTxnMarkerResult::default()
-            .with_producer_id(producer_id)
-            .with_topics(topics.collect())
+        let topics = topics
+            .into_iter()
+            .map(|(name, partitions)| WritableTxnMarkerTopicResult { name, partitions });
+        WritableTxnMarkerResult {
+            producer_id,
+            topics: topics.collect(),
+        }
     });
-    let response = WriteTxnMarkersResponse::default().with_markers(markers.collect());
-    WriteTxnMarkersAnswer(response)
+    WriteTxnMarkersResponse {
+        markers: markers.collect(),
+    }
 }
 
 #[cfg(test)]

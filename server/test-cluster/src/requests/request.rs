@@ -7,7 +7,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 use highwater_wire::primitives::Reader;
 use highwater_wire::request_shape::take_client_id;
-use highwater_wire::{ResponseBody, ResponseWriter};
+use highwater_wire::{Api, ResponseBody, ResponseWriter};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::StrBytes;
@@ -22,7 +22,7 @@ const MAX_LOGGED_TOPICS: usize = 16;
 /// What is needed to read and write the messages of one exchange.
 #[derive(Clone, Copy)]
 pub(super) struct Exchange {
-    key: ApiKey,
+    api: Api,
     pub(super) name: &'static str,
     schema: &'static Schema,
     encoding: Encoding,
@@ -48,7 +48,7 @@ pub(super) struct Failure {
 
 impl Exchange {
     pub(super) fn encode(self, response: &Struct) -> ResponseBody {
-        let header_version = self.key.response_header_version(self.encoding.version);
+        let header_version = self.api.response_header_version(self.encoding.version);
         let mut writer = ResponseWriter::new(self.correlation_id, header_version, 0);
         self.encoding.encode(response, writer.buffer());
         writer.finish()
@@ -58,7 +58,7 @@ impl Exchange {
         let frame = Bytes::from(response.to_vec());
         // After the length and the correlation id.
         let mut reader = Reader::new(frame.get(8..)?);
-        if self.key.response_header_version(self.encoding.version) > 0 {
+        if self.api.response_header_version(self.encoding.version) > 0 {
             reader.skip_tagged_fields().ok()?;
         }
         self.encoding
@@ -85,7 +85,7 @@ impl Request {
         (served.decode)(version, rest.clone()).ok()?;
         let body = encoding.decode(&schema.request, &rest).ok()?;
         let exchange = Exchange {
-            key: ApiKey::try_from(key).ok()?,
+            api: Api::of(key)?,
             name: served.name,
             schema,
             encoding,
@@ -102,7 +102,7 @@ impl Request {
 
     /// Does what a handler owes its connection, for a request that may reach none.
     pub(super) fn leave_header_in(&self, ctx: &mut RequestContext) {
-        ctx.api_key = self.exchange.key as i16;
+        ctx.api_key = self.exchange.api.key();
         ctx.api_version = self.exchange.encoding.version;
         ctx.correlation_id = self.exchange.correlation_id;
         ctx.client_id.clone_from(&self.client_id);
@@ -117,11 +117,12 @@ impl Request {
     /// `None` if the request is not about `target`, or its response has no place for the error.
     pub(super) fn fail(&self, target: Option<&Target<'_>>, code: i16) -> Option<Failure> {
         let Exchange {
-            key,
+            api,
             schema,
             encoding,
             ..
         } = self.exchange;
+        let key = ApiKey::try_from(api.key());
         let part = target.map_or_else(
             || Some(self.body.clone()),
             |target| target.part_of(&self.body),
@@ -135,7 +136,7 @@ impl Request {
         ];
         let is_of_top = is_of_top.iter().any(|error| error.code() == code);
         let is_of_whole =
-            target.is_none() && (is_of_top || !matches!(key, ApiKey::Fetch | ApiKey::Metadata));
+            target.is_none() && (is_of_top || !matches!(key, Ok(ApiKey::Fetch | ApiKey::Metadata)));
         let refusal = Refusal {
             encoding,
             code,
@@ -150,11 +151,11 @@ impl Request {
         refused.first_error()?;
         let mut rest = target.and_then(|target| target.rest_of(&self.body));
         // Clients ignore metadata without brokers. In version 0, no topics would mean all.
-        if key == ApiKey::Metadata && !is_of_whole && encoding.version > 0 && rest.is_none() {
+        if key == Ok(ApiKey::Metadata) && !is_of_whole && encoding.version > 0 && rest.is_none() {
             rest.insert(self.body.clone())
                 .set("Topics", Value::Array(Vec::new()));
         }
-        if let Some(rest) = rest.as_mut().filter(|_| key == ApiKey::Fetch) {
+        if let Some(rest) = rest.as_mut().filter(|_| key == Ok(ApiKey::Fetch)) {
             // A fetch with an error is answered at once.
             rest.set("MaxWaitMs", Value::number(0, 4));
         }
@@ -176,7 +177,7 @@ impl Request {
     }
 
     pub(super) fn has_response(&self) -> bool {
-        self.exchange.key != ApiKey::Produce
+        self.exchange.api.key() != ApiKey::Produce as i16
             || !self.body.get("Acks").is_some_and(|acks| acks.is(&[0, 0]))
     }
 

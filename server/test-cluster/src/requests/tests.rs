@@ -32,13 +32,17 @@ fn sample(fields: &'static [Field], version: i16, place: u8) -> Struct {
 }
 
 fn request(key: ApiKey, version: i16) -> Request {
-    let schema = Schema::of(key as i16).unwrap();
+    request_of(key as i16, version)
+}
+
+fn request_of(key: i16, version: i16) -> Request {
+    let schema = Schema::of(key).unwrap();
     let encoding = Encoding {
         version,
         is_flexible: version >= schema.flexible_from,
     };
     let mut frame = [
-        &(key as i16).to_be_bytes()[..],
+        &key.to_be_bytes()[..],
         &version.to_be_bytes(),
         &[0, 0, 0, 9, 0, 1, b'c'],
     ]
@@ -51,11 +55,9 @@ fn request(key: ApiKey, version: i16) -> Request {
     read
 }
 
-fn all_served() -> impl Iterator<Item = (ApiKey, i16)> {
-    apis(ListenerKind::Broker).flat_map(|api| {
-        (api.min_version..=api.max_version)
-            .map(|version| (ApiKey::try_from(api.key).unwrap(), version))
-    })
+fn all_served() -> impl Iterator<Item = (i16, i16)> {
+    apis(ListenerKind::Broker)
+        .flat_map(|api| (api.min_version..=api.max_version).map(|version| (api.key, version)))
 }
 
 fn values(message: &Struct, role: Role) -> Vec<u8> {
@@ -93,7 +95,7 @@ const SECOND: Target<'_> = Target {
 #[test]
 fn every_version_of_every_api_can_be_failed() {
     for (key, version) in all_served() {
-        let request = request(key, version);
+        let request = request_of(key, version);
         let failure = request.fail(None, ERROR);
         let failure = failure.unwrap_or_else(|| panic!("{key:?} {version} has no error"));
         let response = request
@@ -121,9 +123,10 @@ fn a_refused_partition_and_the_rest_make_up_the_request() {
         OffsetDelete,
         DescribeProducers,
         ElectLeaders,
-    ];
+    ]
+    .map(|key| key as i16);
     for (key, version) in all_served().filter(|(key, _)| by_partition.contains(key)) {
-        let mut request = request(key, version);
+        let mut request = request_of(key, version);
         request
             .body
             .set("ForgottenTopicsData", Value::Array(Vec::new()));
@@ -170,7 +173,9 @@ fn a_request_without_the_target_does_not_fail() {
     for (key, version) in all_served() {
         for target in [other_topic, other_partition] {
             assert!(
-                request(key, version).fail(Some(&target), ERROR).is_none(),
+                request_of(key, version)
+                    .fail(Some(&target), ERROR)
+                    .is_none(),
                 "{key:?} {version}"
             );
         }

@@ -11,16 +11,35 @@ import zipfile
 from typing import Any
 
 APIS = [
+    "ListOffsets",
+    "OffsetCommit",
+    "OffsetFetch",
+    "ApiVersions",
+    "WriteTxnMarkers",
+    "TxnOffsetCommit",
+    "DescribeLogDirs",
+    "DeleteGroups",
+    "BrokerHeartbeat",
     "ShareFetch",
     "ShareAcknowledge",
+    "AddRaftVoter",
     "WriteShareGroupState",
     "ReadShareGroupStateSummary",
+    "StreamsGroupHeartbeat",
+    "StreamsGroupDescribe",
     "DescribeShareGroupOffsets",
+    "StreamsGroupTopologyDescriptionUpdate",
+    "UnregisterController",
 ]
+# Of these responses kafka-protocol has every version.
+COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
+# Highwater's own tagged fields, by struct. Their tags are far from Apache Kafka's, which count from 0.
+OWN_FIELDS = {"WritableTxnMarkerTopic": ("Stamp", 0x4857), "BrokerHeartbeatRequest": ("LogEnds", 0x4858)}
 TYPES = {
     "bool": "bool",
     "int8": "i8",
     "int16": "i16",
+    "uint16": "u16",
     "int32": "i32",
     "int64": "i64",
     "uuid": "Uuid",
@@ -44,8 +63,7 @@ def snake_case(name: str) -> str:
 
 
 def field_line(field: Schema, present: range, valid: range) -> str:
-    """`name: Type = default, from version;`, without the parts that the macro takes for granted."""
-    assert "tag" not in field and present.stop == valid.stop, f"{field['name']} needs more than `structs!` has"
+    """`tag => name: Type = default, in [versions];`, without the parts that the macro takes for granted."""
     element = field["type"].removeprefix("[]")
     rust = TYPES.get(element, element)
     if element != field["type"]:
@@ -57,33 +75,57 @@ def field_line(field: Schema, present: range, valid: range) -> str:
     line = f"{snake_case(field['name'])}: {rust}"
     if default not in ("", "0", "false"):
         line += f" = {default}"
-    return line + (f", from {present.start};" if present != valid else ";")
+    if "tag" in field:
+        line = f"{field['tag']} => {line}"
+    if present != valid:
+        line += f", in [{present.start}.." + (f"={present.stop - 1}]" if present.stop < valid.stop else "]")
+    return f"    {line};"
 
 
 def structs(name: str, fields: list[Schema], valid: range) -> list[str]:
     """The lines of a struct, and then those of the structs in it."""
-    lines, nested = [f"{name} {{"], []
-    for field in fields:
+    if name in OWN_FIELDS:
+        own = {"type": "Opaque", "versions": "0+", "nullableVersions": "0+", "default": "null"}
+        fields = [*fields, {"name": OWN_FIELDS[name][0], "tag": OWN_FIELDS[name][1], **own}]
+    plain: list[str] = []
+    tagged: list[str] = []
+    nested: list[str] = []
+    for field in sorted(fields, key=lambda field: field.get("tag", -1)):
         if present := versions(field["versions"], valid):
-            lines.append(f"    {field_line(field, present, valid)}")
+            (tagged if "tag" in field else plain).append(field_line(field, present, valid))
             if "fields" in field:
                 nested += structs(field["type"].removeprefix("[]"), field["fields"], valid)
-    return [*lines, "}", *nested]
+    return [f"{name} {{", *plain, *(["} [", *tagged, "]"] if tagged else ["}"]), *nested]
+
+
+def print_message(message: Schema) -> None:
+    name, valid = message["name"], versions(message["validVersions"], range(2**15))
+    lines = structs(name, message["fields"], valid)
+    for common in message.get("commonStructs", []):
+        lines += structs(common["name"], common["fields"], valid)
+    print(f"pub mod {snake_case(name)} {{\nuse crate::messages::fields::*;\nstructs! {{")
+    print("\n".join(f"        {line}" for line in lines))
+    print(f"    }}\n}}\npub use {snake_case(name)}::{name};")
+    # A client reads the header of an ApiVersions response before it knows the version.
+    header = "1 2" if message["type"] == "request" else "0 0" if name == "ApiVersionsResponse" else "0 1"
+    flexible = message["flexibleVersions"].replace("+", "..")
+    print(f"message!({name}, {valid.start}..={valid.stop - 1}, flexible {flexible}, header {header});\n")
 
 
 def main() -> None:
     jar = zipfile.ZipFile(sys.argv[1])
     print("// Written by generate.py from Kafka's message schemas; not edited by hand.")
+    rows = []
     for api in APIS:
         for name in (f"{api}Request", f"{api}Response"):
             text = jar.read(f"common/message/{name}.json").decode()
             message = json.loads(re.sub(r"(?m)^\s*//.*$", "", text))
-            valid = versions(message["validVersions"], range(2**15))
-            assert versions(message["flexibleVersions"], valid) == valid, f"{name} is not always flexible"
-            print(f"pub mod {snake_case(name)} {{\nuse crate::messages::fields::*;\nstructs! {{")
-            print("\n".join(f"        {line}" for line in structs(name, message["fields"], valid)))
-            print(f"    }}\n}}\npub use {snake_case(name)}::{name};\n")
-        print(f"api!({message['apiKey']}, {valid.start}..={valid.stop - 1}, {api}Request, {api}Response);\n")
+            if name in COMPLETE:
+                print(f"pub use kafka_protocol::messages::{{{name}, {snake_case(name)}}};\n")
+            else:
+                print_message(message)
+        rows.append(f"    {message['apiKey']}: {api}Request => {api}Response;")
+    print("\n".join(["apis! {", *rows, "}"]))
 
 
 main()

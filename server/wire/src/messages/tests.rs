@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use kafka_protocol::messages as known;
-use kafka_protocol::protocol::{Decodable, Encodable, Message, StrBytes};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 
 use super::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
 use super::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};
@@ -14,19 +14,23 @@ fn encoded(message: &impl Encodable, version: i16) -> Bytes {
 }
 
 #[test]
-fn defaults_are_those_of_kafka_protocol_in_the_version_that_it_has() {
+fn defaults_are_those_of_kafka_protocol_in_the_versions_that_it_has() {
     macro_rules! check {
-        ($($name:ident)*) => {$({
-            let version = known::$name::VERSIONS.max;
+        ($($name:ident)*) => {$(for version in known::$name::VERSIONS.min..=known::$name::VERSIONS.max {
             let bytes = encoded(&known::$name::default(), version);
             assert_eq!(encoded(&$name::default(), version), bytes, stringify!($name));
             assert_eq!($name::decode(&mut bytes.clone(), version).unwrap(), $name::default());
+            assert_eq!($name::header_version(version), known::$name::header_version(version));
         })*};
     }
     check!(
         ShareFetchRequest ShareFetchResponse ShareAcknowledgeRequest ShareAcknowledgeResponse
         WriteShareGroupStateRequest WriteShareGroupStateResponse ReadShareGroupStateSummaryRequest
         ReadShareGroupStateSummaryResponse DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse
+        ListOffsetsRequest ListOffsetsResponse OffsetCommitRequest OffsetFetchRequest ApiVersionsRequest
+        ApiVersionsResponse WriteTxnMarkersRequest WriteTxnMarkersResponse TxnOffsetCommitRequest
+        TxnOffsetCommitResponse DescribeLogDirsRequest DescribeLogDirsResponse DeleteGroupsRequest DeleteGroupsResponse
+        BrokerHeartbeatRequest BrokerHeartbeatResponse AddRaftVoterRequest AddRaftVoterResponse
     );
 }
 
@@ -81,4 +85,36 @@ fn spliced_records_give_the_same_bytes_as_copied_ones() {
     let spliced = spliced.finish();
     assert_eq!(spliced.to_vec(), copied.finish().to_vec());
     assert_eq!(spliced.into_pieces().count(), 3);
+}
+
+#[test]
+fn tagged_fields_are_those_of_kafka_protocol() {
+    let dirs = vec![uuid::Uuid::from_u128(5)];
+    let mut ours = BrokerHeartbeatRequest {
+        offline_log_dirs: dirs.clone(),
+        cordoned_log_dirs: Some(Vec::new()),
+        log_ends: Some(Opaque(Bytes::from_static(b"ends"))),
+        ..Default::default()
+    };
+    let read = |version| crate::decode::<BrokerHeartbeatRequest>(version, encoded(&ours, version));
+    assert_eq!(read(2).unwrap(), ours);
+    let theirs = known::BrokerHeartbeatRequest::default()
+        .with_offline_log_dirs(dirs)
+        .with_unknown_tagged_field(0x4858, Bytes::from_static(b"ends"));
+    assert_eq!(encoded(&ours, 1), encoded(&theirs, 1));
+    ours.cordoned_log_dirs = None;
+    let theirs = encoded(&theirs.with_unknown_tagged_field(9, Bytes::new()), 1);
+    assert_eq!(
+        crate::decode::<BrokerHeartbeatRequest>(1, theirs).unwrap(),
+        ours
+    );
+}
+
+#[test]
+fn what_a_version_cannot_hold_is_not_encoded() {
+    let request = DeleteGroupsRequest {
+        groups_names: vec!["g".repeat(32_768).into()],
+    };
+    let is_encoded = |version| request.encode(&mut Vec::new(), version).is_ok();
+    assert_eq!([1, 2, 4].map(is_encoded), [false, true, false]);
 }

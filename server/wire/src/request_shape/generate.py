@@ -67,8 +67,8 @@ def main():
         structs = {s["name"]: s["fields"] for s in message.get("commonStructs", [])}
         flexible = versions(message["flexibleVersions"])
         fields = "".join(line(f, structs) for f in message["fields"])
-        print(f"    // {message['name']}")
-        print(f"    request({message['apiKey']}, {flexible[0] if flexible else MAX}, &[{fields}]),")
+        api = f"{message['apiKey']}, {json.dumps(message['name'].removesuffix('Request'))}, {versions(message['validVersions'])}"
+        print(f"    request({api}, {flexible[0] if flexible else MAX}, &[{fields}]),")
     print("];")
 
 

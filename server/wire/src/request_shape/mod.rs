@@ -7,6 +7,7 @@
 //! Kafka reads every negative length of a nullable value as null, the decoders only -1; it replaces invalid UTF-8, the
 //! decoders refuse it. What Kafka reads more widely is put into the decoders' form, in a copy.
 
+mod api;
 mod error;
 mod rewrite;
 mod schema;
@@ -21,12 +22,13 @@ use highwater_types::primitives::{Prefix, Reader};
 use kafka_protocol::protocol::StrBytes;
 
 #[doc(hidden)]
+pub use self::api::Api;
+#[doc(hidden)]
 pub use self::weight::weight;
 
 use self::error::{MAX_ELEMENTS, MAX_TEXT_BYTES};
 use self::rewrite::{Rewrite, decode_lossy, encode_varint};
 use self::schema::{Field, Shape};
-use self::shapes::SHAPES;
 use self::weight::Scale;
 
 /// Goes over the body of a request and returns it in the form that kafka-protocol's decoders read; an api key without a
@@ -61,13 +63,12 @@ pub fn take_client_id(
 }
 
 fn walk(api_key: i16, api_version: i16, body: &[u8]) -> Result<Vec<Rewrite>, ShapeError> {
-    let Ok(index) = SHAPES.binary_search_by_key(&api_key, |shape| shape.api_key) else {
+    let Some(api) = Api::of(api_key) else {
         debug_assert!(false, "api key {api_key} has no shape");
         return Ok(Vec::new());
     };
-    let shape = &SHAPES[index];
-    let mut walk = Walk::new(body, api_version, api_version >= shape.flexible_from);
-    walk.fields(shape.fields)?;
+    let mut walk = Walk::new(body, api_version, api.is_flexible(api_version));
+    walk.fields(api.0.fields)?;
     Ok(walk.rewrites)
 }
 

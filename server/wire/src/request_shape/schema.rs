@@ -3,6 +3,9 @@
 /// The request of one API.
 pub(super) struct RequestShape {
     pub(super) api_key: i16,
+    pub(super) name: &'static str,
+    /// The lowest and the highest.
+    pub(super) versions: (i16, i16),
     /// The first version with compact lengths and tagged fields; `i16::MAX` without one.
     pub(super) flexible_from: i16,
     pub(super) fields: &'static [Field],
@@ -34,11 +37,15 @@ pub(super) enum Shape {
 
 pub(super) const fn request(
     api_key: i16,
+    name: &'static str,
+    versions: (i16, i16),
     flexible_from: i16,
     fields: &'static [Field],
 ) -> RequestShape {
     RequestShape {
         api_key,
+        name,
+        versions,
         flexible_from,
         fields,
     }

@@ -4,9 +4,10 @@ use super::schema::{RequestShape, always, between, from, request, tagged};
 
 /// Every request that a broker or a controller may be sent, by ascending api key.
 pub(super) static SHAPES: &[RequestShape] = &[
-    // ProduceRequest
     request(
         0,
+        "Produce",
+        (3, 13),
         9,
         &[
             from(3, Text),
@@ -19,9 +20,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // FetchRequest
     request(
         1,
+        "Fetch",
+        (4, 18),
         12,
         &[
             tagged(0, Text),
@@ -58,9 +60,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(11, Text),
         ],
     ),
-    // ListOffsetsRequest
     request(
         2,
+        "ListOffsets",
+        (1, 11),
         6,
         &[
             always(Fixed(4)),
@@ -76,9 +79,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(10, Fixed(4)),
         ],
     ),
-    // MetadataRequest
     request(
         3,
+        "Metadata",
+        (0, 13),
         9,
         &[
             always(Array(&Struct(&[from(10, Fixed(16)), always(Text)]))),
@@ -87,9 +91,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(8, Fixed(1)),
         ],
     ),
-    // OffsetCommitRequest
     request(
         8,
+        "OffsetCommit",
+        (2, 10),
         8,
         &[
             always(Text),
@@ -109,9 +114,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // OffsetFetchRequest
     request(
         9,
+        "OffsetFetch",
+        (1, 10),
         6,
         &[
             between(0, 7, Text),
@@ -142,9 +148,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(7, Fixed(1)),
         ],
     ),
-    // FindCoordinatorRequest
     request(
         10,
+        "FindCoordinator",
+        (0, 6),
         3,
         &[
             between(0, 3, Text),
@@ -152,9 +159,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(4, Array(&Text)),
         ],
     ),
-    // JoinGroupRequest
     request(
         11,
+        "JoinGroup",
+        (0, 9),
         6,
         &[
             always(Text),
@@ -167,15 +175,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(8, Text),
         ],
     ),
-    // HeartbeatRequest
     request(
         12,
+        "Heartbeat",
+        (0, 4),
         4,
         &[always(Text), always(Fixed(4)), always(Text), from(3, Text)],
     ),
-    // LeaveGroupRequest
     request(
         13,
+        "LeaveGroup",
+        (0, 5),
         4,
         &[
             always(Text),
@@ -186,9 +196,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ),
         ],
     ),
-    // SyncGroupRequest
     request(
         14,
+        "SyncGroup",
+        (0, 5),
         4,
         &[
             always(Text),
@@ -200,15 +211,25 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Struct(&[always(Text), always(Binary)]))),
         ],
     ),
-    // DescribeGroupsRequest
-    request(15, 5, &[always(Array(&Text)), from(3, Fixed(1))]),
-    // ListGroupsRequest
-    request(16, 3, &[from(4, Array(&Text)), from(5, Array(&Text))]),
-    // SaslHandshakeRequest
-    request(17, 32767, &[always(Text)]),
-    // ApiVersionsRequest
+    request(
+        15,
+        "DescribeGroups",
+        (0, 6),
+        5,
+        &[always(Array(&Text)), from(3, Fixed(1))],
+    ),
+    request(
+        16,
+        "ListGroups",
+        (0, 5),
+        3,
+        &[from(4, Array(&Text)), from(5, Array(&Text))],
+    ),
+    request(17, "SaslHandshake", (0, 1), 32767, &[always(Text)]),
     request(
         18,
+        "ApiVersions",
+        (0, 5),
         3,
         &[
             from(3, Text),
@@ -217,9 +238,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(5, Fixed(4)),
         ],
     ),
-    // CreateTopicsRequest
     request(
         19,
+        "CreateTopics",
+        (2, 7),
         5,
         &[
             always(Array(&Struct(&[
@@ -236,9 +258,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(1, Fixed(1)),
         ],
     ),
-    // DeleteTopicsRequest
     request(
         20,
+        "DeleteTopics",
+        (1, 6),
         4,
         &[
             from(6, Array(&Struct(&[from(6, Text), from(6, Fixed(16))]))),
@@ -246,9 +269,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(4)),
         ],
     ),
-    // DeleteRecordsRequest
     request(
         21,
+        "DeleteRecords",
+        (0, 2),
         2,
         &[
             always(Array(&Struct(&[
@@ -258,9 +282,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(4)),
         ],
     ),
-    // InitProducerIdRequest
     request(
         22,
+        "InitProducerId",
+        (0, 6),
         2,
         &[
             always(Text),
@@ -271,9 +296,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(6, Fixed(1)),
         ],
     ),
-    // OffsetForLeaderEpochRequest
     request(
         23,
+        "OffsetForLeaderEpoch",
+        (2, 4),
         4,
         &[
             from(3, Fixed(4)),
@@ -287,9 +313,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // AddPartitionsToTxnRequest
     request(
         24,
+        "AddPartitionsToTxn",
+        (0, 5),
         3,
         &[
             from(
@@ -312,9 +339,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ),
         ],
     ),
-    // AddOffsetsToTxnRequest
     request(
         25,
+        "AddOffsetsToTxn",
+        (0, 4),
         3,
         &[
             always(Text),
@@ -323,9 +351,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Text),
         ],
     ),
-    // EndTxnRequest
     request(
         26,
+        "EndTxn",
+        (0, 5),
         3,
         &[
             always(Text),
@@ -334,9 +363,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // WriteTxnMarkersRequest
     request(
         27,
+        "WriteTxnMarkers",
+        (1, 2),
         1,
         &[always(Array(&Struct(&[
             always(Fixed(8)),
@@ -347,9 +377,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(2, Fixed(1)),
         ])))],
     ),
-    // TxnOffsetCommitRequest
     request(
         28,
+        "TxnOffsetCommit",
+        (0, 6),
         3,
         &[
             always(Text),
@@ -371,9 +402,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // DescribeAclsRequest
     request(
         29,
+        "DescribeAcls",
+        (1, 3),
         2,
         &[
             always(Fixed(1)),
@@ -385,9 +417,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // CreateAclsRequest
     request(
         30,
+        "CreateAcls",
+        (1, 3),
         2,
         &[always(Array(&Struct(&[
             always(Fixed(1)),
@@ -399,9 +432,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ])))],
     ),
-    // DeleteAclsRequest
     request(
         31,
+        "DeleteAcls",
+        (1, 3),
         2,
         &[always(Array(&Struct(&[
             always(Fixed(1)),
@@ -413,9 +447,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ])))],
     ),
-    // DescribeConfigsRequest
     request(
         32,
+        "DescribeConfigs",
+        (1, 4),
         4,
         &[
             always(Array(&Struct(&[
@@ -427,9 +462,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(3, Fixed(1)),
         ],
     ),
-    // AlterConfigsRequest
     request(
         33,
+        "AlterConfigs",
+        (0, 2),
         2,
         &[
             always(Array(&Struct(&[
@@ -440,29 +476,31 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // AlterReplicaLogDirsRequest
     request(
         34,
+        "AlterReplicaLogDirs",
+        (1, 2),
         2,
         &[always(Array(&Struct(&[
             always(Text),
             always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
         ])))],
     ),
-    // DescribeLogDirsRequest
     request(
         35,
+        "DescribeLogDirs",
+        (1, 5),
         2,
         &[always(Array(&Struct(&[
             always(Text),
             always(Array(&Fixed(4))),
         ])))],
     ),
-    // SaslAuthenticateRequest
-    request(36, 2, &[always(Binary)]),
-    // CreatePartitionsRequest
+    request(36, "SaslAuthenticate", (0, 2), 2, &[always(Binary)]),
     request(
         37,
+        "CreatePartitions",
+        (0, 3),
         2,
         &[
             always(Array(&Struct(&[
@@ -474,9 +512,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // CreateDelegationTokenRequest
     request(
         38,
+        "CreateDelegationToken",
+        (1, 3),
         2,
         &[
             from(3, Text),
@@ -485,21 +524,32 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(8)),
         ],
     ),
-    // RenewDelegationTokenRequest
-    request(39, 2, &[always(Binary), always(Fixed(8))]),
-    // ExpireDelegationTokenRequest
-    request(40, 2, &[always(Binary), always(Fixed(8))]),
-    // DescribeDelegationTokenRequest
+    request(
+        39,
+        "RenewDelegationToken",
+        (1, 2),
+        2,
+        &[always(Binary), always(Fixed(8))],
+    ),
+    request(
+        40,
+        "ExpireDelegationToken",
+        (1, 2),
+        2,
+        &[always(Binary), always(Fixed(8))],
+    ),
     request(
         41,
+        "DescribeDelegationToken",
+        (1, 3),
         2,
         &[always(Array(&Struct(&[always(Text), always(Text)])))],
     ),
-    // DeleteGroupsRequest
-    request(42, 2, &[always(Array(&Text))]),
-    // ElectLeadersRequest
+    request(42, "DeleteGroups", (0, 3), 2, &[always(Array(&Text))]),
     request(
         43,
+        "ElectLeaders",
+        (0, 2),
         2,
         &[
             from(1, Fixed(1)),
@@ -507,9 +557,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(4)),
         ],
     ),
-    // IncrementalAlterConfigsRequest
     request(
         44,
+        "IncrementalAlterConfigs",
+        (0, 1),
         1,
         &[
             always(Array(&Struct(&[
@@ -524,9 +575,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // AlterPartitionReassignmentsRequest
     request(
         45,
+        "AlterPartitionReassignments",
+        (0, 1),
         0,
         &[
             always(Fixed(4)),
@@ -540,18 +592,20 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ListPartitionReassignmentsRequest
     request(
         46,
+        "ListPartitionReassignments",
+        (0, 0),
         0,
         &[
             always(Fixed(4)),
             always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
         ],
     ),
-    // OffsetDeleteRequest
     request(
         47,
+        "OffsetDelete",
+        (0, 0),
         32767,
         &[
             always(Text),
@@ -561,9 +615,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // DescribeClientQuotasRequest
     request(
         48,
+        "DescribeClientQuotas",
+        (0, 1),
         1,
         &[
             always(Array(&Struct(&[
@@ -574,9 +629,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // AlterClientQuotasRequest
     request(
         49,
+        "AlterClientQuotas",
+        (0, 1),
         1,
         &[
             always(Array(&Struct(&[
@@ -590,11 +646,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // DescribeUserScramCredentialsRequest
-    request(50, 0, &[always(Array(&Struct(&[always(Text)])))]),
-    // AlterUserScramCredentialsRequest
+    request(
+        50,
+        "DescribeUserScramCredentials",
+        (0, 0),
+        0,
+        &[always(Array(&Struct(&[always(Text)])))],
+    ),
     request(
         51,
+        "AlterUserScramCredentials",
+        (0, 0),
         0,
         &[
             always(Array(&Struct(&[always(Text), always(Fixed(1))]))),
@@ -607,9 +669,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // VoteRequest
     request(
         52,
+        "Vote",
+        (0, 2),
         0,
         &[
             always(Text),
@@ -629,9 +692,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // BeginQuorumEpochRequest
     request(
         53,
+        "BeginQuorumEpoch",
+        (0, 1),
         1,
         &[
             always(Text),
@@ -651,9 +715,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ),
         ],
     ),
-    // EndQuorumEpochRequest
     request(
         54,
+        "EndQuorumEpoch",
+        (0, 1),
         1,
         &[
             always(Text),
@@ -673,18 +738,20 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ),
         ],
     ),
-    // DescribeQuorumRequest
     request(
         55,
+        "DescribeQuorum",
+        (0, 2),
         0,
         &[always(Array(&Struct(&[
             always(Text),
             always(Array(&Struct(&[always(Fixed(4))]))),
         ])))],
     ),
-    // AlterPartitionRequest
     request(
         56,
+        "AlterPartition",
+        (2, 3),
         0,
         &[
             always(Fixed(4)),
@@ -702,9 +769,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // UpdateFeaturesRequest
     request(
         57,
+        "UpdateFeatures",
+        (0, 2),
         0,
         &[
             always(Fixed(4)),
@@ -717,11 +785,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(1, Fixed(1)),
         ],
     ),
-    // EnvelopeRequest
-    request(58, 0, &[always(Binary), always(Binary), always(Binary)]),
-    // FetchSnapshotRequest
+    request(
+        58,
+        "Envelope",
+        (0, 0),
+        0,
+        &[always(Binary), always(Binary), always(Binary)],
+    ),
     request(
         59,
+        "FetchSnapshot",
+        (0, 1),
         0,
         &[
             tagged(0, Text),
@@ -739,24 +813,27 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // DescribeClusterRequest
     request(
         60,
+        "DescribeCluster",
+        (0, 2),
         0,
         &[always(Fixed(1)), from(1, Fixed(1)), from(2, Fixed(1))],
     ),
-    // DescribeProducersRequest
     request(
         61,
+        "DescribeProducers",
+        (0, 0),
         0,
         &[always(Array(&Struct(&[
             always(Text),
             always(Array(&Fixed(4))),
         ])))],
     ),
-    // BrokerRegistrationRequest
     request(
         62,
+        "BrokerRegistration",
+        (0, 4),
         0,
         &[
             always(Fixed(4)),
@@ -779,9 +856,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(3, Fixed(8)),
         ],
     ),
-    // BrokerHeartbeatRequest
     request(
         63,
+        "BrokerHeartbeat",
+        (0, 2),
         0,
         &[
             always(Fixed(4)),
@@ -793,13 +871,18 @@ pub(super) static SHAPES: &[RequestShape] = &[
             tagged(1, Array(&Fixed(16))),
         ],
     ),
-    // UnregisterBrokerRequest
-    request(64, 0, &[always(Fixed(4))]),
-    // DescribeTransactionsRequest
-    request(65, 0, &[always(Array(&Text))]),
-    // ListTransactionsRequest
+    request(64, "UnregisterBroker", (0, 0), 0, &[always(Fixed(4))]),
+    request(
+        65,
+        "DescribeTransactions",
+        (0, 0),
+        0,
+        &[always(Array(&Text))],
+    ),
     request(
         66,
+        "ListTransactions",
+        (0, 2),
         0,
         &[
             always(Array(&Text)),
@@ -808,11 +891,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(2, Text),
         ],
     ),
-    // AllocateProducerIdsRequest
-    request(67, 0, &[always(Fixed(4)), always(Fixed(8))]),
-    // ConsumerGroupHeartbeatRequest
+    request(
+        67,
+        "AllocateProducerIds",
+        (0, 0),
+        0,
+        &[always(Fixed(4)), always(Fixed(8))],
+    ),
     request(
         68,
+        "ConsumerGroupHeartbeat",
+        (0, 1),
         0,
         &[
             always(Text),
@@ -830,11 +919,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ConsumerGroupDescribeRequest
-    request(69, 0, &[always(Array(&Text)), always(Fixed(1))]),
-    // ControllerRegistrationRequest
+    request(
+        69,
+        "ConsumerGroupDescribe",
+        (0, 1),
+        0,
+        &[always(Array(&Text)), always(Fixed(1))],
+    ),
     request(
         70,
+        "ControllerRegistration",
+        (0, 0),
         0,
         &[
             always(Fixed(4)),
@@ -853,11 +948,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // GetTelemetrySubscriptionsRequest
-    request(71, 0, &[always(Fixed(16))]),
-    // PushTelemetryRequest
+    request(
+        71,
+        "GetTelemetrySubscriptions",
+        (0, 0),
+        0,
+        &[always(Fixed(16))],
+    ),
     request(
         72,
+        "PushTelemetry",
+        (0, 0),
         0,
         &[
             always(Fixed(16)),
@@ -867,9 +968,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Binary),
         ],
     ),
-    // AssignReplicasToDirsRequest
     request(
         73,
+        "AssignReplicasToDirs",
+        (0, 0),
         0,
         &[
             always(Fixed(4)),
@@ -883,11 +985,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ListConfigResourcesRequest
-    request(74, 0, &[from(1, Array(&Fixed(1)))]),
-    // DescribeTopicPartitionsRequest
+    request(
+        74,
+        "ListConfigResources",
+        (0, 1),
+        0,
+        &[from(1, Array(&Fixed(1)))],
+    ),
     request(
         75,
+        "DescribeTopicPartitions",
+        (0, 0),
         0,
         &[
             always(Array(&Struct(&[always(Text)]))),
@@ -895,9 +1003,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Nullable(&[always(Text), always(Fixed(4))])),
         ],
     ),
-    // ShareGroupHeartbeatRequest
     request(
         76,
+        "ShareGroupHeartbeat",
+        (1, 1),
         0,
         &[
             always(Text),
@@ -907,11 +1016,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Array(&Text)),
         ],
     ),
-    // ShareGroupDescribeRequest
-    request(77, 0, &[always(Array(&Text)), always(Fixed(1))]),
-    // ShareFetchRequest
+    request(
+        77,
+        "ShareGroupDescribe",
+        (1, 1),
+        0,
+        &[always(Array(&Text)), always(Fixed(1))],
+    ),
     request(
         78,
+        "ShareFetch",
+        (1, 2),
         0,
         &[
             always(Text),
@@ -942,9 +1057,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ShareAcknowledgeRequest
     request(
         79,
+        "ShareAcknowledge",
+        (1, 2),
         0,
         &[
             always(Text),
@@ -964,9 +1080,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // AddRaftVoterRequest
     request(
         80,
+        "AddRaftVoter",
+        (0, 1),
         0,
         &[
             always(Text),
@@ -981,11 +1098,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             from(1, Fixed(1)),
         ],
     ),
-    // RemoveRaftVoterRequest
-    request(81, 0, &[always(Text), always(Fixed(4)), always(Fixed(16))]),
-    // UpdateRaftVoterRequest
+    request(
+        81,
+        "RemoveRaftVoter",
+        (0, 0),
+        0,
+        &[always(Text), always(Fixed(4)), always(Fixed(16))],
+    ),
     request(
         82,
+        "UpdateRaftVoter",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1000,9 +1123,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Struct(&[always(Fixed(2)), always(Fixed(2))])),
         ],
     ),
-    // InitializeShareGroupStateRequest
     request(
         83,
+        "InitializeShareGroupState",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1016,9 +1140,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ReadShareGroupStateRequest
     request(
         84,
+        "ReadShareGroupState",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1028,9 +1153,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // WriteShareGroupStateRequest
     request(
         85,
+        "WriteShareGroupState",
+        (0, 1),
         0,
         &[
             always(Text),
@@ -1052,9 +1178,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // DeleteShareGroupStateRequest
     request(
         86,
+        "DeleteShareGroupState",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1064,9 +1191,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // ReadShareGroupStateSummaryRequest
     request(
         87,
+        "ReadShareGroupStateSummary",
+        (0, 1),
         0,
         &[
             always(Text),
@@ -1076,9 +1204,10 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // StreamsGroupHeartbeatRequest
     request(
         88,
+        "StreamsGroupHeartbeat",
+        (0, 1),
         0,
         &[
             always(Text),
@@ -1133,24 +1262,27 @@ pub(super) static SHAPES: &[RequestShape] = &[
             always(Fixed(1)),
         ],
     ),
-    // StreamsGroupDescribeRequest
     request(
         89,
+        "StreamsGroupDescribe",
+        (0, 1),
         0,
         &[always(Array(&Text)), always(Fixed(1)), from(1, Fixed(1))],
     ),
-    // DescribeShareGroupOffsetsRequest
     request(
         90,
+        "DescribeShareGroupOffsets",
+        (0, 1),
         0,
         &[always(Array(&Struct(&[
             always(Text),
             always(Array(&Struct(&[always(Text), always(Array(&Fixed(4)))]))),
         ])))],
     ),
-    // AlterShareGroupOffsetsRequest
     request(
         91,
+        "AlterShareGroupOffsets",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1160,15 +1292,17 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ]))),
         ],
     ),
-    // DeleteShareGroupOffsetsRequest
     request(
         92,
+        "DeleteShareGroupOffsets",
+        (0, 0),
         0,
         &[always(Text), always(Array(&Struct(&[always(Text)])))],
     ),
-    // StreamsGroupTopologyDescriptionUpdateRequest
     request(
         93,
+        "StreamsGroupTopologyDescriptionUpdate",
+        (0, 0),
         0,
         &[
             always(Text),
@@ -1207,6 +1341,5 @@ pub(super) static SHAPES: &[RequestShape] = &[
             ])),
         ],
     ),
-    // UnregisterControllerRequest
-    request(94, 0, &[always(Fixed(4))]),
+    request(94, "UnregisterController", (0, 0), 0, &[always(Fixed(4))]),
 ];

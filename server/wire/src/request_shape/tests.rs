@@ -12,11 +12,10 @@ use kafka_protocol::protocol::Message;
 use proptest::prelude::*;
 
 use super::*;
-use crate::decode::{DecodeError, decode};
+use crate::decode::DecodeError;
+use crate::messages::recoded;
 use crate::request_shape::schema::RequestShape;
-use crate::topic_id_requests::{OffsetCommit, OffsetFetch, TOPIC_IDS};
-use crate::txn_offset_commit::TxnOffsetCommit;
-use crate::write_txn_markers::WriteTxnMarkers;
+use crate::request_shape::shapes::SHAPES;
 
 /// A request with one element in every array, and where its counts are.
 #[derive(Default)]
@@ -133,44 +132,71 @@ fn requests() -> impl Iterator<Item = (&'static RequestShape, ApiKey, i16)> {
 /// One version of an API, and how its requests are decoded.
 struct Served {
     shape: &'static RequestShape,
-    key: ApiKey,
+    key: &'static str,
     version: i16,
 }
 
 impl Served {
     fn decode(&self, body: Bytes) -> Result<(), DecodeError> {
-        match self.key {
-            ApiKey::OffsetCommit => decode::<OffsetCommit>(self.version, body).map(drop),
-            ApiKey::OffsetFetch => decode::<OffsetFetch>(self.version, body).map(drop),
-            ApiKey::TxnOffsetCommit => decode::<TxnOffsetCommit>(self.version, body).map(drop),
-            ApiKey::WriteTxnMarkers => decode::<WriteTxnMarkers>(self.version, body).map(drop),
-            key => {
-                let mut body = checked(key as i16, self.version, body)?;
-                let decoded = RequestKind::decode(key, &mut body, self.version);
-                decoded
-                    .map(drop)
-                    .map_err(|error| DecodeError::Body(format!("{error:#}")))
-            }
+        let key = self.shape.api_key;
+        if let Some(recoded) = recoded(key, self.version, body.clone()) {
+            return recoded.map(drop);
         }
+        let mut body = checked(key, self.version, body)?;
+        let decoded = RequestKind::decode(key.try_into().unwrap(), &mut body, self.version);
+        decoded
+            .map(drop)
+            .map_err(|error| DecodeError::Body(format!("{error:#}")))
     }
 }
 
-/// All that a broker can serve: [`requests`], and the versions with decoders of our own.
+/// Every version of every request, but the last of InitProducerId, which Kafka calls unstable.
 fn served() -> impl Iterator<Item = Served> {
-    let own = requests().filter_map(|(shape, key, version)| {
-        let own = match key {
-            ApiKey::OffsetCommit | ApiKey::OffsetFetch => TOPIC_IDS,
-            ApiKey::TxnOffsetCommit => TxnOffsetCommit::VERSIONS.max,
-            ApiKey::WriteTxnMarkers => WriteTxnMarkers::VERSIONS.max,
-            _ => return None,
-        };
-        (version + 1 == own).then_some((shape, key, own))
+    let all = Api::all().flat_map(|api| {
+        api.versions().map(move |version| Served {
+            shape: api.0,
+            key: api.name(),
+            version,
+        })
     });
-    requests().chain(own).map(|(shape, key, version)| Served {
+    all.filter(|it| (it.key, it.version) != ("InitProducerId", 6))
+}
+
+#[test]
+fn a_generated_request_is_encoded_as_it_was_read() {
+    let mut versions = 0;
+    for Served {
         shape,
         key,
         version,
-    })
+    } in served()
+    {
+        let sample = Sample::of(shape, version).bytes;
+        if let Some(bytes) = recoded(shape.api_key, version, sample.clone().into()) {
+            assert_eq!(bytes.unwrap(), sample, "{key} v{version}");
+            versions += 1;
+        }
+    }
+    assert!(versions > 70, "{versions} versions");
+}
+
+#[test]
+fn names_and_headers_are_those_of_kafka_protocol() {
+    for (_, key, version) in requests() {
+        let api = Api::of(key as i16).unwrap();
+        assert_eq!(api.name(), format!("{key:?}"));
+        assert_eq!(
+            (
+                1 + i16::from(api.is_flexible(version)),
+                api.response_header_version(version)
+            ),
+            (
+                key.request_header_version(version),
+                key.response_header_version(version)
+            ),
+            "{key:?} v{version}"
+        );
+    }
 }
 
 #[test]

@@ -5,8 +5,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use super::shapes::SHAPES;
-use super::{ShapeError, Walk};
+use super::{Api, ShapeError, Walk};
 
 /// Of the request itself.
 const BASE: usize = 512;
@@ -37,18 +36,19 @@ pub(super) struct Scale {
 }
 
 impl Scale {
-    fn new(api: ApiKey, limit: usize) -> Self {
+    fn new(api_key: i16, limit: usize) -> Self {
+        let api = ApiKey::try_from(api_key);
         let element = match api {
             // Their responses have every setting of each element.
-            ApiKey::CreateTopics => 8 * OUTER_ELEMENT,
-            ApiKey::DescribeConfigs => 3 * OUTER_ELEMENT,
+            Ok(ApiKey::CreateTopics) => 8 * OUTER_ELEMENT,
+            Ok(ApiKey::DescribeConfigs) => 3 * OUTER_ELEMENT,
             _ => OUTER_ELEMENT,
         };
         Scale {
             total: BASE,
             limit,
             level: Level { element, names: 0 },
-            copies_binaries: api != ApiKey::Produce,
+            copies_binaries: api != Ok(ApiKey::Produce),
         }
     }
 
@@ -106,19 +106,18 @@ pub fn weight(frame: &[u8], limit: usize) -> usize {
 fn weigh(walk: &mut Walk<'_>, limit: usize) -> Result<(), ShapeError> {
     let api_key = walk.reader.int16()?;
     walk.api_version = walk.reader.int16()?;
-    let index = SHAPES.binary_search_by_key(&api_key, |shape| shape.api_key);
-    let (Ok(index), Ok(api)) = (index, ApiKey::try_from(api_key)) else {
+    let Some(api) = Api::of(api_key) else {
         return Ok(());
     };
-    walk.is_flexible = walk.api_version >= SHAPES[index].flexible_from;
+    walk.is_flexible = api.is_flexible(walk.api_version);
     let _correlation_id = walk.reader.take(4)?;
     let client_id_bytes = walk.reader.int16()?;
     walk.skip(usize::try_from(client_id_bytes).unwrap_or(0))?;
-    walk.scale = Some(Scale::new(api, limit));
+    walk.scale = Some(Scale::new(api_key, limit));
     walk.fields(&[])?;
     // The header has a limit of elements of its own.
     walk.elements = 0;
-    walk.fields(SHAPES[index].fields)
+    walk.fields(api.0.fields)
 }
 
 #[cfg(test)]

@@ -40,14 +40,14 @@ pub(super) struct Topics<'a> {
 
 /// A topic of a request: as the client named it, and what is known by that.
 pub(super) struct Found<'a> {
-    name: &'a TopicName,
+    name: &'a str,
     topic_id: Uuid,
     topic: Result<&'a TopicImage, ResponseError>,
 }
 
 impl<'a> Topics<'a> {
     /// By id if the request has one. Without the right a name is refused whether or not it exists.
-    pub(super) fn find(&self, name: &'a TopicName, topic_id: Option<Uuid>) -> Found<'a> {
+    pub(super) fn find(&self, name: &'a str, topic_id: Option<Uuid>) -> Found<'a> {
         let check = |name| self.authorizer.check(self.ctx, Resource::Topic(name));
         let topic = self.allowed.and_then(|()| match topic_id {
             Some(id) => {

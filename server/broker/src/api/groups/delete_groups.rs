@@ -6,10 +6,11 @@ use futures_util::future::{FutureExt, join_all};
 use highwater_authorizer::Resource;
 use highwater_groups::runtime::Answer;
 use highwater_network::RequestContext;
+use highwater_wire::messages::delete_groups_response::DeletableGroupResult;
+use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
-use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, owned, reply};
 use crate::node::GroupsPart;
@@ -56,11 +57,17 @@ fn all(answers: Vec<Answer<GroupResult>>) -> Answer<Vec<GroupResult>> {
     Answer::Ready(results.collect())
 }
 
-fn respond(ctx: &RequestContext, names: Vec<GroupId>, results: Vec<GroupResult>) -> ResponseBody {
-    let results = names.into_iter().zip(results).map(|(name, result)| {
-        DeletableGroupResult::default()
-            .with_group_id(name)
-            .with_error_code(code(ctx, result.err()))
-    });
-    ctx.encode(&DeleteGroupsResponse::default().with_results(results.collect()))
+fn respond(ctx: &RequestContext, names: Vec<StrBytes>, results: Vec<GroupResult>) -> ResponseBody {
+    let results = names
+        .into_iter()
+        .zip(results)
+        .map(|(group_id, result)| DeletableGroupResult {
+            group_id,
+            error_code: code(ctx, result.err()),
+            error_message: None,
+        });
+    ctx.encode(&DeleteGroupsResponse {
+        results: results.collect(),
+        ..Default::default()
+    })
 }

@@ -22,17 +22,18 @@ mod share_group_heartbeat;
 mod sync_group;
 mod txn_offset_commit;
 
-use highwater_wire::messages::DescribeShareGroupOffsetsRequest;
-use highwater_wire::topic_id_requests;
-use highwater_wire::txn_offset_commit::TxnOffsetCommit;
+use highwater_wire::messages::{
+    DeleteGroupsRequest, DescribeShareGroupOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    TxnOffsetCommitRequest,
+};
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {
     on Broker {
-        sync OffsetCommit(topic_id_requests::OffsetCommit) => offset_commit::handle;
-        sync OffsetFetch(topic_id_requests::OffsetFetch) => offset_fetch::handle;
+        sync OffsetCommit(OffsetCommitRequest) => offset_commit::handle;
+        sync OffsetFetch(OffsetFetchRequest) => offset_fetch::handle;
         sync FindCoordinator(FindCoordinatorRequest) => find_coordinator::handle;
         sync JoinGroup(JoinGroupRequest) => join_group::handle;
         sync Heartbeat(HeartbeatRequest) => heartbeat::handle;
@@ -40,7 +41,7 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync SyncGroup(SyncGroupRequest) => sync_group::handle;
         sync DescribeGroups(DescribeGroupsRequest) => describe_groups::handle;
         sync ListGroups(ListGroupsRequest) => list_groups::handle;
-        async TxnOffsetCommit(TxnOffsetCommit) => txn_offset_commit::handle;
+        async TxnOffsetCommit(TxnOffsetCommitRequest) => txn_offset_commit::handle;
         sync DeleteGroups(DeleteGroupsRequest) => delete_groups::handle;
         sync OffsetDelete(OffsetDeleteRequest) => offset_delete::handle;
         sync ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) => consumer_group_heartbeat::handle;

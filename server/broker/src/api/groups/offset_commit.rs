@@ -5,14 +5,13 @@ use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::TopicImage;
-use highwater_wire::topic_id_requests::{OffsetCommit, TOPIC_IDS};
-use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::OffsetCommitResponse;
-use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
-use kafka_protocol::messages::offset_commit_response::{
+use highwater_wire::messages::offset_commit_request::OffsetCommitRequestPartition;
+use highwater_wire::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
+use highwater_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
 
 use super::commit_results::{Results, Topics};
 use crate::api::coordinator_answer::{code, owned, owned_option, reply};
@@ -20,12 +19,14 @@ use crate::node::GroupsPart;
 
 /// From this version on an unknown group has an error of its own (KIP-848).
 const UNKNOWN_GROUP: i16 = 9;
+/// From this version on topics are named by id.
+const TOPIC_IDS: i16 = 10;
 
 /// Commits offsets. Partitions that do not exist are refused one by one; the rest are committed together.
 pub(super) fn handle(
     part: &GroupsPart,
     ctx: &RequestContext,
-    OffsetCommit(request): OffsetCommit,
+    request: OffsetCommitRequest,
 ) -> Reply {
     let mut results = Results::default();
     let mut offsets = Vec::new();

@@ -7,17 +7,17 @@ use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
-use highwater_wire::topic_id_requests::{OffsetFetch, TOPIC_IDS};
-use highwater_wire::{CloseReason, Repeats, Reply};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::offset_fetch_request::{
+use highwater_wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use kafka_protocol::messages::offset_fetch_response::{
+use highwater_wire::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
-use kafka_protocol::messages::{OffsetFetchResponse, TopicName};
+use highwater_wire::messages::{OffsetFetchRequest, OffsetFetchResponse};
+use highwater_wire::{CloseReason, Repeats, Reply};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::{code, text};
@@ -25,6 +25,8 @@ use crate::node::GroupsPart;
 
 /// From this version on a request asks for any number of groups (KIP-709).
 const BATCH: i16 = 8;
+/// From this version on topics are named by id.
+const TOPIC_IDS: i16 = 10;
 /// From this version on a request may ask for all topics, and has an error of its own.
 const ALL_TOPICS: i16 = 2;
 /// What is reported of a partition without a committed offset.
@@ -61,13 +63,13 @@ impl Offsets<'_> {
 pub(super) fn handle(
     part: &GroupsPart,
     ctx: &RequestContext,
-    OffsetFetch(request): OffsetFetch,
+    request: OffsetFetchRequest,
 ) -> Reply {
     let image = part.controller.image();
     if ctx.api_version >= BATCH {
         let groups = request.groups.into_iter();
         let mut repeats = Repeats::default();
-        let groups = groups.map(|group| match repeats.admit(group.group_id.0.clone()) {
+        let groups = groups.map(|group| match repeats.admit(group.group_id.clone()) {
             Ok(()) => fetch(part, ctx, &image, group, request.require_stable),
             Err(error) => refused_group(ctx, group, error),
         });
@@ -78,17 +80,19 @@ pub(super) fn handle(
         return Reply::Close(CloseReason::MalformedRequest);
     }
     let topics = request.topics.map(|topics| {
-        let topics = topics.into_iter().map(|topic| {
-            OffsetFetchRequestTopics::default()
-                .with_name(topic.name)
-                .with_partition_indexes(topic.partition_indexes)
+        let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {
+            name: topic.name,
+            partition_indexes: topic.partition_indexes,
+            ..Default::default()
         });
         topics.collect::<Vec<_>>()
     });
     let asked = topics.clone().unwrap_or_default();
-    let group = OffsetFetchRequestGroup::default()
-        .with_group_id(request.group_id)
-        .with_topics(topics);
+    let group = OffsetFetchRequestGroup {
+        group_id: request.group_id,
+        topics,
+        ..Default::default()
+    };
     let group = fetch(part, ctx, &image, group, request.require_stable);
     ctx.encode(&single_group(ctx, group, &asked)).into()
 }
@@ -129,7 +133,7 @@ fn single_group(
                 .with_error_code(group.error_code)
         });
         OffsetFetchResponseTopic::default()
-            .with_name(topic.name.clone())
+            .with_name(topic.name.clone().into())
             .with_partitions(partitions.collect())
     });
     response.with_topics(topics.collect())
@@ -141,7 +145,7 @@ fn refused_group(
     error: ResponseError,
 ) -> OffsetFetchResponseGroup {
     OffsetFetchResponseGroup::default()
-        .with_group_id(group.group_id)
+        .with_group_id(group.group_id.into())
         .with_error_code(code(ctx, Some(error)))
 }
 
@@ -173,7 +177,7 @@ fn fetch(
             })
         },
     );
-    let response = OffsetFetchResponseGroup::default().with_group_id(group_id);
+    let response = OffsetFetchResponseGroup::default().with_group_id(group_id.into());
     match looked_up {
         Ok(topics) => response.with_topics(topics),
         Err(error) => response.with_error_code(code(ctx, Some(error))),
@@ -214,7 +218,11 @@ fn asked_partitions(
                 (&mut refused, response.with_partitions(partitions.collect()))
             }
         };
-        list.push(response.with_name(topic.name).with_topic_id(topic.topic_id));
+        list.push(
+            response
+                .with_name(topic.name.into())
+                .with_topic_id(topic.topic_id),
+        );
     }
     served.append(&mut refused);
     served

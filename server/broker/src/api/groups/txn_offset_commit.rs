@@ -7,14 +7,12 @@ use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit, TransactionalProducer};
 use highwater_network::RequestContext;
 use highwater_transactions::ProducerIdAndEpoch;
-use highwater_wire::txn_offset_commit::{TOPIC_IDS, TxnOffsetCommit, TxnOffsetCommitAnswer};
-use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::txn_offset_commit_response::{
+use highwater_wire::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
-use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use uuid::Uuid;
+use highwater_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use highwater_wire::{Reply, ResponseBody};
+use kafka_protocol::ResponseError;
 
 use super::commit_results::{Results, Topics};
 use crate::api::coordinator_answer::{code, owned, owned_option, reply};
@@ -26,16 +24,18 @@ const LOAD_IN_PROGRESS: i16 = 2;
 const ABORTABLE: i16 = 4;
 /// From this version on the request itself adds the group's partition to the transaction (KIP-890).
 const ADDS_PARTITION: i16 = 5;
+/// From this version on topics are named by id (KIP-1319).
+const TOPIC_IDS: i16 = 6;
 
 /// Appends the offsets once the transaction coordinator has confirmed that it will send a marker for them. Later
 /// requests of the connection wait for the append, but not for its commit.
 pub(super) async fn handle(
     part: &GroupsPart,
     ctx: RequestContext,
-    TxnOffsetCommit { request, topic_ids }: TxnOffsetCommit,
+    request: TxnOffsetCommitRequest,
 ) -> Reply {
     let mut results = Results::default();
-    let offsets = known_offsets(part, &ctx, &request, &topic_ids, &mut results);
+    let offsets = known_offsets(part, &ctx, &request, &mut results);
     if offsets.is_empty() {
         return respond(&ctx, results).into();
     }
@@ -43,7 +43,7 @@ pub(super) async fn handle(
         group_id: owned(&request.group_id),
         member_id: owned(&request.member_id),
         instance_id: owned_option(request.group_instance_id.as_ref()),
-        generation: request.generation_id,
+        generation: request.generation_id_or_member_epoch,
         retention_ms: None,
         unknown_group_error: if ctx.api_version >= TOPIC_IDS {
             ResponseError::GroupIdNotFound
@@ -67,7 +67,6 @@ fn known_offsets(
     part: &GroupsPart,
     ctx: &RequestContext,
     request: &TxnOffsetCommitRequest,
-    topic_ids: &[Uuid],
     results: &mut Results,
 ) -> Vec<OffsetToCommit> {
     let check = |resource| part.authorizer.check(ctx, resource);
@@ -79,8 +78,9 @@ fn known_offsets(
             .and_then(|()| check(Resource::Group(&request.group_id))),
     };
     let mut offsets = Vec::new();
-    for (place, topic) in request.topics.iter().enumerate() {
-        let found = topics.find(&topic.name, topic_ids.get(place).copied());
+    for topic in &request.topics {
+        let topic_id = (ctx.api_version >= TOPIC_IDS).then_some(topic.topic_id);
+        let found = topics.find(&topic.name, topic_id);
         for partition in &topic.partitions {
             let known = results.admit(&found, partition.partition_index);
             offsets.extend(known.map(|known| OffsetToCommit {
@@ -103,7 +103,7 @@ async fn verify(
 ) -> Result<TransactionalProducer, ResponseError> {
     let partition = part.groups.served_partition(&request.group_id)?;
     let producer = ProducerIdAndEpoch {
-        id: request.producer_id.0,
+        id: request.producer_id,
         epoch: request.producer_epoch,
     };
     // With verification off nobody else would refuse it, and no marker can end a transaction without a producer.
@@ -139,26 +139,25 @@ fn error_for_version(error: ResponseError, api_version: i16) -> ResponseError {
 }
 
 fn respond(ctx: &RequestContext, results: Results) -> ResponseBody {
-    let mut response = TxnOffsetCommitResponse::default();
-    let mut topic_ids = Vec::new();
-    for topic in results.topics {
-        let partitions = topic.partitions.into_iter().map(|(partition, error)| {
-            TxnOffsetCommitResponsePartition::default()
-                .with_partition_index(partition)
-                .with_error_code(code(ctx, error))
-        });
-        let mut answer =
-            TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect());
-        if ctx.api_version >= TOPIC_IDS {
-            topic_ids.push(topic.topic_id);
-        } else {
-            answer.name = topic.name;
+    let topics = results.topics.into_iter().map(|topic| {
+        let partitions = topic
+            .partitions
+            .into_iter()
+            .map(
+                |(partition_index, error)| TxnOffsetCommitResponsePartition {
+                    partition_index,
+                    error_code: code(ctx, error),
+                },
+            );
+        TxnOffsetCommitResponseTopic {
+            name: topic.name.0,
+            topic_id: topic.topic_id,
+            partitions: partitions.collect(),
         }
-        response.topics.push(answer);
-    }
-    ctx.encode(&TxnOffsetCommitAnswer {
-        response,
-        topic_ids,
+    });
+    ctx.encode(&TxnOffsetCommitResponse {
+        topics: topics.collect(),
+        ..Default::default()
     })
 }
 

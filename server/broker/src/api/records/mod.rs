@@ -5,8 +5,9 @@ use highwater_records::api::{
     delete_records, describe_producers, fetch, list_offsets, offset_for_leader_epoch, produce,
     write_txn_markers,
 };
-use highwater_wire::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
-use highwater_wire::write_txn_markers::WriteTxnMarkers;
+use highwater_wire::messages::{
+    ListOffsetsRequest, ShareAcknowledgeRequest, ShareFetchRequest, WriteTxnMarkersRequest,
+};
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
@@ -21,6 +22,6 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) => offset_for_leader_epoch::handle;
         async DeleteRecords(DeleteRecordsRequest) => delete_records::handle;
         sync DescribeProducers(DescribeProducersRequest) => describe_producers::handle;
-        sync WriteTxnMarkers(WriteTxnMarkers) => write_txn_markers::handle, refused_by write_txn_markers::refused;
+        sync WriteTxnMarkers(WriteTxnMarkersRequest) => write_txn_markers::handle, refused_by write_txn_markers::refused;
     }
 };

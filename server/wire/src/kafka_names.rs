@@ -2,6 +2,30 @@
 
 use kafka_protocol::ResponseError;
 
+/// The errors that kafka-protocol lacks: code, name and sentence.
+const NEWER_ERRORS: [(i16, &str, &str); 3] = [
+    (
+        134,
+        "GROUP_DELETION_FAILED",
+        "DeleteGroups could not complete; see the error message on the per-group result for details.",
+    ),
+    (
+        135,
+        "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED",
+        "The broker could not process the topology description update; see the error message for details.",
+    ),
+    (
+        136,
+        "CONTROLLER_ID_NOT_REGISTERED",
+        "The given controller ID was not registered.",
+    ),
+];
+
+fn newer_error(code: i16) -> Option<(&'static str, &'static str)> {
+    let (_, name, text) = NEWER_ERRORS.into_iter().find(|error| error.0 == code)?;
+    Some((name, text))
+}
+
 /// `LIST_OFFSETS` of `ListOffsets`.
 pub fn constant_name(name: &str) -> String {
     let mut constant = String::new();
@@ -17,13 +41,16 @@ pub fn constant_name(name: &str) -> String {
 /// `UNKNOWN_TOPIC_OR_PARTITION` of 3; `None` of 0 and of a code that is not known.
 pub fn error_name(code: i16) -> Option<String> {
     match ResponseError::try_from_code(code)? {
-        ResponseError::Unknown(_) => None,
+        ResponseError::Unknown(_) => newer_error(code).map(|(name, _)| name.to_owned()),
         error => Some(constant_name(&format!("{error:?}"))),
     }
 }
 
 /// Kafka's sentence for an error code; of 0, which has none, the number.
 pub fn error_text(code: i16) -> String {
+    if let Some((_, text)) = newer_error(code) {
+        return text.to_owned();
+    }
     ResponseError::try_from_code(code).map_or_else(|| code.to_string(), |error| error.to_string())
 }
 
@@ -35,6 +62,10 @@ mod tests {
     fn errors_have_kafkas_names() {
         assert_eq!(error_name(6).as_deref(), Some("NOT_LEADER_OR_FOLLOWER"));
         assert_eq!(error_name(-1).as_deref(), Some("UNKNOWN_SERVER_ERROR"));
+        assert_eq!(
+            error_name(136).as_deref(),
+            Some("CONTROLLER_ID_NOT_REGISTERED")
+        );
         assert_eq!(error_name(0), None);
         assert_eq!(error_name(12_345), None);
     }

@@ -1,19 +1,23 @@
 //! Starts the parts of a node in order and stops them in reverse.
 
 mod background;
+mod components;
 mod initial_topics;
 mod leadership_log;
+mod listeners;
 mod membership;
 mod metadata_source;
 mod pages;
+mod running;
 mod start;
 mod start_error;
 mod wiring;
 
 #[doc(hidden)]
 pub use initial_topics::{NotCreated, create_topics};
+pub use listeners::BoundListeners;
 pub use pages::BrokerPages;
-pub use start::{BoundListeners, RunningBroker};
+pub use running::RunningBroker;
 pub use start_error::StartError;
 
 pub use crate::node::Broker;

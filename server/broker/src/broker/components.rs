@@ -1,0 +1,185 @@
+//! Builds the components of a node, and the parts of them that each family of APIs sees.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_authorizer::Authorizer;
+use highwater_config::{DynamicConfig, MetricsConfig};
+use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_network::NetworkMetrics;
+use highwater_peer::auto_topics::AutoTopicCreation;
+use highwater_peer::controller_channel::ControllerChannels;
+use highwater_peer::producer_ids::ProducerIdManager;
+use highwater_peer::share::{DeadLetterWriter, LatestOffsets, SharePersister};
+use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
+use highwater_quotas::ClientQuotas;
+use highwater_records::fetch_session::FetchSessionCache;
+use highwater_records::refusals::Refusals;
+use highwater_records::share::SharePart;
+use highwater_replication::cluster::liveness::LivenessConfig;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_share_coordinator::ShareCoordinator;
+use highwater_transactions::TransactionCoordinator;
+
+use super::wiring::group_coordinator;
+use crate::node::{
+    Broker, ClusterPart, ControllerPart, GroupsPart, Parts, RecordsPart, StopFlag, TransactionsPart,
+};
+use crate::security::NodeSecurity;
+
+/// How long a request that is forwarded to the controller may take, as in Kafka.
+const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a producer waits for a block of ids; then it has to retry.
+const PRODUCER_ID_TIMEOUT: Duration = Duration::from_secs(5);
+/// After so long a fetch session may be evicted by another, as in Kafka.
+const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
+
+/// The components of the node; a node without the broker role hosts nothing and coordinates nothing.
+pub(super) fn components(
+    network_metrics: Arc<NetworkMetrics>,
+    metrics_config: MetricsConfig,
+    replicas: Arc<ReplicaManager>,
+    controller: ControllerHandle,
+    controllers: ControllerChannels,
+    config: Arc<DynamicConfig>,
+    security: Arc<NodeSecurity>,
+) -> Arc<Broker> {
+    let current = config.current();
+    let session_timeout_ms = current.broker_session_timeout_ms.into();
+    let broker_sessions = Arc::new(BrokerSessions::new(LivenessConfig::new(session_timeout_ms)));
+    let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
+    let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
+    let memory_bytes = highwater_network::process_memory();
+    let fetch_sessions =
+        FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
+            .within(memory_bytes / 16);
+    let groups = group_coordinator(&current, &replicas);
+    let producer_ids = ProducerIdManager::new(
+        controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),
+        controller.clone(),
+    );
+    let metadata = || Arc::clone(controller.publisher());
+    let marker_writer = MarkerWriter::new(Arc::clone(&replicas), Arc::clone(&groups));
+    let markers = Arc::new(MarkerChannel::new(
+        &current,
+        metadata(),
+        marker_writer.clone(),
+    ));
+    let transactions = TransactionCoordinator::new(
+        &current,
+        Arc::clone(&replicas),
+        markers.clone(),
+        Box::new(producer_ids.clone()),
+    );
+    let verifier = Arc::new(TxnVerifier::new(
+        Arc::clone(&config),
+        metadata(),
+        Arc::clone(&replicas),
+        Arc::clone(&transactions),
+    ));
+    let auto_topics =
+        AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
+    let (refusals, stop) = (Refusals::default(), StopFlag::default());
+    let share_coordinator =
+        ShareCoordinator::new(config.share().coordinator, Arc::clone(&replicas));
+    let persister = Arc::new(SharePersister::new(
+        &current,
+        metadata(),
+        Arc::clone(&share_coordinator),
+        auto_topics.clone(),
+        stop.clone(),
+    ));
+    groups.set_share_persister(persister.clone());
+    groups.set_share_config(config.share().groups.clone());
+    let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
+    let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
+    let records = Arc::new(RecordsPart {
+        authorizer: authorizer.clone(),
+        replicas: Arc::clone(&replicas),
+        fetch_sessions: fetch_sessions.clone(),
+        fetch_max_bytes: current.fetch_max_bytes,
+        controller: controller.clone(),
+        verifier: Arc::clone(&verifier),
+        marker_writer,
+        inflating: highwater_records::BlockingJobs::for_inflating(memory_bytes),
+        inflating_extreme: highwater_records::BlockingJobs::for_extreme_inflating(),
+        lookups: highwater_records::BlockingJobs::for_lookups(),
+        refusals: refusals.clone(),
+        stop: stop.clone(),
+    });
+    let dead_letters = DeadLetterWriter::new(
+        Arc::clone(&config),
+        metadata(),
+        Arc::clone(&replicas),
+        auto_topics.clone(),
+    );
+    let share = SharePart::new(
+        Arc::clone(&records),
+        Arc::clone(&config),
+        persister.clone(),
+        dead_letters,
+    );
+    let parts = Parts {
+        share: Arc::new(share),
+        records,
+        groups: Arc::new(GroupsPart {
+            authorizer: authorizer.clone(),
+            groups: Arc::clone(&groups),
+            verifier: Arc::clone(&verifier),
+            persister: persister.clone(),
+            latest_offsets: Arc::new(latest_offsets),
+            auto_topics: auto_topics.clone(),
+            controller: controller.clone(),
+            stop: stop.clone(),
+        }),
+        transactions: TransactionsPart {
+            authorizer: authorizer.clone(),
+            transactions: Arc::clone(&transactions),
+            groups: Arc::clone(&groups),
+            producer_ids: producer_ids.clone(),
+            controller: controller.clone(),
+        },
+        cluster: Arc::new(ClusterPart {
+            authorizer: authorizer.clone(),
+            controller: controller.clone(),
+            broker_sessions: Arc::clone(&broker_sessions),
+            config: Arc::clone(&config),
+            security: Arc::clone(&security),
+            auto_topics: auto_topics.clone(),
+            refusals: refusals.clone(),
+            stop: stop.clone(),
+        }),
+        controller: Arc::new(ControllerPart {
+            controller: controller.clone(),
+            broker_sessions: Arc::clone(&broker_sessions),
+            config: Arc::clone(&config),
+            refusals: refusals.clone(),
+            stop: stop.clone(),
+        }),
+    };
+    Arc::new(Broker {
+        network_metrics,
+        metrics_config,
+        authorizer,
+        refusals,
+        replicas,
+        groups,
+        transactions,
+        share_coordinator,
+        markers,
+        verifier,
+        fetch_sessions,
+        fetch_max_bytes: current.fetch_max_bytes,
+        config,
+        controller,
+        broker_sessions,
+        producer_ids,
+        auto_topics,
+        controllers,
+        forwarding,
+        quotas: ClientQuotas::new(current.quota_windows()),
+        security,
+        stop,
+        parts,
+    })
+}

@@ -1,0 +1,114 @@
+//! A node that serves, and stopping it in the reverse order of its start.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_host::task;
+use highwater_network::{Listener, SocketServer};
+use highwater_storage::{LogManager, StorageError};
+
+use super::background::Background;
+use super::membership::Membership;
+use super::metadata_source::MetadataSource;
+use crate::node::Broker;
+use crate::security::Reloading;
+
+/// How long connections may take to send what they owe when the broker stops.
+const CONNECTION_GRACE: Duration = Duration::from_secs(3);
+
+/// A node that serves, with what is needed to stop it.
+pub struct RunningBroker {
+    pub(super) broker: Arc<Broker>,
+    pub(super) server: SocketServer,
+    pub(super) metadata: MetadataSource,
+    /// `None` without the broker role.
+    pub(super) membership: Option<Membership>,
+    /// `None` without the broker role.
+    pub(super) background: Option<Background>,
+    /// A broker whose metadata is not current yet, so that it has not opened the logs of its partitions.
+    pub(super) is_catching_up: bool,
+    pub(super) _reloading: Reloading,
+}
+
+impl RunningBroker {
+    /// The components of the node.
+    pub fn broker(&self) -> &Arc<Broker> {
+        &self.broker
+    }
+
+    /// The bound listeners, in the order of the configuration.
+    pub fn listeners(&self) -> &[Arc<Listener>] {
+        self.server.listeners()
+    }
+
+    /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, its
+    /// controller can write none, or it cannot report a failed log.
+    pub async fn until_failed(&self) -> Arc<str> {
+        let timeout_ms = self.broker.config.current().log_dir_failure_timeout_ms;
+        let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
+        tokio::select! {
+            reason = self.metadata.until_failed() => reason,
+            partition = self.broker.replicas.until_failure_is_unreported(timeout) => format!(
+                "the log of {partition} has failed, and no controller could be told within {timeout_ms} ms \
+                 (log.dir.failure.timeout.ms): stopping, so that another broker can take over"
+            ).into(),
+        }
+    }
+
+    /// Hands over what this broker leads, stops accepting, answers what is parked, stops the controller, writes
+    /// everything to disk and marks the directories as cleanly closed.
+    ///
+    /// # Errors
+    /// When the logs cannot be closed; the next start recovers them.
+    pub async fn stop(self) -> Result<(), StorageError> {
+        if let Some(membership) = &self.membership {
+            membership.leave(&self.broker).await;
+        }
+        self.stop_without_handover().await
+    }
+
+    /// As [`stop`](Self::stop), but asks no controller to move what this broker leads.
+    #[doc(hidden)]
+    pub async fn stop_without_handover(self) -> Result<(), StorageError> {
+        let RunningBroker {
+            broker,
+            server,
+            metadata,
+            membership,
+            background,
+            is_catching_up,
+            _reloading,
+        } = self;
+        broker.stop.set();
+        broker.replicas.wake_all();
+        broker.transactions.shutdown();
+        broker.groups.shutdown();
+        broker.share_coordinator.shutdown();
+        server.stop(CONNECTION_GRACE).await;
+        if let Some(background) = background {
+            background.stop().await;
+        }
+        broker.replicas.stop().await;
+        if let Some(membership) = membership {
+            membership.end().await;
+        }
+        let logs = Arc::clone(broker.replicas.logs());
+        let broker_epoch = broker.controller.broker_epoch();
+        let publisher = Arc::clone(broker.controller.publisher());
+        let closed = task::spawn_blocking(move || {
+            metadata.stop();
+            publisher.close();
+            match is_catching_up {
+                true => logs.close_unloaded(),
+                false => LogManager::close(&logs, broker_epoch.0),
+            }
+        });
+        match closed.await {
+            Ok(closed) => closed,
+            Err(error) => {
+                tracing::error!(%error, "closing the logs failed");
+                Ok(())
+            }
+        }
+    }
+}

@@ -8,7 +8,7 @@ use super::configs::config_record;
 use super::error::ClusterError;
 use super::image::{
     ClusterImage, ConfigResource, ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE,
-    ResourceType, SHARE_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
+    ResourceType, SHARE_VERSION_FEATURE, STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
 use super::records::{FeatureLevelRecord, FeatureRange, MetadataRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults};
@@ -17,6 +17,7 @@ use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults};
 pub const ADDED_FEATURES: &[&str] = &[
     GROUP_VERSION_FEATURE,
     SHARE_VERSION_FEATURE,
+    STREAMS_VERSION_FEATURE,
     TRANSACTION_VERSION_FEATURE,
 ];
 

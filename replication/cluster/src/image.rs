@@ -28,6 +28,9 @@ pub const GROUP_VERSION_FEATURE: &str = "group.version";
 /// The feature whose level 1 turns share groups on (KIP-932), and level 2 their dead letters (KIP-1191).
 #[doc(hidden)]
 pub const SHARE_VERSION_FEATURE: &str = "share.version";
+/// The feature whose level 1 turns Streams groups on (KIP-1071).
+#[doc(hidden)]
+pub const STREAMS_VERSION_FEATURE: &str = "streams.version";
 /// The key of a topic that lets share groups write their dead letters to it.
 #[doc(hidden)]
 pub const DEAD_LETTER_TOPIC_KEY: &str = "errors.deadletterqueue.group.enable";

@@ -19,6 +19,7 @@ use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
 use crate::share::ShareConfig;
+use crate::streams::StreamsConfig;
 
 /// The type of the field for a key of this type, with or without a default.
 macro_rules! field_type {
@@ -143,7 +144,8 @@ impl BrokerConfig {
                 "at most replica.lag.time.max.ms is expected",
             );
         }
-        ShareConfig::from_layers(layers).map(drop)
+        ShareConfig::from_layers(layers)?;
+        StreamsConfig::from_layers(layers).map(drop)
     }
 }
 

@@ -88,6 +88,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .chain(crate::metrics::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)
         .chain(crate::share::tests::keys())
+        .chain(crate::streams::tests::keys())
         .collect();
     // Those of TLS and of the mechanisms are handed on.
     let handed_on = |name: &str| name.starts_with("ssl.") || highwater_sasl::KEYS.contains(&name);
@@ -268,10 +269,11 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 20] = [
+    const FOLLOWED_BY_A_PART: [&str; 21] = [
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
         "group.share.assignment.interval.ms",
+        "group.streams.assignment.interval.ms",
         "follower.replication.throttled.rate",
         "leader.replication.throttled.rate",
         "listener.security.protocol.map",

@@ -4,7 +4,7 @@ use crate::error::ConfigError;
 use crate::layers::{Entries, Layers};
 use crate::settings::{BoundedMs, ConsumerGroupConfig, MigrationPolicy, ServerAssignor};
 
-const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
+pub(crate) const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
 const ASSIGNORS: &str = "group.consumer.assignors";
 const SESSION_TIMEOUT: &str = "group.consumer.session.timeout.ms";
 const HEARTBEAT_INTERVAL: &str = "group.consumer.heartbeat.interval.ms";
@@ -96,11 +96,22 @@ fn is_other_class(name: &str) -> bool {
 
 /// What to say at start about assignors that are left out.
 pub(crate) fn assignor_warnings(entries: &Entries) -> impl Iterator<Item = String> {
-    let names = entries.get(ASSIGNORS).into_iter();
+    classes_left_out(entries, ASSIGNORS, is_other_class)
+}
+
+/// A warning for each Java class in the list of assignors under `key`.
+pub(crate) fn classes_left_out<'a>(
+    entries: &'a Entries,
+    key: &'static str,
+    is_other_class: fn(&str) -> bool,
+) -> impl Iterator<Item = String> + use<'a> {
+    let names = entries.get(key).into_iter();
     let names = names.flat_map(|list| list.split(',')).map(str::trim);
-    names.filter(|name| is_other_class(name)).map(|name| {
-        format!("{ASSIGNORS}: {name} is left out, because Java classes cannot be loaded")
-    })
+    names
+        .filter(move |name| is_other_class(name))
+        .map(move |name| {
+            format!("{key}: {name} is left out, because Java classes cannot be loaded")
+        })
 }
 
 fn assignors(names: &[String]) -> Result<Vec<ServerAssignor>, ConfigError> {

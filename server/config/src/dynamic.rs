@@ -18,7 +18,8 @@ use crate::reconfiguration::{LISTENER_KEYS, check_listeners, without_listeners};
 use crate::share::ShareConfig;
 use crate::static_config::StaticConfig;
 use crate::stray_keys::listener_warnings;
-use crate::{consumer_groups, share};
+use crate::streams::StreamsConfig;
+use crate::{consumer_groups, share, streams};
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,7 @@ pub struct DynamicConfig {
     base: StaticConfig,
     current: ArcSwap<BrokerConfig>,
     share: ArcSwap<ShareConfig>,
+    streams: ArcSwap<StreamsConfig>,
 }
 
 impl DynamicConfig {
@@ -49,11 +51,14 @@ impl DynamicConfig {
     /// As [`BrokerConfig::from_static`].
     pub fn new(base: StaticConfig) -> Result<Self, ConfigError> {
         let current = ArcSwap::from_pointee(BrokerConfig::from_static(&base)?);
-        let share = ArcSwap::from_pointee(ShareConfig::from_layers(&Layers(vec![base.entries()]))?);
+        let layers = Layers(vec![base.entries()]);
+        let share = ArcSwap::from_pointee(ShareConfig::from_layers(&layers)?);
+        let streams = ArcSwap::from_pointee(StreamsConfig::from_layers(&layers)?);
         Ok(DynamicConfig {
             base,
             current,
             share,
+            streams,
         })
     }
 
@@ -66,6 +71,12 @@ impl DynamicConfig {
     #[doc(hidden)]
     pub fn share(&self) -> Arc<ShareConfig> {
         self.share.load_full()
+    }
+
+    /// The settings of Streams groups in effect.
+    #[doc(hidden)]
+    pub fn streams(&self) -> Arc<StreamsConfig> {
+        self.streams.load_full()
     }
 
     /// Whether the file, the environment or the command line sets `key`.
@@ -91,9 +102,10 @@ impl DynamicConfig {
             Ok::<_, ConfigError>(config)
         });
         match built {
-            Ok((config, share)) => {
+            Ok((config, share, streams)) => {
                 self.current.store(Arc::new(config));
                 self.share.store(Arc::new(share));
+                self.streams.store(Arc::new(streams));
             }
             Err(error) => tracing::error!(%error, "dynamic broker configuration has no effect"),
         }
@@ -122,9 +134,11 @@ impl DynamicConfig {
     fn within_bounds(&self, mut entries: Entries, changed: &BTreeSet<String>) -> Entries {
         let of_consumers = self.current().consumer_groups.assignment_interval;
         let of_shares = self.share().groups.assignment_interval;
+        let of_streams = self.streams().assignment_interval;
         for (key, bounds) in [
             (consumer_groups::ASSIGNMENT_INTERVAL, of_consumers),
             (share::ASSIGNMENT_INTERVAL, of_shares),
+            (streams::ASSIGNMENT_INTERVAL, of_streams),
         ] {
             if let Some(text) = entries.get_mut(key).filter(|_| !changed.contains(key)) {
                 *text = bounds.in_effect(text.trim().parse().ok()).to_string();
@@ -137,7 +151,7 @@ impl DynamicConfig {
         &self,
         all_brokers: &Entries,
         this_broker: &Entries,
-    ) -> Result<(BrokerConfig, ShareConfig), ConfigError> {
+    ) -> Result<(BrokerConfig, ShareConfig, StreamsConfig), ConfigError> {
         let base = self.base.entries();
         let current = self.current();
         let [this, all] = [this_broker, all_brokers]
@@ -154,7 +168,8 @@ impl DynamicConfig {
         {
             check_listeners(base, &config)?;
         }
-        Ok((config, ShareConfig::from_layers(&layers)?))
+        let share = ShareConfig::from_layers(&layers)?;
+        Ok((config, share, StreamsConfig::from_layers(&layers)?))
     }
 
     /// Judges a change before it is written, as far as any node can: `entries` is what the resource holds after the
@@ -254,7 +269,7 @@ impl DynamicConfig {
         {
             this = without_listeners(this);
         }
-        let (changed, _) = self.build(&all, &this).map_err(|error| error.to_string())?;
+        let (changed, ..) = self.build(&all, &this).map_err(|error| error.to_string())?;
         let protection = Protection {
             entries: &self.over_base(entries),
             config: &changed,
@@ -331,8 +346,16 @@ impl DynamicConfig {
         all_brokers: &BTreeMap<String, String>,
         this_broker: &BTreeMap<String, String>,
     ) -> Vec<ConfigSynonym> {
-        let name = format!("group.{group_key}");
-        synonyms(&[&name], &self.sources(all_brokers, this_broker))
+        let sources = self.sources(all_brokers, this_broker);
+        if group_key != streams::group::ASSIGNOR {
+            return synonyms(&[&format!("group.{group_key}")], &sources);
+        }
+        // The broker's list may have classes, and the group's key takes a name.
+        let mut lists = synonyms(&[streams::ASSIGNORS], &sources);
+        for list in &mut lists {
+            list.value = Some(streams::STICKY_ASSIGNOR.to_owned());
+        }
+        lists
     }
 
     fn sources<'a>(

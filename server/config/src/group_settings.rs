@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use crate::keys;
 use crate::settings::{
     ASSIGNMENT_INTERVAL, BoundedMs, ConsumerGroupConfig, HEARTBEAT_INTERVAL, SESSION_TIMEOUT,
 };
 use crate::share::{DEAD_LETTER_TOPIC, OffsetReset, ShareConfig, group as share};
+use crate::streams::{STICKY_ASSIGNOR, StreamsConfig, group as streams};
 use crate::value::{ConfigType, ConfigValue};
 
 /// A key that a group may set.
@@ -21,11 +23,27 @@ pub struct GroupKey {
 #[derive(Debug, Clone, Copy)]
 enum Kind {
     /// The least number under any bounds, and the broker's default and bounds.
-    Number(i32, fn(&ConsumerGroupConfig, &ShareConfig) -> BoundedMs),
+    Number(i32, fn(BrokerSettings<'_>) -> BoundedMs),
+    /// A number from 0 to the broker's upper bound.
+    Count(fn(BrokerSettings<'_>) -> i32),
+    /// A long number that is not negative, with the broker's default.
+    Long,
+    /// The keys of client tags, with the broker's default.
+    Tags,
+    /// The name of an assignor of Streams groups, with the broker's default.
+    Assignor,
     /// With its default.
     Boolean(&'static str),
     /// The default, and what is wrong with a text.
     Text(&'static str, fn(&str) -> Option<String>),
+}
+
+/// What the broker has set for each kind of group.
+#[derive(Clone, Copy)]
+struct BrokerSettings<'a> {
+    consumers: &'a ConsumerGroupConfig,
+    shares: &'a ShareConfig,
+    streams: &'a StreamsConfig,
 }
 
 /// The keys that a group with the consumer protocol may set. Their values are times in milliseconds.
@@ -33,17 +51,17 @@ pub const GROUP_KEYS: [GroupKey; 3] = [
     GroupKey {
         name: HEARTBEAT_INTERVAL,
         doc: "Heartbeat interval of the members with `group.protocol=consumer`.",
-        kind: Kind::Number(1, |config, _| config.heartbeat_interval),
+        kind: Kind::Number(1, |of| of.consumers.heartbeat_interval),
     },
     GroupKey {
         name: SESSION_TIMEOUT,
         doc: "Session time-out of the members with `group.protocol=consumer`.",
-        kind: Kind::Number(1, |config, _| config.session_timeout),
+        kind: Kind::Number(1, |of| of.consumers.session_timeout),
     },
     GroupKey {
         name: ASSIGNMENT_INTERVAL,
         doc: "Shortest time between two assignments that the broker makes for the group.",
-        kind: Kind::Number(0, |config, _| config.assignment_interval),
+        kind: Kind::Number(0, |of| of.consumers.assignment_interval),
     },
 ];
 
@@ -51,32 +69,32 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     GroupKey {
         name: share::HEARTBEAT_INTERVAL,
         doc: "Heartbeat interval of the members of a share group.",
-        kind: Kind::Number(1, |_, config| config.groups.heartbeat_interval),
+        kind: Kind::Number(1, |of| of.shares.groups.heartbeat_interval),
     },
     GroupKey {
         name: share::SESSION_TIMEOUT,
         doc: "Session time-out of the members of a share group.",
-        kind: Kind::Number(1, |_, config| config.groups.session_timeout),
+        kind: Kind::Number(1, |of| of.shares.groups.session_timeout),
     },
     GroupKey {
         name: share::LOCK_DURATION,
         doc: "How long a delivered record is locked for its consumer.",
-        kind: Kind::Number(1_000, |_, config| config.partitions.lock_duration_ms),
+        kind: Kind::Number(1_000, |of| of.shares.partitions.lock_duration_ms),
     },
     GroupKey {
         name: share::DELIVERY_COUNT_LIMIT,
         doc: "Times a record is delivered before it is given up.",
-        kind: Kind::Number(2, |_, config| config.partitions.delivery_count_limit),
+        kind: Kind::Number(2, |of| of.shares.partitions.delivery_count_limit),
     },
     GroupKey {
         name: share::MAX_RECORD_LOCKS,
         doc: "Records of a partition from the first unfinished one on that may be delivered.",
-        kind: Kind::Number(100, |_, config| config.partitions.max_record_locks),
+        kind: Kind::Number(100, |of| of.shares.partitions.max_record_locks),
     },
     GroupKey {
         name: share::ASSIGNMENT_INTERVAL,
         doc: "Shortest time between two assignments of a share group.",
-        kind: Kind::Number(0, |_, config| config.groups.assignment_interval),
+        kind: Kind::Number(0, |of| of.shares.groups.assignment_interval),
     },
     GroupKey {
         name: share::OFFSET_RESET,
@@ -105,20 +123,72 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     },
 ];
 
-/// How Apache Kafka's other keys of groups begin.
-const UNSUPPORTED: [&str; 3] = [
-    "streams.",
+const STREAMS_GROUP_KEYS: [GroupKey; 9] = [
+    GroupKey {
+        name: streams::HEARTBEAT_INTERVAL,
+        doc: "Heartbeat interval of the members of a Streams group.",
+        kind: Kind::Number(1, |of| of.streams.heartbeat_interval),
+    },
+    GroupKey {
+        name: streams::SESSION_TIMEOUT,
+        doc: "Session time-out of the members of a Streams group.",
+        kind: Kind::Number(1, |of| of.streams.session_timeout),
+    },
+    GroupKey {
+        name: streams::ASSIGNMENT_INTERVAL,
+        doc: "Shortest time between two assignments of a Streams group.",
+        kind: Kind::Number(0, |of| of.streams.assignment_interval),
+    },
+    GroupKey {
+        name: streams::INITIAL_DELAY,
+        doc: "How long the first assignment of an empty Streams group waits for more members.",
+        kind: Kind::Number(0, |of| of.streams.initial_rebalance_delay),
+    },
+    GroupKey {
+        name: streams::STANDBY_REPLICAS,
+        doc: "Standby replicas of each stateful task.",
+        kind: Kind::Count(|of| of.streams.standby_replicas.max),
+    },
+    GroupKey {
+        name: streams::ASSIGNOR,
+        doc: "Assignor of a Streams group. `sticky` is the only one.",
+        kind: Kind::Assignor,
+    },
+    GroupKey {
+        name: streams::TAGS,
+        doc: "Keys of the client tags that members should have. The assignor does not look at them.",
+        kind: Kind::Tags,
+    },
+    GroupKey {
+        name: streams::TASK_OFFSET_INTERVAL,
+        doc: "How often the members of a Streams group report the offsets of their tasks.",
+        kind: Kind::Number(1, |of| of.streams.task_offset_interval),
+    },
+    GroupKey {
+        name: streams::RECOVERY_LAG,
+        doc: "Lag up to which a task counts as caught up. Members are told it.",
+        kind: Kind::Long,
+    },
+];
+
+/// Apache Kafka's other keys of groups.
+const UNSUPPORTED: [&str; 4] = [
+    "streams.num.warmup.replicas",
+    "streams.assignor.offload.enable",
     "share.assignor.offload.enable",
     "consumer.assignor.offload.enable",
 ];
 
 /// The keys of all kinds of group. Any group may set any of them, since it may not exist yet.
 pub fn group_keys() -> impl Iterator<Item = GroupKey> {
-    GROUP_KEYS.into_iter().chain(SHARE_GROUP_KEYS)
+    GROUP_KEYS
+        .into_iter()
+        .chain(SHARE_GROUP_KEYS)
+        .chain(STREAMS_GROUP_KEYS)
 }
 
-/// Judges `settings`, all that a group would have after a change; those of share groups by the default bounds. Keys that
-/// a group cannot set may stay as they are in `previous`, since Apache Kafka may have stored them.
+/// Judges `settings`, all that a group would have after a change; those of share and Streams groups by the default
+/// bounds. Keys that a group cannot set may stay as they are in `previous`, since Apache Kafka may have stored them.
 ///
 /// # Errors
 /// A sentence for the client; the code is INVALID_CONFIG.
@@ -127,22 +197,24 @@ pub fn validate_group_settings(
     settings: &BTreeMap<String, String>,
     previous: &BTreeMap<String, String>,
 ) -> Result<(), String> {
-    validate_group(config, &ShareConfig::default(), settings, previous)
+    let (shares, streams) = (ShareConfig::default(), StreamsConfig::default());
+    validate_group(config, &shares, &streams, settings, previous)
 }
 
-/// As [`validate_group_settings`], with the broker's settings for share groups.
+/// As [`validate_group_settings`], with the broker's settings for share and Streams groups.
 ///
 /// # Errors
 /// A sentence for the client; the code is INVALID_CONFIG.
 pub fn validate_group(
     consumers: &ConsumerGroupConfig,
     shares: &ShareConfig,
+    streams: &StreamsConfig,
     settings: &BTreeMap<String, String>,
     previous: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     let changed = settings.iter();
     for (name, value) in changed.filter(|(name, value)| previous.get(*name) != Some(value)) {
-        if UNSUPPORTED.iter().any(|start| name.starts_with(start)) {
+        if UNSUPPORTED.contains(&name.as_str()) {
             return Err(format!(
                 "{name} cannot be set: it is not supported by this broker"
             ));
@@ -154,10 +226,21 @@ pub fn validate_group(
             let checked = shares.dead_letters.check_topic(value.trim());
             checked.map_err(|reason| format!("{name}: {reason}"))?;
         }
+        if name == streams::ASSIGNOR && value.trim() != STICKY_ASSIGNOR {
+            return Err(format!(
+                "{name} '{}' is not a registered task assignor. Registered assignors are: [{STICKY_ASSIGNOR}].",
+                value.trim()
+            ));
+        }
     }
+    let broker = BrokerSettings {
+        consumers,
+        shares,
+        streams,
+    };
     for key in group_keys() {
         if let Some(text) = settings.get(key.name) {
-            key.check(text, consumers, shares)?;
+            key.check(text, broker)?;
         }
     }
     let own = |name: &str| settings.get(name).map(String::as_str);
@@ -167,6 +250,11 @@ pub fn validate_group(
             shares.groups.timing(own),
             share::SESSION_TIMEOUT,
             share::HEARTBEAT_INTERVAL,
+        ),
+        (
+            streams.of_group(own).timing,
+            streams::SESSION_TIMEOUT,
+            streams::HEARTBEAT_INTERVAL,
         ),
     ] {
         if timing.session_timeout_ms <= timing.heartbeat_interval_ms {
@@ -181,9 +269,11 @@ impl GroupKey {
     #[doc(hidden)]
     pub fn config_type(&self) -> ConfigType {
         match self.kind {
-            Kind::Number(..) => ConfigType::Int,
+            Kind::Number(..) | Kind::Count(_) => ConfigType::Int,
+            Kind::Long => ConfigType::Long,
+            Kind::Tags => ConfigType::List,
             Kind::Boolean(_) => ConfigType::Boolean,
-            Kind::Text(..) => ConfigType::Text,
+            Kind::Text(..) | Kind::Assignor => ConfigType::Text,
         }
     }
 
@@ -191,46 +281,58 @@ impl GroupKey {
     #[doc(hidden)]
     pub fn default(&self) -> Option<&'static str> {
         match self.kind {
-            Kind::Number(..) => None,
+            Kind::Number(..) | Kind::Count(_) | Kind::Long | Kind::Tags | Kind::Assignor => None,
             Kind::Boolean(default) | Kind::Text(default, _) => Some(default),
         }
     }
 
-    fn check(
-        &self,
-        text: &str,
-        consumers: &ConsumerGroupConfig,
-        shares: &ShareConfig,
-    ) -> Result<(), String> {
+    /// Whether DescribeConfigs leaves it out unless it is set, as in Kafka.
+    #[doc(hidden)]
+    pub fn is_internal(&self) -> bool {
+        keys::find(&format!("group.{}", self.name)).is_some_and(|key| key.internal)
+    }
+
+    fn check(&self, text: &str, broker: BrokerSettings<'_>) -> Result<(), String> {
         let name = self.name;
         let invalid = |value: &str, fault: &str| {
-            Err(format!(
-                "Invalid value {value} for configuration {name}: {fault}"
-            ))
+            format!("Invalid value {value} for configuration {name}: {fault}")
         };
-        match self.kind {
+        let number = |least: i32| match ConfigValue::parse(self.config_type(), text) {
+            Some(ConfigValue::Integer(number)) if number >= least.into() => Ok(number),
+            Some(number) => Err(invalid(
+                &number.to_string(),
+                &format!("Value must be at least {least}"),
+            )),
+            None => {
+                let of_type = self.config_type().name().to_uppercase();
+                Err(invalid(text, &format!("Not a number of type {of_type}")))
+            }
+        };
+        let fault = match self.kind {
             Kind::Number(least, bounds) => {
-                let BoundedMs { min, max, .. } = bounds(consumers, shares);
-                match text.trim().parse::<i32>() {
-                    Err(_) => invalid(text, "Not a number of type INT"),
-                    Ok(number) if number < least => invalid(
-                        &number.to_string(),
-                        &format!("Value must be at least {least}"),
-                    ),
-                    Ok(number) if number < min || number > max => Err(format!(
-                        "{name} must be in the range {min} to {max} inclusive."
-                    )),
-                    Ok(_) => Ok(()),
-                }
+                let BoundedMs { min, max, .. } = bounds(broker);
+                let is_within = (min.into()..=max.into()).contains(&number(least)?);
+                (!is_within).then(|| match max {
+                    i32::MAX => format!("{name} must be greater than or equal to {min}"),
+                    _ => format!("{name} must be in the range {min} to {max} inclusive."),
+                })
             }
-            Kind::Boolean(_) => match ConfigValue::parse(ConfigType::Boolean, text) {
-                Some(_) => Ok(()),
-                None => invalid(text, "Expected value to be either true or false"),
-            },
+            Kind::Count(max) => (number(0)? > max(broker).into())
+                .then(|| format!("{name} must be less than or equal to {}", max(broker))),
+            Kind::Long => number(0).err(),
+            Kind::Tags => ConfigValue::parse(ConfigType::List, text)
+                .is_none()
+                .then(|| format!("{name} must not contain empty or duplicate tag keys.")),
+            // Judged when it changes: Apache Kafka may have stored the name of a class of its own.
+            Kind::Assignor => None,
+            Kind::Boolean(_) => ConfigValue::parse(ConfigType::Boolean, text)
+                .is_none()
+                .then(|| invalid(text, "Expected value to be either true or false")),
             Kind::Text(_, fault_of) => {
-                fault_of(text.trim()).map_or(Ok(()), |fault| invalid(text.trim(), &fault))
+                fault_of(text.trim()).map(|fault| invalid(text.trim(), &fault))
             }
-        }
+        };
+        fault.map_or(Ok(()), Err)
     }
 }
 
@@ -250,76 +352,5 @@ fn fault_of_isolation_level(text: &str) -> Option<String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn validate(settings: &str, previous: &str) -> Result<(), String> {
-        let entries = |text: &str| {
-            let entries = text.split(' ').filter_map(|entry| entry.split_once('='));
-            entries
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .collect()
-        };
-        let mut config = ConsumerGroupConfig::default();
-        config.session_timeout.min = 1;
-        validate_group_settings(&config, &entries(settings), &entries(previous))
-    }
-
-    #[test]
-    fn what_apache_kafka_stored_stays_and_blocks_nothing() {
-        let stored = "streams.num.standby.replicas=1 errors.deadletterqueue.topic.name=elsewhere";
-        assert_eq!(
-            validate(&format!("{stored} {SESSION_TIMEOUT}=50000"), stored),
-            Ok(())
-        );
-        assert_eq!(validate("", stored), Ok(()));
-        for previous in ["", stored] {
-            let refusal = validate("streams.num.standby.replicas=2", previous);
-            let reason =
-                "streams.num.standby.replicas cannot be set: it is not supported by this broker";
-            assert_eq!(refusal, Err(reason.to_owned()));
-        }
-    }
-
-    #[test]
-    fn the_values_of_share_groups_are_judged() {
-        for key in group_keys() {
-            let default = key.default().map(|text| format!("{}={text}", key.name));
-            assert_eq!(validate(&default.unwrap_or_default(), ""), Ok(()));
-        }
-        let good = "share.auto.offset.reset=by_duration:PT1H share.delivery.count.limit=10 \
-            share.isolation.level=read_committed errors.deadletterqueue.topic.name=dlq.a";
-        assert_eq!(validate(good, ""), Ok(()));
-        for (settings, reason) in [
-            ("share.delivery.count.limit=1", "must be at least 2"),
-            ("share.delivery.count.limit=11", "range 2 to 10 inclusive."),
-            ("share.record.lock.duration.ms=1000", "15000 to 60000"),
-            ("share.partition.max.record.locks=x", "Not a number"),
-            ("share.auto.offset.reset=none", "either 'earliest'"),
-            ("share.isolation.level=READ_COMMITTED", "must be one of"),
-            ("share.renew.acknowledge.enable=1", "true or false"),
-            ("share.nothing=1", "Unknown group config name"),
-            ("errors.deadletterqueue.topic.name=__a", "with '__'"),
-            ("errors.deadletterqueue.topic.name=a", "start with 'dlq.'"),
-        ] {
-            let refusal = validate(settings, "").expect_err(settings);
-            assert!(refusal.contains(reason), "{settings}: {refusal}");
-        }
-    }
-
-    #[test]
-    fn a_session_is_longer_than_the_heartbeat_interval_in_effect() {
-        let refusal = Err(format!(
-            "{SESSION_TIMEOUT} must be greater than {HEARTBEAT_INTERVAL}"
-        ));
-        assert_eq!(validate(&format!("{SESSION_TIMEOUT}=5001"), ""), Ok(()));
-        assert_eq!(validate(&format!("{SESSION_TIMEOUT}=5000"), ""), refusal);
-        assert_eq!(
-            validate(
-                &format!("{SESSION_TIMEOUT}=6000 {HEARTBEAT_INTERVAL}=6000"),
-                ""
-            ),
-            refusal
-        );
-    }
-}
+#[path = "group_settings_tests.rs"]
+mod tests;

@@ -45,6 +45,8 @@ pub mod settings;
 pub mod share;
 mod static_config;
 mod stray_keys;
+#[doc(hidden)]
+pub mod streams;
 pub mod text;
 mod value;
 

@@ -22,6 +22,7 @@ use crate::providers::is_provider_key;
 use crate::secret::Secret;
 use crate::security::{JAAS_CONFIG, JAAS_FILE};
 use crate::stray_keys::listener_warnings;
+use crate::streams;
 
 /// The entries that are fixed until the next start, and what is to be said about them.
 #[derive(Clone, Default)]
@@ -268,6 +269,7 @@ impl StaticConfig {
             .chain(self.given.warnings().map(ConfigNotice::Suspicious))
             .chain(authorizer_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .chain(assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
+            .chain(streams::assignor_warnings(&self.entries).map(ConfigNotice::Suspicious))
             .collect()
     }
 }

@@ -93,7 +93,8 @@ impl ConfigRules for ServerConfigRules {
             }
             ResourceType::Group => {
                 let (broker, share) = (self.config.current(), self.config.share());
-                validate_group(&broker.consumer_groups, &share, configs, previous)
+                let streams = self.config.streams();
+                validate_group(&broker.consumer_groups, &share, &streams, configs, previous)
                     .and_then(|()| check_dead_letter_topic(configs, previous))
                     .map_err(ClusterError::InvalidConfig)
             }

@@ -3,7 +3,7 @@
 use highwater_replication::cluster::features::{ADDED_FEATURES, remember_choice};
 use highwater_replication::cluster::image::{
     ELR_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE,
-    TRANSACTION_VERSION_FEATURE,
+    STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
 use highwater_replication::cluster::records::{FeatureLevelRecord, FeatureRange};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
@@ -20,6 +20,7 @@ const FEATURES: &[(&str, i16, i16)] = &[
     (ELR_FEATURE, 0, 1),
     (GROUP_VERSION_FEATURE, 0, 1),
     (SHARE_VERSION_FEATURE, 0, 2),
+    (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
 ];
 
@@ -115,9 +116,18 @@ mod tests {
 
     #[test]
     fn share_groups_are_turned_on_once_no_node_is_of_an_earlier_release() {
+        is_raised_after_an_upgrade(SHARE_VERSION_FEATURE, 2);
+    }
+
+    #[test]
+    fn streams_groups_are_turned_on_once_no_node_is_of_an_earlier_release() {
+        is_raised_after_an_upgrade(STREAMS_VERSION_FEATURE, 1);
+    }
+
+    fn is_raised_after_an_upgrade(feature: &str, level: i16) {
         let supported = supported_features();
         let mut earlier = supported.clone();
-        earlier.retain(|range| range.name != SHARE_VERSION_FEATURE);
+        earlier.retain(|range| range.name != feature);
         let broker = |broker_id, features: &[FeatureRange]| {
             MetadataRecord::from(RegisterBrokerRecord {
                 broker_id,
@@ -133,7 +143,7 @@ mod tests {
         let level_after_migration = |image: &ClusterImage| {
             let image = apply(image, &feature_records(image, &InitialFeatures::default()));
             let raised = finalize_added_features(&image, controllers).into_iter();
-            apply(&image, &Vec::from_iter(raised.map(Into::into))).share_version()
+            apply(&image, &Vec::from_iter(raised.map(Into::into))).feature_level(feature)
         };
         let levels = earlier.iter().map(|range| {
             MetadataRecord::from(FeatureLevelRecord {
@@ -145,8 +155,8 @@ mod tests {
         let image = apply(&image, &[broker(1, &supported), broker(2, &earlier)]);
         assert_eq!(level_after_migration(&image), 0);
         let image = apply(&image, &[broker(2, &supported)]);
-        assert_eq!(level_after_migration(&image), 2);
-        let choice = remember_choice(&image, SHARE_VERSION_FEATURE, 0);
+        assert_eq!(level_after_migration(&image), level);
+        let choice = remember_choice(&image, feature, 0);
         assert_eq!(level_after_migration(&apply(&image, choice.as_slice())), 0);
     }
 

@@ -471,8 +471,7 @@ fn a_metadata_log_of_apache_kafka_is_taken_over() {
     assert_eq!(image.epoch(), 2);
     assert!(image.is_active(BrokerId(1)));
     assert_eq!(image.share_version(), 2);
-    // What this release does not have is off.
-    assert_eq!(image.feature_level("streams.version"), 0);
+    assert_eq!(image.feature_level("streams.version"), 1);
     assert_eq!(image.feature_level("metadata.version"), 33);
     assert_eq!(image.topic("t1").expect("the topic").partitions.len(), 3);
     controller.stop();

@@ -179,7 +179,7 @@ fn a_refused_format_writes_nothing() {
     refused("", "Because controller.quorum.voters is not set");
     refused("-s -r 9.9", "Unknown metadata.version '9.9'.");
     refused("-s -f x=1", "Unsupported feature: x.");
-    refused("-s -f streams.version=1", "Cannot set streams.version to 1");
+    refused("-s -f streams.version=2", "No feature:streams.version with");
     refused("-s -f kraft.version=0", "Cannot set kraft.version to 0");
     refused(
         "-s -f transaction.version=3",
@@ -197,11 +197,12 @@ fn a_refused_format_writes_nothing() {
 #[test]
 fn a_new_cluster_has_the_feature_levels_that_it_was_formatted_with() {
     for (options, levels) in [
-        ("", ["1", "2", "2"]),
-        ("-f transaction.version=0", ["1", "2", "0"]),
-        ("-f group.version=0 -f share.version=1", ["0", "1", "2"]),
-        ("-r 3.9", ["0", "0", "0"]),
-        ("-r 3.9 -f transaction.version=1", ["0", "0", "1"]),
+        ("", ["1", "2", "1", "2"]),
+        ("-f transaction.version=0", ["1", "2", "1", "0"]),
+        ("-f group.version=0 -f share.version=1", ["0", "1", "1", "2"]),
+        ("-f streams.version=0", ["1", "2", "0", "2"]),
+        ("-r 3.9", ["0", "0", "0", "0"]),
+        ("-r 3.9 -f transaction.version=1", ["0", "0", "0", "1"]),
     ] {
         let kafka = Installation::new();
         kafka.exits(0, &format!("{FORMAT} -s -t a {options}"));
@@ -216,7 +217,7 @@ fn a_new_cluster_has_the_feature_levels_that_it_was_formatted_with() {
         );
         let rows = kafka.exits(
             0,
-            "bin/kafka-features.sh --bootstrap-server $BROKER describe | grep -e group -e share -e transaction",
+            "bin/kafka-features.sh --bootstrap-server $BROKER describe | grep -e group -e share -e streams -e transaction",
         );
         let found = rows.lines().filter_map(|row| row.split_whitespace().nth(7));
         assert_eq!(Vec::from_iter(found), levels, "{options}");

@@ -315,6 +315,7 @@ fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &Temp
     wait_for_level(broker, "transaction.version", "2");
     wait_for_level(broker, "group.version", "1");
     wait_for_level(broker, "share.version", "2");
+    wait_for_level(broker, "streams.version", "1");
 }
 
 /// The first start adds to the stored metadata, and the second finds that.
@@ -405,6 +406,7 @@ fn a_stopped_cluster_of_2edcb69_opens_whole() {
         wait_for_level(*address, "transaction.version", "2");
         wait_for_level(*address, "group.version", "1");
         wait_for_level(*address, "share.version", "2");
+        wait_for_level(*address, "streams.version", "1");
         assert_consumer_protocol_resumes(*address);
         drop(running);
         for log_dir in &three.log_dirs {

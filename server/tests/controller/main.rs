@@ -32,6 +32,7 @@ fn features() -> Vec<broker_registration_request::Feature> {
         ("eligible.leader.replicas.version", 0, 1),
         ("group.version", 0, 1),
         ("share.version", 0, 2),
+        ("streams.version", 0, 1),
         ("transaction.version", 0, 2),
     ];
     let feature = |(name, min, max): (&'static str, i16, i16)| {

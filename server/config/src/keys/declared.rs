@@ -234,7 +234,7 @@ settings! {
         "group.max.session.timeout.ms" as group_max_session_timeout_ms: Int = "1800000" => "Longest session time-out a member may ask for.";
         "group.initial.rebalance.delay.ms" as group_initial_rebalance_delay_ms: Int = "0", in_kafka(Some("3000")) => "How long the first rebalance of a new group waits for more members.";
         "group.max.size" as group_max_size: Int = "2147483647", at_least(1) => "Most members of a classic group.";
-        "group.coordinator.rebalance.protocols": List = "classic,consumer", in_kafka(Some("classic,consumer,streams")).list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served. `classic` must be among them; `share` and `streams` have no effect: share groups follow the feature `share.version`.";
+        "group.coordinator.rebalance.protocols": List = "classic,consumer,streams", list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are served. `classic` must be among them; `share` has no effect: share groups follow the feature `share.version`.";
         "group.consumer.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member with `group.protocol=consumer`.";
         "group.consumer.min.session.timeout.ms": Int = "45000", at_least(1) => "Lower bound of that time-out, also of a group's own.";
         "group.consumer.max.session.timeout.ms": Int = "60000", at_least(1) => "Upper bound of that time-out, also of a group's own.";
@@ -268,29 +268,31 @@ settings! {
     }
 
     "Streams groups":
-    not_supported_yet {
-        "group.streams.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a streams group.";
-        "group.streams.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a streams group may set.";
-        "group.streams.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a streams group may set.";
-        "group.streams.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval given to the members of streams groups.";
-        "group.streams.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a streams group may set.";
-        "group.streams.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a streams group may set.";
-        "group.streams.max.size": Int = "2147483647", at_least(1) => "Most members of one streams group.";
+    active {
+        "group.streams.session.timeout.ms": Int = "45000", at_least(1) => "Session time-out of a member of a Streams group.";
+        "group.streams.min.session.timeout.ms": Int = "45000", at_least(1) => "Shortest session time-out a Streams group may set.";
+        "group.streams.max.session.timeout.ms": Int = "60000", at_least(1) => "Longest session time-out a Streams group may set.";
+        "group.streams.heartbeat.interval.ms": Int = "5000", at_least(1) => "Heartbeat interval of a member of a Streams group. When not set: shorter while its group changes.";
+        "group.streams.min.heartbeat.interval.ms": Int = "5000", at_least(1) => "Shortest heartbeat interval a Streams group may set.";
+        "group.streams.max.heartbeat.interval.ms": Int = "15000", at_least(1) => "Longest heartbeat interval a Streams group may set.";
+        "group.streams.max.size": Int = "2147483647", at_least(1) => "Most members of one Streams group.";
         "group.streams.num.standby.replicas": Int = "0", at_least(0) => "Standby replicas of each stateful task.";
         "group.streams.max.standby.replicas": Int = "2", at_least(0) => "Upper bound of a group's own number of standby replicas.";
-        "group.streams.num.warmup.replicas": Int = "2", at_least(0).internal() => "Warm-up replicas of a streams group.";
-        "group.streams.max.warmup.replicas": Int = "20", at_least(0).internal() => "Upper bound of a group's own number of warm-up replicas.";
-        "group.streams.initial.rebalance.delay.ms": Int = "3000", at_least(0) => "How long the first assignment of a streams group waits for more members.";
-        "group.streams.acceptable.recovery.lag": Long = "10000", at_least(0).internal() => "Lag up to which a task counts as caught up.";
-        "group.streams.assignors": List = "sticky" => "Assignors of streams groups.";
-        "group.streams.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a streams group.";
+        "group.streams.initial.rebalance.delay.ms": Int = "3000", at_least(0) => "How long the first assignment of a Streams group waits for more members.";
+        "group.streams.acceptable.recovery.lag": Long = "10000", at_least(0).internal() => "Lag up to which a task counts as caught up. Members are told it.";
+        "group.streams.assignors": List = "sticky" => "Assignors of Streams groups. `sticky` is the only one; a Java class is left out, with a warning.";
+        "group.streams.assignment.interval.ms": Int = "1000", at_least(0).cluster_wide() => "Shortest time between two assignments of a Streams group.";
         "group.streams.min.assignment.interval.ms": Int = "0", at_least(0) => "Lower bound of a group's own assignment interval.";
         "group.streams.max.assignment.interval.ms": Int = "15000", at_least(0) => "Upper bound of a group's own assignment interval.";
-        "group.streams.assignor.offload.enable": Boolean = "true", cluster_wide().internal() => "Whether assignments are worked out on a background thread.";
-        "group.streams.rack.aware.assignment.tags": List = "" => "Client tags over which standby replicas are spread.";
+        "group.streams.assignor.offload.enable": Boolean = "true", cluster_wide().internal().no_counterpart("an assignment is made in the heartbeat that needs it") => "Whether assignments are worked out on a background thread.";
+        "group.streams.rack.aware.assignment.tags": List = "" => "Keys of the client tags that members should have; one that lacks any is told so. As in Apache Kafka 4.4, the assignor does not look at them.";
         "group.streams.task.offset.interval.ms": Int = "60000", at_least(1).internal() => "How often members report the offsets of their tasks.";
         "group.streams.min.task.offset.interval.ms": Int = "15000", at_least(1).internal() => "Lower bound of a group's own task offset interval.";
-        "group.streams.topology.description.plugin.class": Class => "Class that describes topologies.";
+    }
+    not_supported_yet {
+        "group.streams.num.warmup.replicas": Int = "2", at_least(0).internal() => "Warm-up replicas of a Streams group. Apache Kafka 4.4 hands out none either.";
+        "group.streams.max.warmup.replicas": Int = "20", at_least(0).internal() => "Upper bound of a group's own number of warm-up replicas.";
+        "group.streams.topology.description.plugin.class": Class => "Class that stores descriptions of topologies. Java classes cannot be loaded.";
     }
 
     "Share groups":

@@ -188,7 +188,8 @@ impl View<'_> {
         };
         let own = self.image.configs(&resource).cloned().unwrap_or_default();
         let (all_brokers, this_broker) = dynamic_broker_configs(self.part, self.image);
-        let mut names = BTreeSet::from_iter(group_keys().map(|key| key.name));
+        let listed = group_keys().filter(|key| !key.is_internal());
+        let mut names = BTreeSet::from_iter(listed.map(|key| key.name));
         names.extend(own.keys().map(String::as_str));
         let entry = |name: &str| {
             let key = group_keys().find(|key| key.name == name);

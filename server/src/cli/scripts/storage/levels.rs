@@ -70,7 +70,6 @@ fn check_level(name: &str, level: i16) -> Result<()> {
     }
     match initial_level(name) {
         highest if (0..=highest).contains(&level) => Ok(()),
-        0 => bail!("Cannot set {name} to {level}: only level 0 is supported."),
         _ => bail!("No feature:{name} with feature level {level}"),
     }
 }

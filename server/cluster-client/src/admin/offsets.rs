@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use highwater_client::Client;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use highwater_wire::messages::ListOffsetsRequest;
+use highwater_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::{
-    BrokerId, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetFetchResponse,
+    GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse,
 };
 use kafka_protocol::protocol::{Message as _, StrBytes};
 
@@ -190,7 +190,7 @@ pub(crate) async fn offsets_of(
     };
     let topics = response.topics.into_iter();
     let results = topics.flat_map(|topic| {
-        let name = topic.name.0.to_string();
+        let name = topic.name.to_string();
         topic.partitions.into_iter().map(move |found| {
             let partition = TopicPartition::new(name.as_str(), found.partition_index);
             let result = KafkaError::check(found.error_code, None);
@@ -206,20 +206,22 @@ fn list_request(
     isolation_level: i8,
 ) -> ListOffsetsRequest {
     let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
-        let partitions = indexes.into_iter().map(|index| {
-            ListOffsetsPartition::default()
-                .with_partition_index(index)
-                .with_current_leader_epoch(-1)
-                .with_timestamp(timestamp)
-        });
-        ListOffsetsTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(partitions.collect())
+        let partition = |partition_index| ListOffsetsPartition {
+            partition_index,
+            current_leader_epoch: -1,
+            timestamp,
+        };
+        ListOffsetsTopic {
+            name: topic_name(topic).0,
+            partitions: indexes.into_iter().map(partition).collect(),
+        }
     });
-    ListOffsetsRequest::default()
-        .with_replica_id(BrokerId(-1))
-        .with_isolation_level(isolation_level)
-        .with_topics(topics.collect())
+    ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level,
+        topics: topics.collect(),
+        ..ListOffsetsRequest::default()
+    }
 }
 
 /// The offsets that there are.
@@ -290,7 +292,7 @@ mod tests {
         let asked: Vec<_> = request
             .topics
             .iter()
-            .flat_map(|topic| topic.partitions.iter().map(|p| (&topic.name.0[..], p)))
+            .flat_map(|topic| topic.partitions.iter().map(|p| (&topic.name[..], p)))
             .map(|(topic, p)| (topic.to_owned(), p.partition_index, p.timestamp))
             .collect();
         let expected = [("a", 0), ("a", 2), ("b", 1)];

@@ -1,17 +1,18 @@
 //! `broker-api-versions`: the versions of each API that the brokers serve.
 
-mod apis;
-
 use std::collections::BTreeMap;
-
 use std::io::Write;
 
 use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, api_versions_request};
+use highwater_wire::Api;
 use kafka_protocol::messages::ApiVersionsResponse;
 
 use crate::cluster_options::ClusterOptions;
+
+/// The keys of controllers alone, which are listed only where they are served.
+const OF_CONTROLLERS: [i16; 12] = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -57,10 +58,11 @@ fn versions(answer: &ApiVersionsResponse) -> String {
         .map(|api| (api.api_key, (api.min_version, api.max_version)))
         .collect();
     let mut lines = BTreeMap::new();
-    for (key, (name, known)) in apis::known() {
+    for api in Api::all() {
+        let (key, known) = (api.key(), api.versions());
         let served = served.get(&key).copied();
-        if served.is_some() || !apis::OF_CONTROLLERS.contains(&key) {
-            lines.insert(key, line(key, &name, served, known));
+        if served.is_some() || !OF_CONTROLLERS.contains(&key) {
+            lines.insert(key, line(key, api.name(), served, known.into_inner()));
         }
     }
     for (&key, &range) in &served {

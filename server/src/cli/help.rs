@@ -14,7 +14,7 @@ const GROUPS: [(&str, &str); 6] = [
     ),
     (
         "Topics, groups and transactions",
-        "topics get-offsets delete-records consumer-groups share-groups groups transactions",
+        "topics get-offsets delete-records consumer-groups share-groups streams-groups groups transactions",
     ),
     (
         "Administer a cluster",

@@ -39,6 +39,7 @@ pub mod releases;
 mod secrets;
 mod share_groups;
 mod signals;
+mod streams_groups;
 mod table;
 mod tool;
 mod topics;

@@ -28,6 +28,16 @@ impl Given {
         Ok(())
     }
 
+    /// Refuses `option`, which is given, without any of `others`.
+    pub(crate) fn require_any(&self, option: &str, others: &[&str]) -> Result<()> {
+        ensure!(
+            !self.among(others).is_empty(),
+            "Option [{option}] takes one of these options: [{}]",
+            others.join("], [")
+        );
+        Ok(())
+    }
+
     /// Refuses `option` together with any of `others`.
     pub(crate) fn exclude(&self, option: &str, others: &[&str]) -> Result<()> {
         others

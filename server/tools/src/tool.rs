@@ -15,7 +15,7 @@ use crate::{
     acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
     consumer_groups, consumer_perf_test, delegation_tokens, delete_records, dump_log, features,
     get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
-    share_groups, topics, transactions,
+    share_groups, streams_groups, topics, transactions,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
@@ -60,6 +60,9 @@ pub enum Tool {
     /// List, describe and delete share groups, and set their offsets
     #[command(display_order = 122)]
     ShareGroups(share_groups::ShareGroupsArguments),
+    /// List, describe and delete Streams groups, set their offsets and delete their internal topics
+    #[command(display_order = 123)]
+    StreamsGroups(streams_groups::StreamsGroupsArguments),
     /// Print the records of topics
     #[command(display_order = 130)]
     ConsoleConsumer(console_consumer::ConsoleConsumerArguments),
@@ -157,6 +160,7 @@ impl Tool {
             Tool::ConsumerGroups(arguments) => consumer_groups::run(arguments, out).await,
             Tool::ConsoleConsumer(arguments) => console_consumer::run(arguments, out.0).await,
             Tool::ShareGroups(arguments) => share_groups::run(arguments, out).await,
+            Tool::StreamsGroups(arguments) => streams_groups::run(arguments, out).await,
             Tool::ConsoleShareConsumer(arguments) => {
                 console_consumer::share::run(arguments, out.0).await
             }

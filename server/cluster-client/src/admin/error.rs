@@ -101,7 +101,7 @@ impl KafkaError {
         let package = match self.class {
             "BufferExhaustedException" => "org.apache.kafka.clients.producer",
             "ConfigException" => "org.apache.kafka.common.config",
-            "IllegalArgumentException" => "java.lang",
+            "IllegalArgumentException" | "IllegalStateException" => "java.lang",
             "InvalidRecordException" => "org.apache.kafka.common",
             _ => "org.apache.kafka.common.errors",
         };

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 
 use crate::error::warn;
-use crate::group_admin::{GroupOptions, choose};
+use crate::group_admin::{GroupOptions, RelativeReset, SCENARIOS, choose};
 use crate::options::{Given, only_action};
 
 /// Options of the tool.
@@ -24,13 +24,8 @@ pub struct ConsumerGroupsArguments {
     #[arg(id = "type", long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "")]
     pub(super) type_: Option<String>,
 
-    /// Reset to the offset of this long ago, such as P1DT2H3M4S
-    #[arg(long, value_name = "DURATION")]
-    pub(super) by_duration: Option<String>,
-
-    /// Shift the committed offset by this number; negative moves it back
-    #[arg(long, value_name = "COUNT")]
-    pub(super) shift_by: Option<i64>,
+    #[command(flatten)]
+    pub(super) relative: RelativeReset,
 }
 
 /// The one thing that is to be done.
@@ -124,16 +119,7 @@ impl ConsumerGroupsArguments {
                  if you are scripting this command and want to keep the current default behavior without prompting.",
             );
         }
-        self.given.at_most_one(&[
-            "to-offset",
-            "to-datetime",
-            "by-duration",
-            "to-earliest",
-            "to-latest",
-            "to-current",
-            "shift-by",
-            "from-file",
-        ])
+        self.given.at_most_one(&SCENARIOS)
     }
 
     /// The states to list, in Kafka's spelling.

@@ -6,6 +6,7 @@ mod offsets;
 mod reset;
 mod tables;
 
+use std::collections::BTreeSet;
 use std::io::Write;
 
 use anyhow::Result;
@@ -16,7 +17,9 @@ use highwater_wire::re2;
 use self::arguments::Action;
 use self::groups::wanted;
 use crate::error::warn;
-use crate::group_admin::{self, GroupOptions, print_error, report_deletions, report_failure};
+use crate::group_admin::{
+    self, GroupOptions, committed, print_error, report_deletions, report_failure,
+};
 use crate::printable::cell;
 
 /// What messages call these groups.
@@ -43,7 +46,10 @@ pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write)
         Action::Describe => describe(options, &cluster, out).await,
         Action::Delete => delete(options, &cluster, out).await,
         Action::ResetOffsets => reset::run(&arguments, &cluster, out).await,
-        Action::DeleteOffsets => offsets::delete(options, &cluster, out).await,
+        Action::DeleteOffsets => {
+            let group = options.group.first().map_or("", String::as_str);
+            committed::delete(&cluster, group, &options.topic, BTreeSet::new(), out).await
+        }
         Action::ValidateRegex(_) => Ok(()),
     };
     report_failure(KIND, result, out)
@@ -117,5 +123,5 @@ async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) 
         let result = group_admin::delete(cluster, "deleteConsumerGroups", &id).await;
         results.push((id, result));
     }
-    report_deletions(KIND, &results, out)
+    report_deletions(KIND, &results, "", out)
 }

@@ -1,23 +1,12 @@
-//! The offsets of a group, and their deletion.
+//! The offsets of a group.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
 
-use anyhow::Result;
-use highwater_cluster_client::admin::{
-    Cluster, Committed, KafkaError, LATEST, TopicPartition, by_topic, topic_name,
-};
-use kafka_protocol::messages::offset_delete_request::{
-    OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
-};
-use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, LATEST, TopicPartition};
 
 use super::groups::Description;
 use super::tables::Row;
-use crate::group_admin::reset::parse_partitions;
-use crate::group_admin::tables::{MISSING, or_missing};
-use crate::group_admin::{GroupOptions, group_id, print_error};
-use crate::table::Table;
+use crate::group_admin::tables::MISSING;
 
 /// The partitions of a group: those of its members, then those that nobody reads.
 pub(super) async fn rows(cluster: &Cluster, group: &Description) -> Result<Vec<Row>, KafkaError> {
@@ -67,101 +56,6 @@ fn arrange(
         .filter(|partition| !assigned.contains(partition));
     rows.extend(free.map(|partition| row(partition, [MISSING; 3])));
     rows
-}
-
-/// Deletes the offsets of topics or partitions.
-pub(super) async fn delete(
-    options: &GroupOptions,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<()> {
-    let group = options.group.first().map_or("", String::as_str);
-    let mut results: BTreeMap<(String, i32), Option<KafkaError>> = BTreeMap::new();
-    let mut partitions = BTreeSet::new();
-    for topic in &options.topic {
-        if topic.contains(':') {
-            partitions.extend(parse_partitions(topic)?);
-            continue;
-        }
-        match cluster.partitions_of(&[topic]).await {
-            Ok(found) => partitions.extend(found),
-            Err(error) => {
-                results.insert((topic.clone(), -1), Some(error));
-            }
-        }
-    }
-    let (top, of_partitions) = request(cluster, group, &partitions).await?;
-    for partition in partitions {
-        let error = of_partitions
-            .get(&partition)
-            .cloned()
-            .or_else(|| top.clone());
-        results.insert((partition.topic, partition.partition), error);
-    }
-    let first = of_partitions.into_values().next();
-    match top.or(first) {
-        None => writeln!(
-            out,
-            "Request succeeded for deleting offsets from group {group}."
-        )?,
-        // INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED, NON_EMPTY_GROUP
-        Some(error) if matches!(error.code, 24 | 69 | 30 | 68) => {
-            print_error(out, &error.message)?;
-        }
-        // GROUP_SUBSCRIBED_TO_TOPIC, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION
-        Some(error) if matches!(error.code, 86 | 29 | 3) => print_error(
-            out,
-            "Encountered some partition-level error, see the follow-up details.",
-        )?,
-        Some(error) => print_error(out, &format!("Encountered some unknown error: {error}"))?,
-    }
-    write!(out, "{}", deletions(&results))?;
-    Ok(())
-}
-
-type Refusals = BTreeMap<TopicPartition, KafkaError>;
-
-/// The error for the whole request, and those of partitions.
-async fn request(
-    cluster: &Cluster,
-    group: &str,
-    partitions: &BTreeSet<TopicPartition>,
-) -> Result<(Option<KafkaError>, Refusals), KafkaError> {
-    let topics = by_topic(partitions).into_iter().map(|(topic, indexes)| {
-        let partition = |index| OffsetDeleteRequestPartition::default().with_partition_index(index);
-        OffsetDeleteRequestTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(indexes.into_iter().map(partition).collect())
-    });
-    let request = OffsetDeleteRequest::default()
-        .with_group_id(group_id(group))
-        .with_topics(topics.collect());
-    let code = |response: &OffsetDeleteResponse| response.error_code;
-    let response = cluster
-        .call_coordinator("deleteConsumerGroupOffsets", group, &request, code)
-        .await?;
-    let mut refusals = Refusals::new();
-    for topic in &response.topics {
-        for refused in topic.partitions.iter().filter(|it| it.error_code != 0) {
-            let partition = TopicPartition::new(topic.name.as_str(), refused.partition_index);
-            refusals.insert(partition, KafkaError::new(refused.error_code, None));
-        }
-    }
-    Ok((KafkaError::check(response.error_code, None).err(), refusals))
-}
-
-fn deletions(results: &BTreeMap<(String, i32), Option<KafkaError>>) -> String {
-    let rows = Vec::from_iter(results);
-    let mut table = Table::new(&rows);
-    table.fitted("TOPIC", 15, |((topic, _), _)| topic);
-    table.fixed("PARTITION", 10, |((_, index), _)| {
-        or_missing((*index >= 0).then_some(index))
-    });
-    table.fixed("STATUS", 15, |(_, error)| match error {
-        Some(error) => format!("Error: {}", error.in_full()),
-        None => "Successful".to_owned(),
-    });
-    table.text("\n", "") + "\n"
 }
 
 #[cfg(test)]
@@ -232,23 +126,6 @@ mod tests {
                 ("one", "t-2".to_owned(), None),
                 ("-", "u-0".to_owned(), None),
             ]
-        );
-    }
-
-    #[test]
-    fn deletions_are_a_table() {
-        let results = BTreeMap::from([
-            (("t".to_owned(), 0), None),
-            (("u".to_owned(), -1), Some(KafkaError::new(3, None))),
-        ]);
-        let text = deletions(&results);
-        assert!(
-            text.contains("\nt               0          Successful     \n"),
-            "{text}"
-        );
-        assert!(
-            text.contains("\nu               -          Error: org.apache.kafka"),
-            "{text}"
         );
     }
 }

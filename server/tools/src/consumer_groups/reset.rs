@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use anyhow::Result;
-use highwater_cluster_client::admin::{Cluster, Committer};
+use highwater_cluster_client::admin::Cluster;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::groups;
 use crate::group_admin::reset::Reset;
-use crate::group_admin::{NOT_FOUND, Offsets, print_error};
+use crate::group_admin::{NOT_FOUND, Offsets, committed};
 
 /// Works out the new offsets of each group, sets them with `--execute`, and prints them.
 pub(super) async fn run(
@@ -19,8 +19,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let options = &arguments.common;
     let mut reset = Reset::new(options)?;
-    reset.shift_by = arguments.shift_by;
-    reset.by_duration = arguments.by_duration.as_deref();
+    reset.relative = arguments.relative.clone();
     let wanted = groups::wanted(options, cluster).await?;
     reset.for_groups(&wanted);
     let mut plans = BTreeMap::new();
@@ -30,29 +29,17 @@ pub(super) async fn run(
             Err(error) if error.code == NOT_FOUND => "Dead".to_owned(),
             Err(error) => return Err(error.into()),
         };
-        if !matches!(state.as_str(), "Empty" | "Dead") {
-            let text = format!(
-                "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
-            );
-            print_error(out, &text)?;
+        if !committed::is_inactive(&group, &state, out)? {
             plans.insert(group, Offsets::new());
             continue;
         }
-        let committed = async || {
+        let current = async || {
             let committed = cluster.committed(&group).await?.into_iter();
             Ok(committed.map(|(it, found)| (it, found.offset)).collect())
         };
-        let offsets = reset.plan(cluster, &group, committed, out).await?;
+        let offsets = reset.plan(cluster, &group, current, out).await?;
         if options.execute {
-            let committer = Committer {
-                group: group.clone(),
-                member_id: String::new(),
-                generation: -1,
-            };
-            // A commit of nothing is no request.
-            if !offsets.is_empty() {
-                cluster.commit(&committer, &offsets).await?;
-            }
+            committed::set(cluster, &group, &offsets).await?;
         }
         plans.insert(group, offsets);
     }

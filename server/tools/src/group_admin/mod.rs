@@ -1,5 +1,6 @@
-//! What `consumer-groups` and `share-groups` have in common.
+//! What `consumer-groups`, `share-groups` and `streams-groups` have in common.
 
+pub(crate) mod committed;
 mod csv;
 mod options;
 mod plan_file;
@@ -9,18 +10,23 @@ mod time;
 
 use std::io::Write;
 
-use anyhow::Result;
+use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
-use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
+use kafka_protocol::messages::GroupId;
+use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::protocol::StrBytes;
 
 pub(crate) use self::csv::Offsets;
-pub(crate) use self::options::{GroupOptions, choose};
+pub(crate) use self::options::{GroupOptions, RelativeReset, SCENARIOS, choose};
 use crate::error::in_full;
+use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
 /// GROUP_ID_NOT_FOUND
 pub(crate) const NOT_FOUND: i16 = 69;
+/// GROUP_DELETION_FAILED
+const DELETION_FAILED: i16 = 134;
 
 /// A failure that Kafka's tool reports like an error of the cluster, but without a class.
 #[derive(Debug, thiserror::Error)]
@@ -36,10 +42,15 @@ pub(crate) fn print_error(out: &mut dyn Write, text: &str) -> Result<()> {
     Ok(writeln!(out, "\nError: {text}")?)
 }
 
+/// Whether an error is of the cluster, and not of the command line.
+pub(crate) fn is_failure(error: &Error) -> bool {
+    error.is::<KafkaError>() || error.is::<Failure>()
+}
+
 /// Reports an error of the cluster on stdout and ends as if nothing was, as Kafka's tools do. `kind` is that of the groups.
 pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write) -> Result<()> {
     match result {
-        Err(error) if error.is::<KafkaError>() || error.is::<Failure>() => {
+        Err(error) if is_failure(&error) => {
             let error = in_full(&error);
             print_error(
                 out,
@@ -60,22 +71,45 @@ pub(crate) fn node(cluster: &Cluster, id: i32) -> Result<NodeInfo, KafkaError> {
     cluster.info(id).ok_or_else(|| KafkaError::new(15, None))
 }
 
+/// The groups of this kind in these states, or all of it, in the order of Kafka's tools.
+pub(crate) async fn list(
+    cluster: &Cluster,
+    kind: &str,
+    states: &[String],
+) -> Result<Vec<ListedGroup>, KafkaError> {
+    let mut groups = crate::groups::list(cluster, states, &[kind.to_owned()]).await?;
+    groups.retain(|group| group.group_type.eq_ignore_ascii_case(kind));
+    hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
+    Ok(groups)
+}
+
 /// Deletes a group of any type. `call` is what Java's AdminClient names the call.
 ///
 /// # Errors
 /// When it is not there or has members, for example.
 pub(crate) async fn delete(cluster: &Cluster, call: &str, id: &str) -> Result<(), KafkaError> {
-    let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(id)]);
+    let request = DeleteGroupsRequest {
+        groups_names: vec![group_id(id).0],
+    };
     let code =
         |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
     let response = cluster.call_coordinator(call, id, &request, code).await?;
-    KafkaError::check(code(&response), None)
+    // Kafka's tools print the usual text of each code, but that of this one only points at the broker's.
+    let explained = response
+        .results
+        .iter()
+        .find(|it| it.error_code == DELETION_FAILED);
+    KafkaError::check(
+        code(&response),
+        explained.and_then(|it| it.error_message.as_deref()),
+    )
 }
 
-/// Says which groups of this kind were deleted, and why the others were not.
+/// Says which groups of this kind were deleted, and why the others were not. `end` follows the last list.
 pub(crate) fn report_deletions(
     kind: &str,
     results: &[(String, Result<(), KafkaError>)],
+    end: &str,
     out: &mut dyn Write,
 ) -> Result<()> {
     let deleted = results.iter().filter(|(_, result)| result.is_ok());
@@ -98,7 +132,7 @@ pub(crate) fn report_deletions(
     if !deleted.is_empty() {
         writeln!(
             out,
-            "\nThese {kind} groups were deleted successfully: {list}"
+            "\nThese {kind} groups were deleted successfully: {list}{end}"
         )?;
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! The options that `consumer-groups` and `share-groups` both have.
+//! The options that the tools for one type of groups have in common.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,31 @@ use highwater_cluster_client::admin::{ClientProperties, Cluster};
 
 use crate::cluster_options::CLIENT_ID;
 
-/// Options of both tools.
+/// The options that say where a reset leads.
+pub(crate) const SCENARIOS: [&str; 8] = [
+    "to-offset",
+    "to-datetime",
+    "by-duration",
+    "to-earliest",
+    "to-latest",
+    "to-current",
+    "shift-by",
+    "from-file",
+];
+
+/// The resets that share groups do not have.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct RelativeReset {
+    /// Reset to the offset of this long ago, such as P1DT2H3M4S
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) by_duration: Option<String>,
+
+    /// Shift the committed offset by this number; negative moves it back
+    #[arg(long, value_name = "COUNT")]
+    pub(crate) shift_by: Option<i64>,
+}
+
+/// Options of all these tools.
 #[derive(Debug, Args)]
 pub(crate) struct GroupOptions {
     /// Brokers to connect to

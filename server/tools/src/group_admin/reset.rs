@@ -12,7 +12,9 @@ use highwater_config::text::TextError;
 use highwater_host::clock::now_ms;
 use kafka_protocol::ResponseError;
 
-use super::{Failure, GroupOptions, Offsets, bare, csv, plan_file, print_error, tables, time};
+use super::{
+    Failure, GroupOptions, Offsets, RelativeReset, bare, csv, plan_file, print_error, tables, time,
+};
 use crate::error::warn;
 use crate::lists::joined;
 
@@ -20,10 +22,7 @@ use crate::lists::joined;
 pub(crate) struct Reset<'a> {
     options: &'a GroupOptions,
     from_file: Option<plan_file::Plan>,
-    /// `--shift-by`, which only consumer groups have.
-    pub(crate) shift_by: Option<i64>,
-    /// `--by-duration`, likewise.
-    pub(crate) by_duration: Option<&'a str>,
+    pub(crate) relative: RelativeReset,
 }
 
 impl<'a> Reset<'a> {
@@ -36,8 +35,7 @@ impl<'a> Reset<'a> {
             from_file: from_file
                 .transpose()
                 .map_err(|error| Failure(error.to_string()))?,
-            shift_by: None,
-            by_duration: None,
+            relative: RelativeReset::default(),
         })
     }
 
@@ -56,12 +54,34 @@ impl<'a> Reset<'a> {
         current: impl AsyncFn() -> Result<Offsets>,
         out: &mut dyn Write,
     ) -> Result<Offsets> {
-        let options = self.options;
-        let partitions = match options.all_topics {
+        let partitions = self.partitions(cluster, &current).await?;
+        self.offsets(cluster, group, partitions, current, out).await
+    }
+
+    /// The first half of [`plan`](Self::plan): the partitions that the options name, which all have a leader.
+    pub(crate) async fn partitions(
+        &self,
+        cluster: &Cluster,
+        current: impl AsyncFn() -> Result<Offsets>,
+    ) -> Result<BTreeSet<TopicPartition>> {
+        let partitions = match self.options.all_topics {
             true => current().await?.into_keys().collect(),
-            false => named_partitions(options, cluster).await?,
+            false => named_partitions(self.options, cluster).await?,
         };
         check_leaders(cluster, &partitions).await?;
+        Ok(partitions)
+    }
+
+    /// The second half: the new offsets of these partitions, or of those in the file.
+    pub(crate) async fn offsets(
+        &self,
+        cluster: &Cluster,
+        group: &str,
+        partitions: BTreeSet<TopicPartition>,
+        current: impl AsyncFn() -> Result<Offsets>,
+        out: &mut dyn Write,
+    ) -> Result<Offsets> {
+        let options = self.options;
         if let Some(offset) = options.to_offset {
             let wanted = partitions.into_iter().map(|partition| (partition, offset));
             return within_range(cluster, wanted.collect()).await;
@@ -72,14 +92,14 @@ impl<'a> Reset<'a> {
         if options.to_latest {
             return Ok(cluster.all_offsets(partitions, LATEST).await?);
         }
-        if let Some(by) = self.shift_by {
+        if let Some(by) = self.relative.shift_by {
             return within_range(cluster, shift(&partitions, &current().await?, by)?).await;
         }
         if let Some(text) = &options.to_datetime {
             let timestamp = time::parse_datetime(text).map_err(Failure)?;
             return at_time(cluster, partitions, timestamp, out).await;
         }
-        if let Some(text) = self.by_duration {
+        if let Some(text) = &self.relative.by_duration {
             let duration = time::parse_duration(text).map_err(Failure)?;
             return at_time(cluster, partitions, now_ms().saturating_sub(duration), out).await;
         }
@@ -140,7 +160,7 @@ async fn named_partitions(
 }
 
 /// `topic:0,1,2`.
-pub(crate) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
+pub(super) fn parse_partitions(argument: &str) -> Result<Vec<TopicPartition>> {
     let (topic, indexes) = argument.split_once(':').unwrap_or_default();
     if indexes.is_empty() || indexes.contains(':') {
         bail!("Invalid topic arg '{argument}', expected topic name and partitions");

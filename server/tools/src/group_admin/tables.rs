@@ -1,8 +1,9 @@
-//! The cells and tables that both tools print.
+//! The cells and tables that several of these tools print.
 
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::{NodeInfo, TopicPartition, by_topic};
+use kafka_protocol::messages::list_groups_response::ListedGroup;
 
 use crate::lists::joined;
 use crate::table::{Table, widest};
@@ -32,6 +33,14 @@ pub(crate) fn assignment(partitions: &[TopicPartition]) -> String {
         .collect();
     texts.sort();
     texts.join(";")
+}
+
+/// Share groups or Streams groups with their states.
+pub(crate) fn listing(groups: &[ListedGroup]) -> String {
+    let mut table = Table::new(groups);
+    table.fitted("GROUP", 15, |group| group.group_id.as_str());
+    table.fixed("STATE", 0, |group| group.group_state.as_str());
+    table.text("", "\n")
 }
 
 /// New offsets, as `--reset-offsets` prints them.

@@ -53,7 +53,7 @@ impl ShareGroupsArguments {
         match action {
             List => {}
             Describe => {
-                self.require_any("describe", &["all-groups", "group"])?;
+                given.require_any("describe", &["all-groups", "group"])?;
                 options.check_describe()?;
             }
             Action::Delete => self.check_delete()?,
@@ -66,15 +66,6 @@ impl ShareGroupsArguments {
         given.exclude("group", &["all-groups", "list"])?;
         given.exclude("topic", &["list", "describe"])?;
         Ok(action)
-    }
-
-    fn require_any(&self, action: &str, options: &[&str]) -> Result<()> {
-        ensure!(
-            !self.given.among(options).is_empty(),
-            "Option [{action}] takes one of these options: [{}]",
-            options.join("], [")
-        );
-        Ok(())
     }
 
     fn check_delete(&self) -> Result<()> {
@@ -101,7 +92,7 @@ impl ShareGroupsArguments {
             !options.group.is_empty(),
             "Option [reset-offsets] takes the option: [group]"
         );
-        self.require_any("reset-offsets", &["all-topics", "from-file", "topic"])?;
+        given.require_any("reset-offsets", &["all-topics", "from-file", "topic"])?;
         given.at_most_one(&["topic", "all-topics", "from-file"])?;
         let mut scenarios = [
             "to-offset",
@@ -113,6 +104,6 @@ impl ShareGroupsArguments {
         ];
         given.at_most_one(&scenarios)?;
         scenarios.sort_unstable();
-        self.require_any("reset-offsets", &scenarios)
+        given.require_any("reset-offsets", &scenarios)
     }
 }

@@ -42,7 +42,7 @@ pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) ->
 
 /// The state of each share group.
 async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> {
-    let groups = requests::list(cluster, &[])
+    let groups = group_admin::list(cluster, KIND, &[])
         .await
         .map_err(bare)?
         .into_iter();
@@ -53,10 +53,10 @@ async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> 
 
 async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     if options.state.is_some() {
-        let groups = requests::list(cluster, &options.states(&STATES)?).await?;
-        return Ok(write!(out, "{}", tables::listing(&groups))?);
+        let groups = group_admin::list(cluster, KIND, &options.states(&STATES)?).await?;
+        return Ok(write!(out, "{}", group_admin::tables::listing(&groups))?);
     }
-    for group in requests::list(cluster, &[]).await.map_err(bare)? {
+    for group in group_admin::list(cluster, KIND, &[]).await.map_err(bare)? {
         writeln!(out, "{}", cell(&group.group_id))?;
     }
     Ok(())
@@ -123,7 +123,7 @@ async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) 
         };
         results.push((id, result));
     }
-    report_deletions(KIND, &results, out)
+    report_deletions(KIND, &results, "", out)
 }
 
 fn only_group(options: &GroupOptions) -> Result<&String, Failure> {

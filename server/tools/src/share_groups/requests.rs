@@ -13,7 +13,6 @@ use kafka_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
-use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -21,7 +20,6 @@ use kafka_protocol::messages::{
 
 use crate::error::warn;
 use crate::group_admin::{Offsets, group_id, node};
-use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 
 /// Where a group is in a partition; what is not known is negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,17 +27,6 @@ pub(super) struct Progress {
     pub(super) start_offset: i64,
     pub(super) leader_epoch: i32,
     pub(super) lag: i64,
-}
-
-/// The share groups in these states, or all, in the order of Kafka's tool.
-pub(super) async fn list(
-    cluster: &Cluster,
-    states: &[String],
-) -> Result<Vec<ListedGroup>, KafkaError> {
-    let mut groups = crate::groups::list(cluster, states, &["Share".to_owned()]).await?;
-    groups.retain(|group| group.group_type.eq_ignore_ascii_case("share"));
-    hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
-    Ok(groups)
 }
 
 /// A group and its coordinator.

@@ -3,19 +3,11 @@
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::{KafkaError, NodeInfo, TopicPartition};
-use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::share_group_describe_response::{DescribedGroup, Member};
 
 use super::requests::Progress;
 use crate::group_admin::tables::{assignment, coordinator, or_missing};
 use crate::table::Table;
-
-pub(super) fn listing(groups: &[ListedGroup]) -> String {
-    let mut table = Table::new(groups);
-    table.fitted("GROUP", 15, |group| group.group_id.as_str());
-    table.fixed("STATE", 0, |group| group.group_state.as_str());
-    table.text("", "\n")
-}
 
 pub(super) fn offsets(
     group: &str,

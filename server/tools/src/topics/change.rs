@@ -57,17 +57,27 @@ pub(super) async fn delete(arguments: &TopicsArguments, cluster: &Cluster) -> Re
     if topics.is_empty() {
         return Ok(());
     }
-    let topics = topics
-        .iter()
-        .map(|topic| DeleteTopicState::default().with_name(Some(topic_name(&topic.name))));
+    let refusals = delete_named(cluster, topics.iter().map(|topic| topic.name.as_str())).await?;
+    refusals
+        .into_iter()
+        .try_for_each(|(_, error)| Err(error.into()))
+}
+
+/// Deletes the topics with these names; returns the refusals of single ones.
+pub(crate) async fn delete_named(
+    cluster: &Cluster,
+    names: impl Iterator<Item = &str>,
+) -> Result<Vec<(String, KafkaError)>, KafkaError> {
+    let topics = names.map(|name| DeleteTopicState::default().with_name(Some(topic_name(name))));
     let request = DeleteTopicsRequest::default()
         .with_topics(topics.collect())
         .with_timeout_ms(REQUEST_TIMEOUT_MS);
     let response = cluster.call_controller("deleteTopics", &request).await?;
-    for result in &response.responses {
-        KafkaError::check(result.error_code, result.error_message.as_deref())?;
-    }
-    Ok(())
+    let refusals = response.responses.into_iter().filter_map(|result| {
+        let error = KafkaError::check(result.error_code, result.error_message.as_deref()).err()?;
+        Some((result.name.unwrap_or_default().to_string(), error))
+    });
+    Ok(refusals.collect())
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use std::io::Write;
 
 use anyhow::{Error, Result};
 pub(crate) use arguments::TopicsArguments;
+pub(crate) use change::delete_named;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 pub(super) use reassignments::{Reassignment, list_reassignments};
 

@@ -1,0 +1,126 @@
+//! A Streams group as its coordinator describes it, and the topics of its topology.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, bail};
+use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, NodeInfo, TopicPartition};
+use highwater_wire::messages::StreamsGroupDescribeRequest;
+use highwater_wire::messages::streams_group_describe_response::{DescribedGroup, Subtopology};
+
+use crate::group_admin::{group_id, node};
+
+/// What is known of a group.
+#[derive(Debug, Clone)]
+pub(super) struct Group {
+    pub(super) described: DescribedGroup,
+    pub(super) coordinator: NodeInfo,
+}
+
+impl Group {
+    /// Asks the coordinator, `with_processors` also for the description of the topology (KIP-1331).
+    ///
+    /// # Errors
+    /// When there is no such Streams group, too.
+    pub(super) async fn describe(
+        cluster: &Cluster,
+        id: &str,
+        with_processors: bool,
+    ) -> Result<Self, KafkaError> {
+        let request = StreamsGroupDescribeRequest {
+            group_ids: vec![group_id(id).0],
+            include_authorized_operations: false,
+            include_topology_description: with_processors,
+        };
+        cluster
+            .ask_coordinator("describeStreamsGroups", id, async |coordinator| {
+                let response = cluster.try_node(coordinator, &request).await?;
+                let described = response.groups.into_iter().next();
+                let described = described.ok_or_else(|| KafkaError::new(-1, None))?;
+                KafkaError::check(described.error_code, described.error_message.as_deref())?;
+                if described.topology.is_none() {
+                    let text = "Topology information is missing";
+                    return Err(KafkaError::of_client("IllegalStateException", text));
+                }
+                let coordinator = node(cluster, coordinator)?;
+                Ok(Group {
+                    described,
+                    coordinator,
+                })
+            })
+            .await
+    }
+
+    pub(super) fn id(&self) -> &str {
+        &self.described.group_id
+    }
+
+    pub(super) fn state(&self) -> &str {
+        &self.described.group_state
+    }
+
+    pub(super) fn subtopologies(&self) -> &[Subtopology] {
+        let topology = self.described.topology.as_ref();
+        topology
+            .and_then(|it| it.subtopologies.as_deref())
+            .unwrap_or_default()
+    }
+
+    /// The topics from outside that the application reads.
+    pub(super) fn input_topics(&self) -> BTreeSet<&str> {
+        let topics = self.subtopologies().iter().flat_map(|it| &it.source_topics);
+        topics.map(|name| name.as_str()).collect()
+    }
+
+    /// What the group has committed for its input topics, and `with_repartition` also for its repartition topics.
+    pub(super) async fn committed(
+        &self,
+        cluster: &Cluster,
+        with_repartition: bool,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, KafkaError> {
+        let topics = match with_repartition {
+            true => self.subtopologies().iter().flat_map(read_by).collect(),
+            false => self.input_topics(),
+        };
+        let mut committed = cluster.committed(self.id()).await?;
+        committed.retain(|partition, _| topics.contains(partition.topic.as_str()));
+        Ok(committed)
+    }
+
+    /// The partitions that the active tasks read.
+    pub(super) fn active_partitions(&self) -> Result<BTreeSet<TopicPartition>> {
+        let by_id = self
+            .subtopologies()
+            .iter()
+            .map(|it| (&it.subtopology_id, it));
+        let by_id = BTreeMap::from_iter(by_id);
+        let mut partitions = BTreeSet::new();
+        let members = self.described.members.iter();
+        for tasks in members.flat_map(|member| &member.assignment.active_tasks) {
+            let id = &tasks.subtopology_id;
+            let Some(subtopology) = by_id.get(id) else {
+                bail!("Subtopology {id} not found in group description!");
+            };
+            for topic in read_by(subtopology) {
+                partitions.extend(
+                    tasks
+                        .partitions
+                        .iter()
+                        .map(|it| TopicPartition::new(topic, *it)),
+                );
+            }
+        }
+        Ok(partitions)
+    }
+}
+
+fn read_by(subtopology: &Subtopology) -> impl Iterator<Item = &str> {
+    let repartition = subtopology
+        .repartition_source_topics
+        .iter()
+        .map(|topic| &topic.name);
+    subtopology
+        .source_topics
+        .iter()
+        .chain(repartition)
+        .map(|name| name.as_str())
+}

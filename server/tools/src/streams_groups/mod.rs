@@ -1,0 +1,155 @@
+//! `streams-groups`: Streams groups (KIP-1071), their tasks, offsets and internal topics.
+
+mod arguments;
+mod delete;
+mod group;
+mod internal_topics;
+mod reset;
+mod tables;
+mod topology;
+
+use std::collections::BTreeSet;
+use std::io::Write;
+
+use anyhow::{Result, bail};
+pub(crate) use arguments::StreamsGroupsArguments;
+use highwater_cluster_client::admin::{Cluster, EARLIEST, KafkaError, LATEST};
+
+use self::arguments::Action;
+use self::group::Group;
+use self::tables::Progress;
+use crate::error::Exit;
+use crate::group_admin::{
+    self, Failure, GroupOptions, committed, is_failure, print_error, report_failure,
+};
+use crate::printable::cell;
+
+/// What messages call these groups.
+const KIND: &str = "streams";
+const STATES: [&str; 6] = [
+    "Empty",
+    "NotReady",
+    "Stable",
+    "Assigning",
+    "Reconciling",
+    "Dead",
+];
+
+/// Runs the tool.
+pub(super) async fn run(arguments: StreamsGroupsArguments, out: &mut dyn Write) -> Result<()> {
+    let action = arguments.checked()?;
+    let options = &arguments.options;
+    let cluster = options.cluster()?;
+    let result = match action {
+        Action::List => list(options, &cluster, out).await,
+        Action::Describe => describe(&arguments, &cluster, out).await,
+        Action::Delete => delete::run(&arguments, &cluster, out).await,
+        Action::ResetOffsets => reset::run(&arguments, &cluster, out).await,
+        Action::DeleteOffsets => delete_offsets(options, &cluster, out).await,
+    };
+    // Unlike those for other groups, Kafka's tool has an exit code for it.
+    let has_failed = result.as_ref().is_err_and(is_failure);
+    report_failure(KIND, result, out)?;
+    fail_if(has_failed)
+}
+
+fn fail_if(has_failed: bool) -> Result<()> {
+    if has_failed {
+        bail!(Exit(1));
+    }
+    Ok(())
+}
+
+/// An error as Kafka's tool prints it where it has wrapped it once more.
+fn wrapped(error: KafkaError) -> Failure {
+    Failure(format!(
+        "java.util.concurrent.ExecutionException: {}",
+        error.in_full()
+    ))
+}
+
+/// The groups that are named, or all.
+async fn wanted(options: &GroupOptions, cluster: &Cluster) -> Result<Vec<String>, Failure> {
+    if !options.all_groups && !options.list {
+        return Ok(options.group.clone());
+    }
+    let listed = group_admin::list(cluster, KIND, &[])
+        .await
+        .map_err(wrapped)?;
+    Ok(listed.iter().map(|it| it.group_id.to_string()).collect())
+}
+
+async fn list(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    if options.state.is_some() {
+        let groups = group_admin::list(cluster, KIND, &options.states(&STATES)?).await?;
+        return Ok(write!(out, "{}", group_admin::tables::listing(&groups))?);
+    }
+    for id in wanted(options, cluster).await? {
+        writeln!(out, "{}", cell(&id))?;
+    }
+    Ok(())
+}
+
+async fn describe(
+    arguments: &StreamsGroupsArguments,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let options = &arguments.options;
+    let mut has_failed = false;
+    for id in wanted(options, cluster).await? {
+        let group = Group::describe(cluster, &id, arguments.topology).await?;
+        if arguments.topology {
+            has_failed |= !topology::print(&group.described, out)?;
+        } else if options.state.is_some() {
+            let id = cell(&id);
+            match group.state() {
+                "Dead" => print_error(out, &format!("Streams group '{id}' does not exist."))?,
+                "Empty" => {
+                    print_error(out, &format!("Streams group '{id}' has no active members."))?
+                }
+                _ => {}
+            }
+            write!(out, "{}", tables::state(&group, options.verbose))?;
+        } else if group.described.members.is_empty() {
+            // Kafka's tool prints nothing at all.
+            continue;
+        } else if options.members {
+            write!(out, "{}", tables::members(&group, options.verbose))?;
+        } else {
+            let rows = progress(cluster, &group).await?;
+            write!(out, "{}", tables::offsets(&id, &rows, options.verbose))?;
+        }
+    }
+    fail_if(has_failed)
+}
+
+/// How far the active tasks have read.
+async fn progress(cluster: &Cluster, group: &Group) -> Result<Vec<Progress>> {
+    let partitions = group.active_partitions()?;
+    // The ends come last, so that none is older than a commit.
+    let committed = group.committed(cluster, true).await.map_err(wrapped)?;
+    let starts = cluster.all_offsets(partitions.clone(), EARLIEST).await?;
+    let ends = cluster.all_offsets(partitions, LATEST).await?;
+    let rows = ends.into_iter().map(|(partition, end)| Progress {
+        committed: committed.get(&partition).copied(),
+        start: starts.get(&partition).copied().unwrap_or(end),
+        end,
+        partition,
+    });
+    Ok(rows.collect())
+}
+
+async fn delete_offsets(
+    options: &GroupOptions,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let id = options.group.first().map_or("", String::as_str);
+    if !options.all_topics {
+        return committed::delete(cluster, id, &options.topic, BTreeSet::new(), out).await;
+    }
+    let group = Group::describe(cluster, id, false).await.map_err(wrapped)?;
+    let inputs = group.committed(cluster, false).await.map_err(wrapped)?;
+    committed::delete(cluster, id, &[], inputs.into_keys().collect(), out).await
+}

@@ -1,0 +1,158 @@
+//! `--reset-offsets` of Streams groups, and the deletion of internal topics that may follow it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+
+use anyhow::{Result, bail, ensure};
+use highwater_cluster_client::admin::{Cluster, KafkaError};
+use kafka_protocol::ResponseError;
+
+use super::arguments::StreamsGroupsArguments;
+use super::group::Group;
+use super::{internal_topics, tables, wanted, wrapped};
+use crate::group_admin::reset::Reset;
+use crate::group_admin::{NOT_FOUND, Offsets, committed, print_error};
+use crate::printable::cell;
+use crate::topics::delete_named;
+
+/// A group, or the answer that there is no Streams group of its name. Offsets can be set in both cases.
+type Found = Result<Group, KafkaError>;
+
+/// Works out the new offsets of each group, sets them with `--execute`, and prints them.
+pub(super) async fn run(
+    arguments: &StreamsGroupsArguments,
+    cluster: &Cluster,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let options = &arguments.options;
+    let mut reset = Reset::new(options)?;
+    reset.relative = arguments.relative.clone();
+    let wanted = wanted(options, cluster).await?;
+    reset.for_groups(&wanted);
+    let mut groups = BTreeMap::new();
+    for id in wanted {
+        match Group::describe(cluster, &id, false).await {
+            Err(error) if error.code != NOT_FOUND => bail!(wrapped(error)),
+            found => groups.insert(id, found),
+        };
+    }
+    check_own(&arguments.delete_internal_topic, &groups)?;
+    let mut plans = BTreeMap::new();
+    for (id, found) in groups {
+        let state = found.as_ref().map_or("Dead", Group::state);
+        let offsets = match committed::is_inactive(&id, state, out)? {
+            true => plan(arguments, &reset, cluster, (&id, &found), out).await?,
+            false => None,
+        };
+        // Without its state, an application that goes on at its old offsets would compute wrong results.
+        if let Some(offsets) = offsets.as_ref().filter(|_| options.execute) {
+            committed::set(cluster, &id, offsets).await?;
+            if let Ok(group) = &found {
+                delete_internal_topics(arguments, cluster, group, out).await?;
+            }
+        }
+        plans.insert(id, offsets.unwrap_or_default());
+    }
+    match options.export {
+        true => reset.print(&plans, out),
+        false => Ok(write!(out, "{}", tables::new_offsets(&plans))?),
+    }
+}
+
+/// Refuses, before anything is changed, to delete a topic that is none of these groups' own.
+fn check_own(named: &[String], groups: &BTreeMap<String, Found>) -> Result<()> {
+    let own = BTreeSet::from_iter(groups.values().flatten().flat_map(internal_topics::own));
+    for topic in named {
+        ensure!(
+            own.contains(topic.as_str()),
+            "The topic '{}' is not an internal topic of the streams groups that are reset, so nothing was changed. \
+             Their internal topics are: [{}]",
+            cell(topic),
+            cell(&Vec::from_iter(own).join(", "))
+        );
+    }
+    Ok(())
+}
+
+/// The new offsets of an inactive group; `None` if the reset is refused, which is printed.
+async fn plan(
+    arguments: &StreamsGroupsArguments,
+    reset: &Reset<'_>,
+    cluster: &Cluster,
+    (id, found): (&str, &Found),
+    out: &mut dyn Write,
+) -> Result<Option<Offsets>> {
+    let options = &arguments.options;
+    let has_file = options.from_file.is_some();
+    ensure!(
+        arguments.names_topics() || has_file,
+        "One of the reset scopes should be defined: --all-input-topics, --input-topic."
+    );
+    let current = async |with_repartition| -> Result<Offsets> {
+        let group = found.as_ref().map_err(|error| wrapped(error.clone()))?;
+        let committed = group
+            .committed(cluster, with_repartition)
+            .await
+            .map_err(wrapped)?;
+        Ok(committed
+            .into_iter()
+            .map(|(it, found)| (it, found.offset))
+            .collect())
+    };
+    let mut partitions = reset
+        .partitions(cluster, async || current(false).await)
+        .await?;
+    let mut is_refused = false;
+    if !options.all_topics && !partitions.is_empty() {
+        let committed = cluster.committed(id).await.map_err(wrapped)?;
+        is_refused = !partitions.iter().all(|it| committed.contains_key(it));
+    }
+    if is_refused {
+        print_error(
+            out,
+            &format!(
+                "One or more topics are not part of the group '{}'.",
+                cell(id)
+            ),
+        )?;
+        partitions.clear();
+    }
+    let offsets = reset
+        .offsets(cluster, id, partitions, async || current(true).await, out)
+        .await?;
+    // A file without rows for the group is a refusal too.
+    Ok(Some(offsets).filter(|it| !(it.is_empty() && (is_refused || has_file))))
+}
+
+async fn delete_internal_topics(
+    arguments: &StreamsGroupsArguments,
+    cluster: &Cluster,
+    group: &Group,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let named = arguments.delete_internal_topic.iter().map(String::as_str);
+    let topics = match arguments.delete_all_internal_topics {
+        true => internal_topics::all(group, out)?,
+        false => &internal_topics::own(group) & &named.collect(),
+    };
+    if topics.is_empty() {
+        return Ok(());
+    }
+    let refusals = delete_named(cluster, topics.into_iter()).await;
+    let errors = refusals.map_or_else(
+        |error| vec![error],
+        |all| all.into_iter().map(|(_, it)| it).collect(),
+    );
+    // That one topic is gone already must not hide that another is still there.
+    let unknown = ResponseError::UnknownTopicOrPartition.code();
+    let reason = match errors.iter().find(|error| error.code != unknown) {
+        Some(error) => format!("due to {}", error.in_full()),
+        None if errors.is_empty() => return Ok(()),
+        None => "because the topics do not exist.".to_owned(),
+    };
+    let id = cell(group.id());
+    print_error(
+        out,
+        &format!("Deleting internal topics for group '{id}' failed {reason}"),
+    )
+}

@@ -211,6 +211,9 @@ impl Led {
 }
 
 /// Takes the batches up to the last wanted offset, and as many offsets more as are aborted or missing in front.
+///
+/// A client finds the end of an aborted transaction by decoding its marker. The leader has the last offset from its index,
+/// and so reads only headers.
 fn walk(
     log: LogRead,
     mut aborted: Vec<AbortedTxn>,

@@ -1,6 +1,7 @@
 //! ShareFetch and ShareAcknowledge, and what they have in common.
 
 mod acknowledgements;
+mod acquiring;
 pub mod share_acknowledge;
 pub mod share_fetch;
 
@@ -81,6 +82,31 @@ fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrByt
     let message = Some(message).filter(|message| !message.is_empty());
     (error.code(), message.map(StrBytes::from_string))
 }
+
+/// Puts partitions, in ascending order, into the response of either API, with the leaders that their errors point to.
+macro_rules! put_partitions {
+    ($part:expr, $ctx:expr, $partitions:expr => $response:ident, $topic:ident) => {
+        let mut redirections = super::Redirections::new($part, $ctx);
+        for (id @ (topic_id, index), mut data) in $partitions {
+            let leader = &mut data.current_leader;
+            (leader.leader_id, leader.leader_epoch) = redirections.of(id, data.error_code);
+            data.partition_index = index;
+            match $response.responses.last_mut() {
+                Some(topic) if topic.topic_id == topic_id => topic.partitions.push(data),
+                _ => $response.responses.push($topic {
+                    topic_id,
+                    partitions: vec![data],
+                }),
+            }
+        }
+        for node in redirections.into_nodes() {
+            let endpoint = $response.node_endpoints.push_mut(Default::default());
+            (endpoint.node_id, endpoint.rack) = (node.id.0, node.rack);
+            (endpoint.host, endpoint.port) = (node.host, node.port);
+        }
+    };
+}
+use put_partitions;
 
 /// The leaders that a response names; most name none.
 struct Redirections<'a> {

@@ -6,12 +6,12 @@ use highwater_network::RequestContext;
 use highwater_share::{FINAL_EPOCH, Failure, TopicIdPartition};
 use highwater_wire::Reply;
 use highwater_wire::messages::share_acknowledge_response::{
-    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
+    PartitionData, ShareAcknowledgeTopicResponse,
 };
 use highwater_wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 
 use super::acknowledgements::{Begun, take_acknowledgements};
-use super::{Redirections, admit, bare, reply, report};
+use super::{admit, bare, put_partitions, reply, report};
 use crate::share::SharePart;
 
 /// Handles a ShareAcknowledge request.
@@ -65,33 +65,11 @@ fn answer(
     outcomes: Vec<(TopicIdPartition, Option<Failure>)>,
 ) -> ShareAcknowledgeResponse {
     let mut response = ShareAcknowledgeResponse::default();
-    let mut redirections = Redirections::new(part, ctx);
-    for (id @ (topic_id, partition_index), failure) in outcomes {
-        let (error_code, error_message) = report(ctx, failure);
-        let (leader_id, leader_epoch) = redirections.of(id, error_code);
-        let partition = PartitionData {
-            partition_index,
-            error_code,
-            error_message,
-            current_leader: LeaderIdAndEpoch {
-                leader_id,
-                leader_epoch,
-            },
-        };
-        match response.responses.last_mut() {
-            Some(topic) if topic.topic_id == topic_id => topic.partitions.push(partition),
-            _ => response.responses.push(ShareAcknowledgeTopicResponse {
-                topic_id,
-                partitions: vec![partition],
-            }),
-        }
-    }
-    let nodes = redirections.into_nodes().map(|node| NodeEndpoint {
-        node_id: node.id.0,
-        host: node.host,
-        port: node.port,
-        rack: node.rack,
+    let partitions = outcomes.into_iter().map(|(id, failure)| {
+        let mut data = PartitionData::default();
+        (data.error_code, data.error_message) = report(ctx, failure);
+        (id, data)
     });
-    response.node_endpoints = nodes.collect();
+    put_partitions!(part, ctx, partitions => response, ShareAcknowledgeTopicResponse);
     response
 }

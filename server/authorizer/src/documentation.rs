@@ -25,7 +25,7 @@ This page is made from [the table that the broker checks by](../server/authorize
 |---|---|---|---|---|
 ";
 
-fn purpose(right: &Right) -> String {
+fn purpose(api: &str, right: &Right) -> String {
     match (right.purpose, right.resource_type) {
         (Purpose::FromVersion(first), _) => {
             return format!("version {first} and later, in place of the others");
@@ -39,7 +39,10 @@ fn purpose(right: &Right) -> String {
         (Purpose::Entry, _) => "each one that it is about",
         (Purpose::See, _) => "being told of it in the response",
         (Purpose::AutoCreate, _) => "creating a missing topic",
-        (Purpose::AsReplica, _) => "a fetch with a replica id, in place of Read",
+        (Purpose::AsReplica, _) if api == "Fetch" => "a fetch with a replica id, in place of Read",
+        (Purpose::AsReplica, _) => {
+            "log levels on a controller's listener, in place of AlterConfigs"
+        }
         (Purpose::AnyTopic, _) => "a producer without a transactional id; any one topic will do",
     }
     .to_owned()
@@ -61,7 +64,7 @@ fn markdown() -> String {
                 right.operation,
                 type_name(right.resource_type),
                 instead.unwrap_or_default(),
-                purpose(right)
+                purpose(line.api, right)
             );
         }
     }

@@ -18,7 +18,7 @@ pub enum Purpose {
     See,
     /// To have a missing topic created.
     AutoCreate,
-    /// To fetch with a replica id.
+    /// To do what is reserved for the cluster's nodes: fetch with a replica id, or change a controller's log levels.
     AsReplica,
     /// To get a producer id without a transactional id. The right on any one topic will do.
     AnyTopic,

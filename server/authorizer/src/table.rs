@@ -64,7 +64,7 @@ table! {
     41 DescribeDelegationToken: See Describe on DelegationToken, See DescribeTokens on User;
     42 DeleteGroups: Entry Delete on Group;
     43 ElectLeaders: Request Alter on Cluster;
-    44 IncrementalAlterConfigs: Entry AlterConfigs on Topic, Entry AlterConfigs on Group, Entry AlterConfigs on Cluster;
+    44 IncrementalAlterConfigs: Entry AlterConfigs on Topic, Entry AlterConfigs on Group, Entry AlterConfigs on Cluster, AsReplica ClusterAction on Cluster;
     45 AlterPartitionReassignments: Request Alter on Cluster;
     46 ListPartitionReassignments: Request Describe on Cluster;
     47 OffsetDelete: Entry Delete on Group, Entry Read on Topic;

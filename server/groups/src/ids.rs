@@ -29,7 +29,7 @@ pub enum GroupType {
     Consumer,
     /// ShareGroupHeartbeat (KIP-932).
     Share,
-    /// Written by Apache Kafka (KIP-1071); kept and not served.
+    /// StreamsGroupHeartbeat (KIP-1071).
     Streams,
 }
 

@@ -1,5 +1,5 @@
-//! The group coordinator: groups of the classic and of the consumer protocol (KIP-848), the offsets they commit, and
-//! share groups (KIP-932).
+//! The group coordinator: groups of the classic and of the consumer protocol (KIP-848), the offsets they commit,
+//! share groups (KIP-932) and Streams groups (KIP-1071).
 //!
 //! A group belongs to the partition of `__consumer_offsets` that [`partition_for`] names, and is served by the leader
 //! of that partition. Three layers, each knowing only the one below it:

@@ -4,7 +4,7 @@ use highwater_coordinator::Commit;
 pub use highwater_coordinator::{Appended, coordinator_error};
 use kafka_protocol::ResponseError;
 
-use crate::records::GroupRecord;
+use crate::records::{GroupRecord, TypedRecord};
 use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
 
 /// The partitions of `__consumer_offsets` that this broker leads.
@@ -32,13 +32,14 @@ pub trait OffsetsLog: Send + Sync + 'static {
         self.append(partition, leader_epoch, &records, now_ms)
     }
 
-    /// As [`append`](Self::append), for the parts of share groups. A log that cannot hold them refuses them.
+    /// As [`append`](Self::append), for records among which are parts of share or Streams groups. A log that
+    /// cannot hold them refuses them.
     #[doc(hidden)]
-    fn append_of_share_groups(
+    fn append_typed(
         &self,
         _partition: i32,
         _leader_epoch: i32,
-        _records: &[&GroupRecord],
+        _records: &[TypedRecord<'_>],
         _now_ms: i64,
     ) -> Result<Appended, ResponseError> {
         Err(ResponseError::UnsupportedForMessageFormat)
@@ -53,9 +54,9 @@ pub trait OffsetsLog: Send + Sync + 'static {
     /// Reads on from `from_offset` (or the log's start, if that is above). May touch the disk.
     fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError>;
 
-    /// As [`read`](Self::read), with the parts of share groups.
+    /// As [`read`](Self::read), with the parts of share and Streams groups.
     #[doc(hidden)]
-    fn read_with_share_groups(
+    fn read_typed(
         &self,
         partition: i32,
         from_offset: i64,

@@ -3,8 +3,8 @@
 //! A key starts with its type: 1 (or 0, written long ago) is a committed offset, 2 a group of the classic protocol.
 //! A value starts with its version. Offsets are written in version 4, which is flexible and carries the topic id in
 //! tag 0, or in version 1 when the client gave a retention time of its own; groups are written in version 3. All
-//! versions from 0 are read. The records of consumer groups (KIP-848) are in [`consumer`], and `share`
-//! has those of share groups (KIP-932).
+//! versions from 0 are read. The records of consumer groups (KIP-848) are in [`consumer`]; `share`
+//! has those of share groups (KIP-932), and `streams` those of Streams groups (KIP-1071).
 
 use bytes::{BufMut, Bytes};
 use highwater_wire::primitives::Reader;
@@ -16,16 +16,19 @@ use self::fields::{
     put_bytes, put_compact_string, put_first_tag, put_nullable_string, put_string,
     read_array_length, read_bytes, read_first_tag, read_nullable_string, read_string, read_uuid,
 };
+#[doc(hidden)]
+pub use self::part::{Part, TypedRecord};
 use crate::ids::{GroupId, GroupType};
 
 pub mod consumer;
 pub(crate) mod fields;
+mod part;
 pub(crate) mod share;
+pub(crate) mod streams;
 
 const OFFSET_COMMIT_KEY_LEGACY: i16 = 0;
 const OFFSET_COMMIT_KEY: i16 = 1;
 const GROUP_METADATA_KEY: i16 = 2;
-const STREAMS_GROUP_KEY: i16 = 17;
 
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY: i16 = 1;
 const OFFSET_COMMIT_VERSION: i16 = 4;
@@ -132,28 +135,6 @@ impl GroupRecord {
         Ok(self.put_value(&mut out)?.then(|| out.into()))
     }
 
-    /// Key and value, in a buffer that the caller keeps from one record to the next. The parts of a share group have
-    /// an encoding of their own.
-    pub(crate) fn encode<'a>(
-        &self,
-        group_type: GroupType,
-        buffer: &'a mut Vec<u8>,
-    ) -> Result<(&'a [u8], Option<&'a [u8]>), RecordError> {
-        buffer.clear();
-        let (key_bytes, has_value) = match self {
-            GroupRecord::Consumer { group, record } if group_type == GroupType::Share => {
-                share::put_key(buffer, group, record)?;
-                (buffer.len(), share::put_value(buffer, record)?)
-            }
-            _ => {
-                self.put_key(buffer)?;
-                (buffer.len(), self.put_value(buffer)?)
-            }
-        };
-        let (key, value) = buffer.split_at(key_bytes);
-        Ok((key, has_value.then_some(value)))
-    }
-
     fn put_key(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         match self {
             GroupRecord::OffsetCommit {
@@ -213,7 +194,7 @@ pub(crate) fn unserved_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
     let key = &mut Reader::new(key);
     let group_type = match key.int16().ok()? {
         share::GROUP_KEY => GroupType::Share,
-        STREAMS_GROUP_KEY => GroupType::Streams,
+        streams::GROUP_KEY => GroupType::Streams,
         _ => return None,
     };
     Some((read_string(key, false).ok()?.into(), group_type))

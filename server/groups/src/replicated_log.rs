@@ -12,9 +12,9 @@ use highwater_storage::record_batch::{
 };
 use kafka_protocol::ResponseError;
 
-use crate::ids::{GroupType, OFFSETS_TOPIC};
+use crate::ids::OFFSETS_TOPIC;
 use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
-use crate::records::{GroupRecord, share, unserved_group};
+use crate::records::{GroupRecord, Part, TypedRecord, unserved_group};
 use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
 
 /// How much of the log is read at a time.
@@ -48,7 +48,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         records: &[GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let batch = build(self.builder(), GroupType::Consumer, records, now_ms)?;
+        let batch = build(self.builder(), records, now_ms)?;
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
@@ -60,19 +60,19 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
         let records = records.iter().copied();
-        let batch = build(self.builder(), GroupType::Consumer, records, now_ms)?;
+        let batch = build(self.builder(), records, now_ms)?;
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
-    fn append_of_share_groups(
+    fn append_typed(
         &self,
         partition: i32,
         leader_epoch: i32,
-        records: &[&GroupRecord],
+        records: &[TypedRecord<'_>],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
         let records = records.iter().copied();
-        let batch = build(self.builder(), GroupType::Share, records, now_ms)?;
+        let batch = build(self.builder(), records, now_ms)?;
         self.log.append(partition, leader_epoch, &batch, now_ms)
     }
 
@@ -104,7 +104,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
                 (builder, TxnCheck::for_marker(marker.transaction_version))
             }
         };
-        let batch = build(builder, GroupType::Consumer, records, now_ms)?;
+        let batch = build(builder, records, now_ms)?;
         self.log
             .append_checked(partition, leader_epoch, &batch, check, now_ms)
     }
@@ -115,7 +115,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         })
     }
 
-    fn read_with_share_groups(
+    fn read_typed(
         &self,
         partition: i32,
         from_offset: i64,
@@ -144,14 +144,13 @@ impl OffsetsLog for ReplicatedOffsetsLog {
 
 fn build<'a>(
     mut batch: RecordBatchBuilder,
-    group_type: GroupType,
-    records: impl IntoIterator<Item = &'a GroupRecord>,
+    records: impl IntoIterator<Item = impl Into<TypedRecord<'a>>>,
     now_ms: i64,
 ) -> Result<Bytes, ResponseError> {
     let mut buffer = Vec::with_capacity(256);
     for record in records {
         let (key, value) =
-            (record.encode(group_type, &mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+            (record.into().encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
         batch.append(now_ms, Some(key), value);
     }
     batch.build().map_err(|error| {
@@ -163,8 +162,10 @@ fn build<'a>(
 fn loaded(header: &BatchHeader, record: Record) -> Option<LoadedRecord> {
     if !header.is_control() {
         let key = record.key.as_deref().unwrap_or_default();
-        match share::decode(key, record.value.as_deref()) {
-            Ok(Some((group, record))) => return Some(LoadedRecord::Share { group, record }),
+        match Part::decode(key, record.value.as_deref()) {
+            Ok(Some((group_type, group, part))) => {
+                return Some(LoadedRecord::Part(group_type, group, part));
+            }
             Ok(None) => {}
             Err(error) => {
                 let offset = record.offset;

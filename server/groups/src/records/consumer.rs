@@ -262,7 +262,7 @@ pub(super) fn read_nullable_text(value: &mut Reader<'_>) -> Result<Option<Arc<st
     Ok(read_nullable_string(value, true)?.map(Arc::from))
 }
 
-fn put_numbers(out: &mut Vec<u8>, numbers: &[i32]) -> Result<(), RecordError> {
+pub(super) fn put_numbers(out: &mut Vec<u8>, numbers: &[i32]) -> Result<(), RecordError> {
     put_compact_length(out, numbers.len())?;
     numbers.iter().for_each(|number| out.put_i32(*number));
     Ok(())

@@ -11,6 +11,7 @@ use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
 use crate::offsets_log::{OffsetsLog, coordinator_error, transactional_error};
+use crate::records::TypedRecord;
 use crate::state::{
     self, Action, AfterAppend, Append, GroupReply, GroupShard, LoadedRecord, ReplayedRecord,
 };
@@ -56,7 +57,7 @@ impl StateMachine for GroupShard {
     }
 }
 
-/// The machine that the coordinator runs: a [`GroupShard`] that also loads share groups.
+/// The machine that the coordinator runs: a [`GroupShard`] that also loads share and Streams groups.
 pub(crate) struct Groups(pub(super) GroupShard);
 
 impl Deref for Groups {
@@ -157,19 +158,20 @@ impl CoordinatorLog<Groups> for GroupLog {
         }
         if let Some(units) = append.units()? {
             let batches = cut_into_batches(&units.sizes, log.max_batch_bytes(partition)?)?;
-            if append.is_of_share_groups() {
+            if !units.records.iter().all(TypedRecord::is_plain) {
                 // One batch keeps the order in which Apache Kafka writes.
                 let records = match batches.len() {
-                    1 => Vec::from_iter(records),
+                    1 => append.typed_records(),
                     _ => units.records,
                 };
                 return append_batches(batches, &|batch| {
-                    log.append_of_share_groups(partition, leader_epoch, &records[batch], now_ms)
+                    log.append_typed(partition, leader_epoch, &records[batch], now_ms)
                 });
             }
             if batches.len() > 1 {
+                let records = Vec::from_iter(units.records.iter().map(|typed| typed.record));
                 return append_batches(batches, &|batch| {
-                    log.append_borrowed(partition, leader_epoch, &units.records[batch], now_ms)
+                    log.append_borrowed(partition, leader_epoch, &records[batch], now_ms)
                 });
             }
         }
@@ -207,7 +209,7 @@ impl CoordinatorLog<Groups> for GroupLog {
         partition: i32,
         from_offset: i64,
     ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
-        self.0.read_with_share_groups(partition, from_offset)
+        self.0.read_typed(partition, from_offset)
     }
 
     fn is_empty(&self, partition: i32) -> bool {

@@ -19,8 +19,8 @@ use crate::offsets_log::OffsetsLog;
 pub use crate::state::ListedGroup;
 use crate::state::{
     CommitOutcome, CommitRequest, Effects, Group, GroupDescription, GroupReply, GroupShard,
-    JoinReply, JoinRequest, LeavingMember, ShareCommon, SharedCluster, SyncReply, SyncRequest,
-    TopicOffsets, TransactionMarker, TransactionalProducer,
+    JoinReply, JoinRequest, LeavingMember, ShareCommon, SharedCluster, StreamsCommon, SyncReply,
+    SyncRequest, TopicOffsets, TransactionMarker, TransactionalProducer,
 };
 
 mod actions;
@@ -28,6 +28,7 @@ mod consumer;
 mod machine;
 mod share;
 mod share_calls;
+mod streams;
 
 #[cfg(test)]
 mod tests;
@@ -41,6 +42,7 @@ pub struct GroupCoordinator {
     pub(crate) cluster: SharedCluster,
     actions: Arc<Actions>,
     share: Arc<ShareCommon>,
+    streams: Arc<StreamsCommon>,
     persister: OnceLock<Arc<dyn Persister>>,
     pub(crate) shards: Arc<Coordinator<Groups>>,
 }
@@ -52,18 +54,21 @@ impl GroupCoordinator {
         let config = Arc::new(config);
         let (cluster, actions) = (SharedCluster::default(), Arc::new(Actions::new()));
         let share = Arc::<ShareCommon>::default();
+        let streams = Arc::<StreamsCommon>::default();
         Arc::new(GroupCoordinator {
             config: config.clone(),
             cluster: cluster.clone(),
             actions: actions.clone(),
             share: share.clone(),
+            streams: streams.clone(),
             persister: OnceLock::new(),
             shards: Coordinator::<Groups>::new(
                 Arc::new(GroupLog(log)),
                 partitions,
                 move |_, _| {
                     let groups = GroupShard::in_cluster(config.clone(), cluster.clone());
-                    Groups(groups.with_share_common(share.clone()))
+                    let groups = groups.with_share_common(share.clone());
+                    Groups(groups.with_streams_common(streams.clone()))
                 },
                 move |shard, action| actions.perform(shard, action),
             ),

@@ -88,12 +88,16 @@ enum Shown<'a> {
     Classic(&'a Group),
     Consumer(&'a StoredGroup),
     Share(&'a StoredGroup),
+    Streams(&'a StoredGroup),
 }
 
 impl GroupShard {
     fn shown(&self, group_id: &str) -> Option<Shown<'_>> {
         if let Some(group) = self.committed.get(group_id) {
-            return Some(Shown::Consumer(group));
+            return Some(match group.group_type() {
+                GroupType::Streams => Shown::Streams(group),
+                _ => Shown::Consumer(group),
+            });
         }
         if let Some(group) = self.shares.committed.get(group_id) {
             return Some(Shown::Share(group));
@@ -108,6 +112,7 @@ impl GroupShard {
             Some(Shown::Classic(_)) => Some(GroupType::Classic),
             Some(Shown::Consumer(_)) => Some(GroupType::Consumer),
             Some(Shown::Share(_)) => Some(GroupType::Share),
+            Some(Shown::Streams(_)) => Some(GroupType::Streams),
             None => self.unserved.get(group_id).copied(),
         }
     }
@@ -116,7 +121,7 @@ impl GroupShard {
     pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
         match self.shown(group_id)? {
             Shown::Classic(group) => Some(group.describe()),
-            Shown::Consumer(_) | Shown::Share(_) => None,
+            Shown::Consumer(_) | Shown::Share(_) | Shown::Streams(_) => None,
         }
     }
 
@@ -125,9 +130,9 @@ impl GroupShard {
         &self,
         group_id: &str,
     ) -> Result<ConsumerGroupDescription, Refusal> {
-        match self.committed.get(group_id) {
-            Some(group) => Ok(group.describe(&self.cluster.load())),
-            None => Err(self.no_such_group(GroupType::Consumer, group_id)),
+        match self.shown(group_id) {
+            Some(Shown::Consumer(group)) => Ok(group.describe(&self.cluster.load())),
+            _ => Err(self.no_such_group(GroupType::Consumer, group_id)),
         }
     }
 
@@ -146,7 +151,7 @@ impl GroupShard {
         }
     }
 
-    fn no_such_group(&self, wanted: GroupType, group_id: &str) -> Refusal {
+    pub(super) fn no_such_group(&self, wanted: GroupType, group_id: &str) -> Refusal {
         Refusal::no_group(match self.group_type(group_id) {
             Some(_) => format!("Group {group_id} is not a {} group.", wanted.as_str()),
             None => format!("Group {group_id} not found."),
@@ -175,6 +180,11 @@ impl GroupShard {
                     GroupType::Share.as_str().into(),
                     share::state(group).as_str(),
                 ),
+                Shown::Streams(group) => (
+                    GroupType::Streams,
+                    GroupType::Streams.as_str().into(),
+                    group.streams_state(),
+                ),
             };
             Some(ListedGroup {
                 group_id: group_id.clone(),
@@ -189,7 +199,9 @@ impl GroupShard {
     pub(crate) fn member_count(&self, group_id: &str) -> usize {
         match self.shown(group_id) {
             Some(Shown::Classic(group)) => group.members.len(),
-            Some(Shown::Consumer(group) | Shown::Share(group)) => group.members.len(),
+            Some(Shown::Consumer(group) | Shown::Share(group) | Shown::Streams(group)) => {
+                group.members.len()
+            }
             None => 0,
         }
     }

@@ -1,11 +1,12 @@
 //! Changes of a group that apply when their records are appended, and are undone if the append is refused.
 //!
-//! These are all changes of a consumer or a share group, and the end and the replacement of a classic group. A refusal
-//! comes before any other operation runs, so only the last change of a group is ever undone. An append whose fate is
-//! unknown ends the shard.
+//! These are all changes of a consumer, a share or a Streams group, and the end and the replacement of a classic group.
+//! A refusal comes before any other operation runs, so only the last change of a group is ever undone. An append whose
+//! fate is unknown ends the shard.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use kafka_protocol::ResponseError;
 
@@ -16,8 +17,9 @@ use super::group::Group;
 use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
-use crate::ids::{GroupId, GroupType};
-use crate::records::{ConsumerRecord, GroupRecord};
+use crate::ids::{GroupId, GroupType, MemberId};
+use crate::records::streams::StreamsFields;
+use crate::records::{ConsumerRecord, GroupRecord, Part};
 
 /// What becomes of the log's refusal of a batch or a text that is too long. Unlike the others, it does not pass.
 pub(super) const TOO_LARGE: ResponseError = ResponseError::UnknownServerError;
@@ -34,21 +36,34 @@ pub(super) struct Change<'a> {
     pub(super) now: Now,
     pub(super) effects: &'a mut Effects,
     pub(super) id: GroupId,
-    /// Consumer or share.
+    /// Consumer, share or Streams.
     pub(super) group_type: GroupType,
     /// Out of the shard while it changes; without any record if there is no such group of that type.
     pub(super) group: Box<ConsumerGroup>,
-    records: Vec<GroupRecord>,
-    undo: Vec<ConsumerRecord>,
+    records: Vec<(GroupRecord, Option<StreamsFields>)>,
+    undo: Vec<Part>,
     notes: Vec<String>,
 }
 
 impl Change<'_> {
+    /// In a Streams group, the record keeps the other fields that its key has.
     pub(super) fn put(&mut self, record: ConsumerRecord) {
-        self.undo.push(self.group.apply(record.clone()));
+        self.put_part(self.part(record, None));
+    }
+
+    /// A record with the fields that a Streams group has under its key, or for the member `instead`.
+    pub(super) fn part(&self, record: ConsumerRecord, instead: Option<&MemberId>) -> Part {
+        let streams = (self.group_type == GroupType::Streams)
+            .then(|| self.group.stored.streams().fields_for(&record, instead));
+        Part { record, streams }
+    }
+
+    pub(super) fn put_part(&mut self, part: Part) {
+        self.undo.push(self.group.apply(part.clone()));
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
-        let group = self.id.clone();
-        self.records.push(GroupRecord::Consumer { group, record });
+        let (group, record) = (self.id.clone(), part.record);
+        self.records
+            .push((GroupRecord::Consumer { group, record }, part.streams));
     }
 
     /// A line for the log, written only if the change is committed.
@@ -58,7 +73,8 @@ impl Change<'_> {
 
     /// Offsets are read as far as they are committed, so they go then.
     pub(super) fn put_offset_tombstones(&mut self, tombstones: Vec<GroupRecord>) {
-        self.records.extend(tombstones);
+        self.records
+            .extend(tombstones.into_iter().map(|record| (record, None)));
     }
 
     /// Ends the classic group, if there is one; its offsets stay. Whoever waits in it is told to join again.
@@ -66,7 +82,7 @@ impl Change<'_> {
         let error = ResponseError::RebalanceInProgress;
         if let Some(mut group) = self.shard.take_classic_group(&self.id) {
             group.answer_all(self.effects, error);
-            self.records.push(group.tombstone());
+            self.records.push((group.tombstone(), None));
             let outgoing = self.shard.outgoing.entry(self.id.clone());
             outgoing.or_default().push_back(group);
         }
@@ -75,7 +91,7 @@ impl Change<'_> {
     /// Stores a classic group in the place of a consumer group that this change has deleted.
     pub(super) fn create_classic_group(&mut self, group: Group) {
         let record = group.metadata_record(|member| member.assignment.clone());
-        self.records.push(record);
+        self.records.push((record, None));
         self.shard.put_classic_group(group, self.now, self.effects);
     }
 
@@ -122,7 +138,7 @@ impl Effects {
         reply: Option<(ReplyToken, GroupReply)>,
     ) {
         let records = changes.iter().flat_map(|changed| &changed.records);
-        let records = Vec::from_iter(records.cloned());
+        let records = Vec::from_iter(records.map(|(record, _)| record.clone()));
         if records.is_empty() {
             self.replies_after_commit.extend(reply);
         } else {
@@ -139,15 +155,18 @@ impl GroupShard {
         }
     }
 
-    /// The consumer group or the share group of this id, with all that was appended.
+    /// The consumer, share or Streams group of this id, with all that was appended.
     pub(super) fn appended(&self, group_id: &str) -> Option<(GroupType, &ConsumerGroup)> {
         match self.shares.appended.get(group_id) {
             Some(group) => Some((GroupType::Share, group)),
-            None => Some((GroupType::Consumer, self.consumers.get(group_id)?)),
+            None => {
+                let group = self.consumers.get(group_id)?;
+                Some((group.stored.group_type(), group))
+            }
         }
     }
 
-    /// Begins a change of a consumer group or a classic group.
+    /// Begins a change of a consumer, a Streams or a classic group.
     pub(super) fn change<'a>(
         &'a mut self,
         group_id: &GroupId,
@@ -157,6 +176,7 @@ impl GroupShard {
         self.change_of(GroupType::Consumer, group_id, now, effects)
     }
 
+    /// Consumer and Streams groups lie together, so the change is of the type that such a group has, if it exists.
     pub(super) fn change_of<'a>(
         &'a mut self,
         group_type: GroupType,
@@ -165,6 +185,10 @@ impl GroupShard {
         effects: &'a mut Effects,
     ) -> Change<'a> {
         let known = self.appended_mut(group_type).remove_entry(group_id);
+        let group_type = match &known {
+            Some((_, group)) if group_type != GroupType::Share => group.stored.group_type(),
+            _ => group_type,
+        };
         let (id, group) = known.unwrap_or_else(|| (group_id.clone(), Box::default()));
         Change {
             cluster: self.cluster.load_full(),
@@ -186,16 +210,22 @@ impl GroupShard {
             tracing::info!(group = &*changed.id, "{note}");
         }
         self.end_sessions_of_absent(&changed.id, &changed.undo);
-        for record in changed.records {
+        for (record, streams) in changed.records {
             match record {
                 GroupRecord::Consumer { record, .. } if changed.group_type == GroupType::Share => {
                     self.shares.on_committed(&changed.id, record);
                 }
                 GroupRecord::Consumer { record, .. } => {
-                    if matches!(record, ConsumerRecord::Group(Some(_))) {
-                        effects.actions.push(Action::CountRebalance);
+                    match (&record, &streams) {
+                        (ConsumerRecord::Group(Some(_)), Some(_)) => {
+                            self.streams.rebalances.fetch_add(1, Ordering::Relaxed);
+                        }
+                        (ConsumerRecord::Group(Some(_)), None) => {
+                            effects.actions.push(Action::CountRebalance);
+                        }
+                        _ => {}
                     }
-                    self.apply_consumer_record(&changed.id, record);
+                    self.apply_committed_part(&changed.id, Part { record, streams });
                 }
                 GroupRecord::OffsetCommit {
                     topic, partition, ..
@@ -228,13 +258,13 @@ impl GroupShard {
         let group = groups.entry(id.clone()).or_default();
         group.take_back(undo.clone());
         if error == TOO_LARGE {
-            group.on_too_large(&records);
+            group.on_too_large(records.iter().map(|(record, _)| record));
         }
         if !group.stored.exists() {
             groups.remove(&id);
         }
         self.end_sessions_of_absent(&id, &undo);
-        for record in records {
+        for (record, _) in records {
             match record {
                 GroupRecord::GroupMetadata { value: None, .. } => {
                     if let Some(group) = self.take_outgoing(&id, VecDeque::pop_back) {
@@ -264,9 +294,9 @@ impl GroupShard {
         group
     }
 
-    fn end_sessions_of_absent(&mut self, group_id: &GroupId, records: &[ConsumerRecord]) {
-        for record in records {
-            if let ConsumerRecord::Member(member_id, _) = record
+    fn end_sessions_of_absent(&mut self, group_id: &GroupId, parts: &[Part]) {
+        for part in parts {
+            if let ConsumerRecord::Member(member_id, _) = &part.record
                 && !(self.appended(group_id))
                     .is_some_and(|(_, group)| group.stored.members.contains_key(member_id))
             {

@@ -12,7 +12,8 @@ use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
 use crate::ids::{GroupId, GroupType, MemberId};
-use crate::records::{ConsumerRecord, GroupRecord};
+use crate::records::streams::StreamsFields;
+use crate::records::{GroupRecord, Part, TypedRecord};
 
 /// What must be known to finish, or to undo, the return of a static member.
 #[derive(Clone, Debug)]
@@ -31,11 +32,21 @@ pub struct Changed {
     pub(super) id: GroupId,
     /// Of the group that [`GroupRecord::Consumer`] stands for here.
     pub(super) group_type: GroupType,
-    pub(super) records: Vec<GroupRecord>,
+    pub(super) records: Vec<(GroupRecord, Option<StreamsFields>)>,
     /// The records that take them back.
-    pub(super) undo: Vec<ConsumerRecord>,
+    pub(super) undo: Vec<Part>,
     /// For the log.
     pub(super) notes: Vec<String>,
+}
+
+impl Changed {
+    pub(super) fn typed_records(&self) -> impl Iterator<Item = TypedRecord<'_>> + Clone {
+        self.records.iter().map(|(record, streams)| TypedRecord {
+            record,
+            group_type: self.group_type,
+            streams: streams.as_ref(),
+        })
+    }
 }
 
 /// What an operation wants done.
@@ -105,10 +116,14 @@ impl Effects {
 }
 
 impl Append {
-    /// Whether the records are parts of share groups, which are never appended together with others.
-    pub(crate) fn is_of_share_groups(&self) -> bool {
-        matches!(&self.then, AfterAppend::Changes { changes, .. }
-            if changes.iter().any(|changed| changed.group_type == GroupType::Share))
+    /// The records with all that a share or a Streams group needs to have them encoded.
+    pub(crate) fn typed_records(&self) -> Vec<TypedRecord<'_>> {
+        match &self.then {
+            AfterAppend::Changes { changes, .. } => {
+                changes.iter().flat_map(Changed::typed_records).collect()
+            }
+            _ => self.records.iter().map(TypedRecord::from).collect(),
+        }
     }
 
     /// Gives an [`AfterAppend::Apply`] its records, if it was made without them.

@@ -57,7 +57,9 @@ impl GroupShard {
         let bytes: usize = protocols
             .map(|each| each.name.len() + each.metadata.len())
             .sum();
-        match self.consumers.get(&group_id).map(|group| group.is_empty()) {
+        let is_empty = self.consumers.get(&group_id).map(|group| group.is_empty());
+        let is_running_streams_group = is_empty == Some(false) && self.is_streams_group(&group_id);
+        match is_empty {
             _ if bytes > MAX_REQUEST_BYTES => {
                 tracing::warn!(
                     group = &*group_id,
@@ -66,7 +68,7 @@ impl GroupShard {
                 );
                 effects.join(token, JoinReply::error(TOO_LARGE, &request.member_id));
             }
-            _ if self.is_share_group(&group_id) => {
+            _ if is_running_streams_group || self.is_share_group(&group_id) => {
                 let error = ResponseError::InconsistentGroupProtocol;
                 effects.join(token, JoinReply::error(error, ""));
             }
@@ -89,7 +91,7 @@ impl GroupShard {
         effects
     }
 
-    /// Makes a classic group, in the place of a consumer group without members if there is one.
+    /// Makes a classic group, in the place of a consumer or a Streams group without members if there is one.
     fn join_new_group(
         &mut self,
         request: JoinRequest,

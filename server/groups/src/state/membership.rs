@@ -66,7 +66,7 @@ impl GroupShard {
     ) -> (Vec<Result<(), ResponseError>>, Effects) {
         let mut effects = Effects::default();
         let reply = token.map(|token| (token, GroupReply::Written(Ok(()))));
-        if self.consumers.contains_key(group_id) {
+        if self.consumers.contains_key(group_id) && !self.is_streams_group(group_id) {
             let mut change = self.change(&group_id.into(), now, &mut effects);
             let results = change.leave(members);
             change.append(reply);

@@ -28,6 +28,7 @@ mod replay;
 mod replies;
 mod shard;
 mod share;
+mod streams;
 mod sync;
 mod timers;
 mod transactions;
@@ -55,5 +56,16 @@ pub use replay::ReplayedRecord;
 pub use replies::{CommitOutcome, GroupReply, JoinMember, JoinReply, ReplyToken, SyncReply};
 pub use shard::GroupShard;
 pub(crate) use share::{Call, Intent, Outcome, Round, ShareCommon};
+pub(crate) use streams::StreamsCommon;
+#[doc(hidden)]
+pub use streams::{
+    CopartitionGroup, EndpointPartitions, MAX_LISTED_TASKS, ReportedOffsets,
+    StreamsGroupDescription, StreamsHeartbeat, StreamsMemberDescription, StreamsReply,
+    StreamsStatus, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo, Topology,
+    by_subtopology,
+};
 pub use sync::SyncRequest;
 pub use timers::{Now, TimerKey};
+
+#[doc(hidden)]
+pub use crate::records::streams::{Endpoint, StreamThread, TasksByRole};

@@ -9,9 +9,10 @@ use super::group::{CommittedOffset, Group, GroupState};
 use super::member::{Member, MemberProtocol};
 use super::pending::{put, remove};
 use super::shard::GroupShard;
+use super::streams::Live;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, shared_text};
-use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue};
+use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue, Part};
 
 /// A record of the log as the loader finds it.
 #[derive(Clone, Debug)]
@@ -41,16 +42,11 @@ pub enum ReplayedRecord {
     },
 }
 
-/// As [`ReplayedRecord`], with the parts of share groups.
+/// As [`ReplayedRecord`], with the parts of share and Streams groups.
 #[derive(Clone, Debug)]
 pub enum LoadedRecord {
-    /// A part of a share group.
-    Share {
-        /// The group.
-        group: GroupId,
-        /// Which part, and its value.
-        record: ConsumerRecord,
-    },
+    /// A part of the group of this type and id.
+    Part(GroupType, GroupId, Part),
     /// Any other record.
     Other(ReplayedRecord),
 }
@@ -58,14 +54,30 @@ pub enum LoadedRecord {
 impl GroupShard {
     pub(crate) fn load(&mut self, offset: i64, record: LoadedRecord, now: Now) {
         match record {
-            LoadedRecord::Share { group, record } => {
-                if !record.is_tombstone() && !self.shares.committed.contains_key(&group) {
-                    self.take_classic_group(&group);
-                    self.committed.remove(&group);
-                }
-                apply_part(&mut self.shares.committed, &group, record);
-            }
+            LoadedRecord::Part(group_type, group, part) => self.load_part(group_type, &group, part),
             LoadedRecord::Other(record) => self.replay(offset, record, now),
+        }
+    }
+
+    /// An id has one group, that of its latest record: a release that passed over a type of group left no tombstones
+    /// of it. A tombstone deletes nothing in a group of another type.
+    fn load_part(&mut self, group_type: GroupType, group_id: &GroupId, part: Part) {
+        let loaded_type = match self.committed.get(group_id) {
+            Some(group) => Some(group.group_type()),
+            None => (self.shares.committed.contains_key(group_id)).then_some(GroupType::Share),
+        };
+        if loaded_type != Some(group_type) {
+            if !part.record.is_tombstone() {
+                self.take_classic_group(group_id);
+                self.committed.remove(group_id);
+                self.shares.committed.remove(group_id);
+            } else if loaded_type.is_some() {
+                return;
+            }
+        }
+        match group_type {
+            GroupType::Share => apply_part(&mut self.shares.committed, group_id, part),
+            _ => self.apply_committed_part(group_id, part),
         }
     }
 
@@ -133,7 +145,8 @@ impl GroupShard {
         }
         for (group_id, stored) in &mut self.committed {
             stored.adopt_orphans();
-            let group = Box::new(ConsumerGroup::new(stored.clone()));
+            let mut group = Box::new(ConsumerGroup::new(stored.clone()));
+            group.live = Live::after_load(now);
             self.consumers.insert(group_id.clone(), group);
         }
         for group_id in Vec::from_iter(self.consumers.keys().cloned()) {
@@ -202,21 +215,17 @@ impl GroupShard {
                 self.take_classic_group(&group);
             }
             GroupRecord::Consumer { group, record } => {
-                if !record.is_tombstone() && !self.committed.contains_key(&group) {
-                    self.take_classic_group(&group);
-                    self.shares.committed.remove(&group);
-                }
-                self.apply_consumer_record(&group, record);
+                self.load_part(GroupType::Consumer, &group, record.into());
             }
         }
     }
 
-    /// Applies a record to the committed copy of a consumer group.
-    pub(super) fn apply_consumer_record(&mut self, group_id: &GroupId, record: ConsumerRecord) {
-        if record == ConsumerRecord::Group(None) {
+    /// Applies a record to the committed copy of a consumer or a Streams group.
+    pub(super) fn apply_committed_part(&mut self, group_id: &GroupId, part: Part) {
+        if part.record == ConsumerRecord::Group(None) {
             self.drop_if_vacant(group_id);
         }
-        apply_part(&mut self.committed, group_id, record);
+        apply_part(&mut self.committed, group_id, part);
     }
 
     fn put_offsets(
@@ -299,10 +308,10 @@ impl GroupShard {
 pub(super) fn apply_part(
     groups: &mut HashMap<GroupId, StoredGroup>,
     group_id: &GroupId,
-    record: ConsumerRecord,
+    part: Part,
 ) {
     let stored = groups.entry(group_id.clone()).or_default();
-    stored.apply(record);
+    stored.apply_part(part);
     if !stored.exists() {
         groups.remove(group_id);
     }

@@ -13,6 +13,7 @@ use super::group::Group;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
 use super::share::ShareGroups;
+use super::streams::StreamsCommon;
 use super::timers::{Now, TimerKey, TimerQueue};
 use crate::ids::{GroupId, GroupType};
 use crate::records::GroupRecord;
@@ -26,13 +27,14 @@ pub struct GroupShard {
     pub(super) groups: HashMap<GroupId, Group>,
     /// Classic groups whose tombstone is not committed yet, oldest first: readers still see them.
     pub(super) outgoing: HashMap<GroupId, VecDeque<Group>>,
-    /// Consumer groups with all that was appended.
+    /// Consumer and Streams groups with all that was appended.
     pub(super) consumers: HashMap<GroupId, Box<ConsumerGroup>>,
-    /// Consumer groups as far as they are committed.
+    /// Consumer and Streams groups as far as they are committed.
     pub(super) committed: HashMap<GroupId, StoredGroup>,
     pub(super) shares: ShareGroups,
-    /// Streams groups, and the share groups of a log that gives only their ids. Apache Kafka could not load a consumer
-    /// group of the same id.
+    pub(super) streams: Arc<StreamsCommon>,
+    /// The share and Streams groups of a log that gives only their ids. Apache Kafka could not load a consumer group of
+    /// the same id.
     pub(super) unserved: HashMap<GroupId, GroupType>,
     pub(super) sessions: Sessions,
     pub(super) topic_hashes: TopicHashes,
@@ -58,6 +60,7 @@ impl GroupShard {
             consumers: HashMap::new(),
             committed: HashMap::new(),
             shares: ShareGroups::default(),
+            streams: Arc::default(),
             unserved: HashMap::new(),
             sessions: Sessions::default(),
             topic_hashes: TopicHashes::default(),

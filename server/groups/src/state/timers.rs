@@ -56,7 +56,7 @@ pub enum TimerKey {
     },
     /// Offsets are checked for expiry.
     ExpireOffsets,
-    /// A member of a consumer group or a share group may have missed a deadline.
+    /// A member of a consumer, a share or a Streams group may have missed a deadline.
     ConsumerMember {
         /// The group.
         group: GroupId,

@@ -15,13 +15,12 @@ use highwater_coordinator::RecordSize;
 use kafka_protocol::ResponseError;
 
 use super::effects::{AfterAppend, Append};
-use crate::ids::GroupType;
-use crate::records::{ConsumerRecord, GroupRecord};
+use crate::records::{ConsumerRecord, GroupRecord, TypedRecord};
 
 /// The records of an append in the order for several batches, and their sizes.
 #[derive(Default)]
 pub(crate) struct Units<'a> {
-    pub(crate) records: Vec<&'a GroupRecord>,
+    pub(crate) records: Vec<TypedRecord<'a>>,
     pub(crate) sizes: Vec<RecordSize>,
 }
 
@@ -32,11 +31,11 @@ impl Append {
         match &self.then {
             AfterAppend::Changes { changes, .. } => {
                 for changed in changes {
-                    units.add(changed.group_type, &changed.records)?;
+                    units.add(changed.typed_records())?;
                 }
             }
             AfterAppend::Apply { .. } if self.records.iter().all(is_offset_tombstone) => {
-                units.add(GroupType::Classic, &self.records)?;
+                units.add(self.records.iter().map(TypedRecord::from))?;
             }
             _ => return Ok(None),
         }
@@ -47,22 +46,21 @@ impl Append {
 impl<'a> Units<'a> {
     fn add(
         &mut self,
-        group_type: GroupType,
-        change: &'a [GroupRecord],
+        change: impl Iterator<Item = TypedRecord<'a>> + Clone,
     ) -> Result<(), ResponseError> {
-        let ends_group = change.iter().any(|record| {
+        let ends_group = change.clone().any(|TypedRecord { record, .. }| {
             matches!(record, GroupRecord::GroupMetadata { .. })
                 || matches!(consumer(record), Some(ConsumerRecord::Group(None)))
         });
-        let goes_first = |record: &&GroupRecord| {
-            !ends_group && matches!(consumer(record), Some(ConsumerRecord::Group(_)))
+        let goes_first = |typed: &TypedRecord<'_>| {
+            !ends_group && matches!(consumer(typed.record), Some(ConsumerRecord::Group(_)))
         };
-        let others = change.iter().filter(|record| !goes_first(record));
+        let others = change.clone().filter(|typed| !goes_first(typed));
         let (mut previous, mut buffer) = (None, Vec::new());
-        for record in change.iter().filter(goes_first).chain(others) {
-            let (key, value) =
-                (record.encode(group_type, &mut buffer)).or(Err(ResponseError::InvalidRecord))?;
-            self.records.push(record);
+        for typed in change.filter(goes_first).chain(others) {
+            let record = typed.record;
+            let (key, value) = (typed.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
+            self.records.push(typed);
             self.sizes.push(RecordSize {
                 bytes: key.len() + value.map_or(0, |value| value.len()),
                 begins_unit: previous.replace(record).is_none_or(|previous| {

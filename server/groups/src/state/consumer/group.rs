@@ -9,8 +9,10 @@ use super::search::RegexSearches;
 use super::stored::StoredGroup;
 use crate::ids::{MemberId, TopicIdPartition};
 use crate::records::consumer::{CurrentAssignment, Subscription};
-use crate::records::{ConsumerRecord, GroupRecord};
+use crate::records::streams::{CurrentTasks, Role, StreamsFields};
+use crate::records::{ConsumerRecord, GroupRecord, Part};
 use crate::state::share::Rounds;
+use crate::state::streams::{Live, TaskId};
 
 /// How often each key was counted; none is there with 0.
 pub(super) type Counts<K> = BTreeMap<K, usize>;
@@ -28,6 +30,8 @@ pub(in crate::state) struct ConsumerGroup {
     pub(super) too_large_to_downgrade: Option<usize>,
     /// Of a share group.
     pub(in crate::state) rounds: Rounds,
+    /// Of a Streams group.
+    pub(in crate::state) live: Live,
 }
 
 /// Follows from the stored group alone.
@@ -42,6 +46,8 @@ pub(in crate::state) struct Index {
     pub(super) classic_members: usize,
     /// Members that have a partition assigned or pending: one, unless the log says otherwise.
     pub(in crate::state) owners: Counts<TopicIdPartition>,
+    /// The members of a Streams group that have a task assigned or pending, and in which role.
+    pub(in crate::state) holders: Counts<(TaskId, MemberId, Role)>,
 }
 
 impl ConsumerGroup {
@@ -53,6 +59,9 @@ impl ConsumerGroup {
         for current in stored.currents.values() {
             index.count_owner(current, 1);
         }
+        for (member_id, tasks) in &stored.streams().currents {
+            index.count_holder(member_id, tasks, 1);
+        }
         ConsumerGroup {
             stored,
             index,
@@ -61,20 +70,23 @@ impl ConsumerGroup {
     }
 
     /// Applies a record, and gives the one that takes it back.
-    pub(in crate::state) fn apply(&mut self, record: ConsumerRecord) -> ConsumerRecord {
-        let replaced = self.stored.apply(record.clone());
+    pub(in crate::state) fn apply(&mut self, part: Part) -> Part {
+        if part.streams.is_some() {
+            self.live.follow(self.stored.streams(), &part);
+        }
+        let replaced = self.stored.apply_part(part.clone());
         self.index.count(&replaced, -1);
-        self.index.count(&record, 1);
+        self.index.count(&part, 1);
         replaced
     }
 
     /// Applies what [`apply`](Self::apply) gave, last first. What was looked up for those records is looked up again.
-    pub(in crate::state) fn take_back(&mut self, undo: Vec<ConsumerRecord>) {
-        for record in undo.into_iter().rev() {
-            if matches!(record, ConsumerRecord::Regex(..)) {
+    pub(in crate::state) fn take_back(&mut self, undo: Vec<Part>) {
+        for part in undo.into_iter().rev() {
+            if matches!(part.record, ConsumerRecord::Regex(..)) {
                 self.searches.outdate();
             }
-            self.apply(record);
+            self.apply(part);
             self.hashed_at = None;
             self.rounds.look_again();
         }
@@ -82,7 +94,10 @@ impl ConsumerGroup {
 
     /// These records were too large for the log and are taken back. What the coordinator does by itself, it does not
     /// try again in the same way.
-    pub(in crate::state) fn on_too_large(&mut self, records: &[GroupRecord]) {
+    pub(in crate::state) fn on_too_large<'a>(
+        &mut self,
+        records: impl Iterator<Item = &'a GroupRecord>,
+    ) {
         for record in records {
             match record {
                 GroupRecord::GroupMetadata { value: Some(_), .. } => {
@@ -101,17 +116,21 @@ impl ConsumerGroup {
         self.stored.members.is_empty()
     }
 
-    /// Every name that a member subscribes to. One may come several times.
+    /// Every name that a member subscribes to, or that the topology needs. One may come several times.
     pub(in crate::state) fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
         let matched = self.stored.regexes.values();
         let by_name = self.index.topics.keys();
-        by_name.chain(matched.flat_map(|resolved| &resolved.topics))
+        let topology = self.stored.streams().topology.iter();
+        by_name
+            .chain(matched.flat_map(|resolved| &resolved.topics))
+            .chain(topology.flat_map(|topology| topology.required_topics()))
     }
 
     pub(in crate::state) fn is_subscribed_to(&self, topic: &str) -> bool {
         let mut matched = self.stored.regexes.values();
         self.index.topics.contains_key(topic)
             || matched.any(|resolved| resolved.topics.contains(topic))
+            || (!self.is_empty() && self.stored.streams().reads(topic))
     }
 
     pub(super) fn has_only_classic_members(&self) -> bool {
@@ -120,10 +139,13 @@ impl ConsumerGroup {
 }
 
 impl Index {
-    fn count(&mut self, record: &ConsumerRecord, change: isize) {
-        match record {
-            ConsumerRecord::Member(id, Some(member)) => self.count_member(id, member, change),
-            ConsumerRecord::Current(_, Some(current)) => self.count_owner(current, change),
+    fn count(&mut self, part: &Part, change: isize) {
+        match (&part.record, &part.streams) {
+            (ConsumerRecord::Member(id, Some(member)), _) => self.count_member(id, member, change),
+            (ConsumerRecord::Current(id, _), Some(StreamsFields::Current(tasks))) => {
+                self.count_holder(id, tasks, change)
+            }
+            (ConsumerRecord::Current(_, Some(current)), _) => self.count_owner(current, change),
             _ => {}
         }
     }
@@ -148,6 +170,13 @@ impl Index {
         }
         if member.classic.is_some() {
             self.classic_members = self.classic_members.saturating_add_signed(change);
+        }
+    }
+
+    fn count_holder(&mut self, member_id: &MemberId, tasks: &CurrentTasks, change: isize) {
+        for (task, role) in tasks.held() {
+            let holder = (task.clone(), member_id.clone(), role);
+            count(&mut self.holders, &holder, change);
         }
     }
 

@@ -3,8 +3,9 @@
 use kafka_protocol::ResponseError;
 
 use super::request::{ConsumerHeartbeat, HeartbeatReply, JOIN, LEAVE_FOR_A_WHILE, Refusal};
-use crate::ids::{MemberId, by_topic};
-use crate::records::consumer::{CurrentAssignment, MemberState, Subscription};
+use super::stored::StoredGroup;
+use crate::ids::{GroupType, MemberId, by_topic};
+use crate::records::consumer::Subscription;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupReply, GroupShard, Now, ReplyToken};
 
@@ -36,7 +37,11 @@ impl Change<'_> {
         if request.epoch < JOIN {
             return self.leave_by_heartbeat(request);
         }
-        let member_id = self.admit(request)?;
+        let owned = request.owned.as_ref();
+        let member_id = self.admit(request, |stored, member_id| {
+            let assigned = &stored.current(member_id).assigned;
+            owned.is_some_and(|owned| owned.iter().all(|each| assigned.contains_key(each)))
+        })?;
         let known = self.group.stored.members.get(&member_id);
         let subscription = merged(known.map(|known| &**known), request);
         if let Some(reason) = &request.regex_error
@@ -53,18 +58,9 @@ impl Change<'_> {
         let is_new_subscription = self.subscribe(&member_id, subscription);
         let timing = self.cluster.timing(&self.id);
         let assignment_due_in_ms = self.update_target(&timing);
-        let owned = request.owned.as_ref();
         let progress = self.reconcile(&member_id, is_new_subscription, owned)?;
         self.search_regexes_if_due(&request.visible_topics);
-
-        let member = self.group.stored.members.get(&member_id);
-        let rebalance_timeout_ms = member.map_or(0, |member| member.rebalance_timeout_ms);
-        let is_revoking =
-            self.group.stored.current(&member_id).state == MemberState::UnrevokedPartitions;
-        self.keep_alive(&member_id, timing.session_timeout_ms, |deadline, now_ms| {
-            let running = deadline.filter(|_| !progress.has_moved);
-            is_revoking.then(|| running.unwrap_or(now_ms + i64::from(rebalance_timeout_ms)))
-        });
+        self.keep_alive_after(&member_id, timing.session_timeout_ms, progress);
 
         let current = self.group.stored.current(&member_id);
         let tells_assignment = request.is_full() || progress.has_new_partitions;
@@ -87,11 +83,13 @@ impl Change<'_> {
 
     /// Only a joining member makes a consumer group, of nothing or of a classic group.
     fn require_consumer_group(&mut self, member_epoch: i32) -> Result<(), Refusal> {
-        if self.group.stored.exists() {
+        let is_streams = self.group.stored.is_streams();
+        if self.group.stored.exists() && !is_streams {
             return Ok(());
         }
         let id = &self.id;
-        let is_taken = self.shard.unserved.contains_key(id) || self.shard.is_share_group(id);
+        let is_taken =
+            is_streams || self.shard.unserved.contains_key(id) || self.shard.is_share_group(id);
         if member_epoch == JOIN && !is_taken {
             return self.upgrade();
         }
@@ -107,16 +105,28 @@ impl Change<'_> {
     }
 
     /// Checks that the sender is a member or may become one, and lets a static member take its place again.
-    fn admit(&mut self, request: &ConsumerHeartbeat) -> Result<MemberId, Refusal> {
+    /// `owns_nothing_else` tells whether the request names only what is assigned to the member.
+    pub(in crate::state) fn admit(
+        &mut self,
+        request: &ConsumerHeartbeat,
+        owns_nothing_else: impl FnOnce(&StoredGroup, &str) -> bool,
+    ) -> Result<MemberId, Refusal> {
         let (member_id, instance_id) = (&request.member_id, request.instance_id.as_deref());
-        self.require_room(member_id, instance_id)?;
+        let is_streams = self.group_type == GroupType::Streams;
+        if request.epoch == JOIN || !is_streams {
+            self.require_room(member_id, instance_id)?;
+        }
         if request.epoch != JOIN {
             let known = self.find_member(member_id, instance_id)?;
-            check_epoch(self.group.stored.current(&known), request)?;
+            self.check_epoch(&known, request.epoch, owns_nothing_else)?;
             return Ok(known);
         }
         if let (Some(instance_id), Some(old_id)) = (instance_id, self.static_member(instance_id)) {
             let has_left = self.group.stored.current(&old_id).epoch == LEAVE_FOR_A_WHILE;
+            // Kafka Streams joins again under its id when it is fenced, or when the answer to its join is lost.
+            if is_streams && !has_left && old_id == *member_id {
+                return Ok(old_id);
+            }
             if !has_left && !self.is_classic_member(&old_id) {
                 return Err(Refusal::new(
                     ResponseError::UnreleasedInstanceId,
@@ -130,33 +140,36 @@ impl Change<'_> {
         }
         Ok(member_id.clone())
     }
-}
 
-/// The previous epoch is accepted if the answer with the next one may have been lost.
-fn check_epoch(current: &CurrentAssignment, request: &ConsumerHeartbeat) -> Result<(), Refusal> {
-    let (received, known) = (request.epoch, current.epoch);
-    let owns_nothing_else = || {
-        let is_assigned = |partition| current.assigned.contains_key(partition);
-        let owned = request.owned.as_ref();
-        owned.is_some_and(|owned| owned.iter().all(is_assigned))
-    };
-    if received == known
-        || (received < known && received == current.previous_epoch && owns_nothing_else())
-    {
-        return Ok(());
+    /// The previous epoch is accepted if the answer with the next one may have been lost.
+    fn check_epoch(
+        &self,
+        member_id: &str,
+        received: i32,
+        owns_nothing_else: impl FnOnce(&StoredGroup, &str) -> bool,
+    ) -> Result<(), Refusal> {
+        let stored = &self.group.stored;
+        let current = stored.current(member_id);
+        let (known, is_previous) = (current.epoch, received == current.previous_epoch);
+        if received == known
+            || (received < known && is_previous && owns_nothing_else(stored, member_id))
+        {
+            return Ok(());
+        }
+        let kind = self.group_type.as_str();
+        let relation = if received > known {
+            "greater"
+        } else {
+            "smaller"
+        };
+        Err(Refusal::new(
+            ResponseError::FencedMemberEpoch,
+            format!(
+                "The {kind} group member has a {relation} member epoch ({received}) than the one known by the group \
+                 coordinator ({known}). The member must abandon all its partitions and rejoin."
+            ),
+        ))
     }
-    let relation = if received > known {
-        "greater"
-    } else {
-        "smaller"
-    };
-    Err(Refusal::new(
-        ResponseError::FencedMemberEpoch,
-        format!(
-            "The consumer group member has a {relation} member epoch ({received}) than the one known by the group \
-             coordinator ({known}). The member must abandon all its partitions and rejoin."
-        ),
-    ))
 }
 
 /// What is known of a member, with what its request says.

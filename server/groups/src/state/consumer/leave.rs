@@ -35,7 +35,12 @@ impl Change<'_> {
         current.epoch = LEAVE_FOR_A_WHILE;
         current.pending_revocation.clear();
         current.assigned.values_mut().for_each(|epoch| *epoch = 0);
-        self.put_current(member_id, current);
+        match &self.group.stored.streams {
+            Some(parts) => {
+                self.put_tasks(member_id, current, parts.current(member_id).while_away())
+            }
+            None => self.put_current(member_id, current),
+        }
     }
 
     /// LeaveGroup, of a classic member or of an administrator.

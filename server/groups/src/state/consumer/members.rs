@@ -49,7 +49,7 @@ impl Change<'_> {
         }
     }
 
-    /// Checks `group.consumer.max.size` or `group.share.max.size`.
+    /// Checks `group.consumer.max.size`, `group.share.max.size` or `group.streams.max.size`.
     pub(in crate::state) fn require_room(
         &self,
         member_id: &str,
@@ -58,6 +58,7 @@ impl Change<'_> {
         let (members, kind) = (&self.group.stored.members, self.group_type.as_str());
         let max_size = match self.group_type {
             GroupType::Share => self.shard.shares.config().max_size,
+            GroupType::Streams => self.shard.streams.config.load().max_size,
             _ => self.cluster.config.max_size,
         };
         if members.len() < max_size
@@ -86,10 +87,16 @@ impl Change<'_> {
             ..stored.current(old_id).clone()
         };
         self.note(format!("static member {old_id:?} is back as {new_id:?}"));
+        let taken_over = [
+            ConsumerRecord::Member(new_id.clone(), subscription),
+            ConsumerRecord::Target(new_id.clone(), Some(target)),
+            ConsumerRecord::Current(new_id.clone(), Some(Arc::new(current))),
+        ];
+        let taken_over = taken_over.map(|record| self.part(record, Some(old_id)));
         self.put_member_tombstones(old_id);
-        self.put(ConsumerRecord::Member(new_id.clone(), subscription));
-        self.put(ConsumerRecord::Target(new_id.clone(), Some(target)));
-        self.put_current(new_id, current);
+        for part in taken_over {
+            self.put_part(part);
+        }
     }
 
     pub(super) fn put_member_tombstones(&mut self, member_id: &MemberId) {

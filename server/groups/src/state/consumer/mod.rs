@@ -4,7 +4,8 @@
 //! at once, so that the next request builds on them. The same records make a second copy when they are committed, and
 //! that one is described and listed. Offsets are not part of it: they stay with the shard's classic entry of the same id.
 //!
-//! A [share group](super::share) is made of the same parts, and has its epochs, sessions and pace from here.
+//! A [share group](super::share) is made of the same parts, and has its epochs, sessions and pace from here. So has a
+//! [Streams group](super::streams), whose parts have more fields.
 
 mod assignors;
 mod classic_members;
@@ -32,8 +33,9 @@ pub(super) use embedded::subscribed_topics;
 pub(super) use group::ConsumerGroup;
 pub(super) use heartbeat::merged;
 pub(super) use metadata_hash::TopicHashes;
+pub(super) use reconcile::Progress;
 pub use request::{ConsumerHeartbeat, HeartbeatReply, Refusal};
-pub(super) use request::{JOIN, LEAVE, is_blank};
+pub(super) use request::{JOIN, LEAVE, LEAVE_FOR_A_WHILE, is_blank};
 pub use search::{RegexMatches, RegexSearch, VisibleTopics};
 pub(super) use sessions::Sessions;
 pub use stored::ConsumerGroupState;

@@ -1,4 +1,4 @@
-//! Who may commit and fetch the offsets of a consumer group.
+//! Who may commit and fetch the offsets of a consumer or a Streams group.
 
 use kafka_protocol::ResponseError;
 
@@ -26,9 +26,15 @@ impl StoredGroup {
         let has_had = |offset: &OffsetToCommit| {
             let partition = (offset.topic_id, offset.partition);
             let since = current.assigned.get(&partition);
+            let since = since.or(current.pending_revocation.get(&partition));
+            let of_task = || {
+                self.streams()
+                    .reads_since(&request.member_id, &offset.topic, offset.partition)
+            };
             since
-                .or(current.pending_revocation.get(&partition))
-                .is_some_and(|since| *since <= epoch)
+                .copied()
+                .or_else(of_task)
+                .is_some_and(|since| since <= epoch)
         };
         if epoch == current.epoch || (epoch < current.epoch && request.offsets.iter().all(has_had))
         {

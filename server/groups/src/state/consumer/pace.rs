@@ -1,10 +1,12 @@
 //! When a member is told to send its next heartbeat.
 //!
 //! A partition changes hands in three heartbeats of two members, so the interval is what a rebalance takes. Unless
-//! someone has set it, it is short right after a change of the group and grows back to the default.
+//! someone has set it, it is short right after a change of the group and grows back to the default. Kafka Streams
+//! logs every new interval, so in its groups it stays short for one default interval and then goes back in one step.
 
 use highwater_config::settings::GroupTiming;
 
+use crate::ids::GroupType;
 use crate::state::change::Change;
 
 /// Well above a round trip: librdkafka gives a heartbeat up after one interval, and Java's client spins from then on.
@@ -21,6 +23,13 @@ impl Change<'_> {
         assignment_due_in_ms: Option<i64>,
     ) -> i32 {
         let quiet_ms = (self.group.changed_at_ms).map(|at_ms| self.now.monotonic_ms - at_ms);
+        let quiet_ms = match self.group_type {
+            GroupType::Streams if assignment_due_in_ms.is_some() => Some(0),
+            GroupType::Streams => quiet_ms
+                .filter(|quiet_ms| *quiet_ms < timing.heartbeat_interval_ms.into())
+                .map(|_| 0),
+            _ => quiet_ms,
+        };
         let members = self.group.stored.members.len();
         heartbeat_interval_ms(timing, members, quiet_ms, assignment_due_in_ms)
     }

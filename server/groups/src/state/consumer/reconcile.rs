@@ -14,9 +14,10 @@ use crate::state::change::Change;
 
 /// What a step has done.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Progress {
-    pub(super) has_moved: bool,
-    pub(super) has_new_partitions: bool,
+pub(in crate::state) struct Progress {
+    pub(in crate::state) has_moved: bool,
+    /// Or new tasks.
+    pub(in crate::state) has_new_partitions: bool,
 }
 
 /// What decides a member's next assignment.

@@ -15,7 +15,7 @@ pub(in crate::state) const JOIN: i32 = 0;
 /// The member epoch of a member that leaves.
 pub(in crate::state) const LEAVE: i32 = -1;
 /// The member epoch of a static member that will be back.
-pub(super) const LEAVE_FOR_A_WHILE: i32 = -2;
+pub(in crate::state) const LEAVE_FOR_A_WHILE: i32 = -2;
 
 /// A ConsumerGroupHeartbeat request. `None` means "as before".
 #[derive(Clone, Debug, Default)]

@@ -1,4 +1,4 @@
-//! The deadlines of the members of consumer and share groups.
+//! The deadlines of the members of consumer, share and Streams groups.
 //!
 //! They are not stored, and a refused append does not take them back. So a member's deadlines stay until its removal is
 //! committed, and a removal that was refused is tried again.

@@ -1,4 +1,4 @@
-//! A consumer or a share group as its records describe it.
+//! A consumer, a share or a Streams group as its records describe it.
 
 use std::collections::BTreeMap;
 use std::mem::replace;
@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::ids::{MemberId, Partitions};
-use crate::records::ConsumerRecord;
+use crate::ids::{GroupType, MemberId, Partitions};
 use crate::records::consumer::{
     CurrentAssignment, GroupEpoch, MemberState, ResolvedRegex, Subscription, TargetEpoch,
 };
+use crate::records::{ConsumerRecord, Part};
+use crate::state::streams::StreamsParts;
 
 /// The group and the assignment epoch of a new group.
 const FIRST_EPOCH: i32 = 1;
@@ -59,11 +60,34 @@ pub(in crate::state) struct StoredGroup {
     targets: BTreeMap<MemberId, Arc<Partitions>>,
     pub(super) currents: BTreeMap<MemberId, Arc<CurrentAssignment>>,
     pub(super) regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
+    /// There in a Streams group, while any of its records is.
+    pub(in crate::state) streams: Option<Box<StreamsParts>>,
 }
 
 impl StoredGroup {
     /// Applies a record, and gives the one that takes it back.
-    pub(in crate::state) fn apply(&mut self, record: ConsumerRecord) -> ConsumerRecord {
+    pub(in crate::state) fn apply_part(&mut self, part: Part) -> Part {
+        let record = self.apply(part.record.clone());
+        let Some(fields) = part.streams else {
+            return record.into();
+        };
+        let mut parts = self.streams.take().unwrap_or_default();
+        let replaced = parts.fields_for(&record, None);
+        parts.apply(&part.record, fields);
+        self.streams = self.exists().then_some(parts);
+        Part::streams(record, replaced)
+    }
+
+    /// Consumer or Streams. A share group is told by where it is kept.
+    pub(in crate::state) fn group_type(&self) -> GroupType {
+        if self.is_streams() {
+            GroupType::Streams
+        } else {
+            GroupType::Consumer
+        }
+    }
+
+    fn apply(&mut self, record: ConsumerRecord) -> ConsumerRecord {
         use ConsumerRecord::*;
         match record {
             Group(value) => Group(replace(&mut self.group, value)),
@@ -99,7 +123,11 @@ impl StoredGroup {
         records.push(TargetMetadata(None));
         records.extend(members().map(|id| Member(id, None)));
         records.extend(self.regexes.keys().map(|regex| Regex(regex.clone(), None)));
-        records.extend([PartitionMetadata(None), Group(None)]);
+        records.extend(if self.is_streams() {
+            [Group(None), PartitionMetadata(None)]
+        } else {
+            [PartitionMetadata(None), Group(None)]
+        });
         records
     }
 
@@ -107,7 +135,7 @@ impl StoredGroup {
         self.group.map_or(FIRST_EPOCH, |group| group.epoch)
     }
 
-    pub(super) fn metadata_hash(&self) -> i64 {
+    pub(in crate::state) fn metadata_hash(&self) -> i64 {
         self.group.map_or(0, |group| group.metadata_hash)
     }
 
@@ -151,7 +179,7 @@ impl StoredGroup {
             || resolved.is_some_and(|resolved| resolved.topics.contains(topic))
     }
 
-    pub(super) fn is_reconciled(&self, member_id: &str) -> bool {
+    pub(in crate::state) fn is_reconciled(&self, member_id: &str) -> bool {
         let current = self.current(member_id);
         current.state == MemberState::Stable && current.epoch == self.assignment_epoch()
     }

@@ -8,13 +8,13 @@ use highwater_config::settings::GroupTiming;
 use super::assignors::{self, Subscriber, Topics};
 use super::group::preferred_assignor;
 use crate::ids::{GroupType, Partitions};
-use crate::records::ConsumerRecord;
 use crate::records::consumer::{GroupEpoch, TargetEpoch};
+use crate::records::{ConsumerRecord, Part};
 use crate::state::change::Change;
 
 impl Change<'_> {
     /// The hash of the subscribed topics as the metadata has them now.
-    pub(super) fn metadata_hash(&mut self) -> i64 {
+    pub(in crate::state) fn metadata_hash(&mut self) -> i64 {
         let image = &self.cluster.image;
         self.shard.topic_hashes.of_group(image, self.group.topics())
     }
@@ -78,16 +78,13 @@ impl Change<'_> {
     }
 
     pub(in crate::state) fn make_target(&mut self) {
-        let targets = match self.group_type {
-            GroupType::Share => self.share_targets(),
-            _ => self.consumer_targets(),
+        let changed = match self.group_type {
+            GroupType::Streams => self.new_task_targets(),
+            GroupType::Share => self.new_targets(self.share_targets()),
+            _ => self.new_targets(self.consumer_targets()),
         };
-        let stored = &self.group.stored;
-        let changed = (stored.members.keys().zip(targets))
-            .filter(|(id, target)| stored.stored_target(id).is_none_or(|old| **old != *target))
-            .map(|(id, target)| ConsumerRecord::Target(id.clone(), Some(Arc::new(target))));
-        for record in Vec::from_iter(changed) {
-            self.put(record);
+        for part in changed {
+            self.put_part(part);
         }
         let target = TargetEpoch {
             epoch: self.group.stored.epoch(),
@@ -98,6 +95,15 @@ impl Change<'_> {
         self.note(format!(
             "new target assignment for {members} members in epoch {epoch}"
         ));
+    }
+
+    /// Of targets in the order of the members' ids, those that differ from the stored ones.
+    fn new_targets(&self, targets: Vec<Partitions>) -> Vec<Part> {
+        let stored = &self.group.stored;
+        (stored.members.keys().zip(targets))
+            .filter(|(id, target)| stored.stored_target(id).is_none_or(|old| **old != *target))
+            .map(|(id, target)| ConsumerRecord::Target(id.clone(), Some(Arc::new(target))).into())
+            .collect()
     }
 
     /// In the order of the members' ids.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use highwater_config::settings::GroupTiming;
 
+use super::reconcile::Progress;
 use super::request::LEAVE_FOR_A_WHILE;
 use super::sessions::Deadlines;
 use crate::ids::{GroupId, GroupType, MemberId};
@@ -22,6 +23,7 @@ impl Change<'_> {
                 let own = self.cluster.image.group_settings(&self.id);
                 self.shard.shares.config().timing(own)
             }
+            GroupType::Streams => self.streams_settings().timing,
             _ => self.cluster.timing(&self.id),
         }
     }
@@ -44,6 +46,22 @@ impl Change<'_> {
         deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
         deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);
         deadlines.arm(now_ms, deadlines.first_ms(), &key, &mut self.shard.timers);
+    }
+
+    /// Begins a member's session again after a heartbeat. Its time to give up what it owns begins with each step.
+    pub(in crate::state) fn keep_alive_after(
+        &mut self,
+        member_id: &MemberId,
+        session_timeout_ms: i32,
+        progress: Progress,
+    ) {
+        let member = self.group.stored.members.get(member_id);
+        let rebalance_timeout_ms = member.map_or(0, |member| member.rebalance_timeout_ms);
+        let is_revoking = self.is_revoking(member_id);
+        self.keep_alive(member_id, session_timeout_ms, |deadline, now_ms| {
+            let running = deadline.filter(|_| !progress.has_moved);
+            is_revoking.then(|| running.unwrap_or(now_ms + i64::from(rebalance_timeout_ms)))
+        });
     }
 
     /// After loading and after an upgrade, every member gets its full time.
@@ -88,7 +106,7 @@ impl Change<'_> {
 }
 
 impl GroupShard {
-    /// Ends the session of every member of a consumer or a share group now. Returns how many it had.
+    /// Ends the session of every member of a consumer, a share or a Streams group now. Returns how many it had.
     pub(in crate::state) fn expire_consumers(
         &mut self,
         group_id: &GroupId,
@@ -126,6 +144,7 @@ impl GroupShard {
             });
             let overdue: Vec<_> = overdue.collect();
             change.dismiss(&overdue);
+            change.end_initial_delay();
             change.append(None);
         }
     }

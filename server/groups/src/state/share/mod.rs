@@ -61,7 +61,7 @@ impl ShareGroups {
         if matches!(record, ConsumerRecord::Group(Some(_))) {
             self.common.rebalances.fetch_add(1, Ordering::Relaxed);
         }
-        apply_part(&mut self.committed, group_id, record);
+        apply_part(&mut self.committed, group_id, record.into());
     }
 
     fn remember_deleted(&mut self, group_id: &GroupId, state_epoch: i32) {

@@ -197,7 +197,7 @@ impl Harness {
         };
         self.batch_ends = Vec::from_iter(batches.iter().map(|batch| self.log.len() + batch.end));
         if batches.len() > 1 {
-            append.records = units.records.into_iter().cloned().collect();
+            append.records = Vec::from_iter(units.records.iter().map(|typed| typed.record.clone()));
         }
         None
     }

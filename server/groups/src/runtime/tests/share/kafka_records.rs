@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::world::RawRecord;
 use super::*;
-use crate::records::{GroupRecord, share};
+use crate::records::{GroupRecord, TypedRecord, share};
 
 /// Key and value. "a" joins and gets "foo", "b" joins, "a" subscribes to nothing, both leave, and the offsets and the
 /// group are deleted.
@@ -66,7 +66,11 @@ fn records_are_written_back_byte_for_byte() {
     for (key, value) in RECORDS.map(raw) {
         let (group, record) = share::decode(&key, value.as_deref()).unwrap().unwrap();
         let (record, mut buffer) = (GroupRecord::Consumer { group, record }, Vec::new());
-        let written = record.encode(GroupType::Share, &mut buffer);
+        let typed = TypedRecord {
+            group_type: GroupType::Share,
+            ..TypedRecord::from(&record)
+        };
+        let written = typed.encode(&mut buffer);
         assert_eq!(written, Ok((&key[..], value.as_deref())));
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::offsets_log::Appended;
-use crate::records::{GroupRecord, share};
+use crate::records::{GroupRecord, Part, TypedRecord};
 use crate::state::{LoadedRecord, ReplayedRecord};
 
 pub(super) type RawRecord = (Vec<u8>, Option<Vec<u8>>);
@@ -48,7 +48,7 @@ impl ByteLog {
         records.retain(|(key, value)| places.next() == Some(last[key]) && value.is_some());
     }
 
-    fn push(&self, of: GroupType, records: &[&GroupRecord]) -> Result<Appended, ResponseError> {
+    fn push(&self, records: &[TypedRecord<'_>]) -> Result<Appended, ResponseError> {
         let mut refuses_after = self.refuses_after.lock();
         if let Some(count) = refuses_after.take() {
             *refuses_after = Some(
@@ -60,7 +60,7 @@ impl ByteLog {
         let mut log = self.records.lock();
         let (base_offset, mut buffer) = (log.len() as i64, Vec::new());
         for record in records {
-            let (key, value) = record.encode(of, &mut buffer).unwrap();
+            let (key, value) = record.encode(&mut buffer).unwrap();
             log.push((key.to_vec(), value.map(<[u8]>::to_vec)));
         }
         let mut held_at = self.held_at.subscribe();
@@ -85,31 +85,26 @@ impl OffsetsLog for ByteLog {
         all: &[GroupRecord],
         _: i64,
     ) -> Result<Appended, ResponseError> {
-        self.push(GroupType::Consumer, &Vec::from_iter(all))
+        self.push(&Vec::from_iter(all.iter().map(TypedRecord::from)))
     }
 
-    fn append_of_share_groups(
+    fn append_typed(
         &self,
         _: i32,
         _: i32,
-        records: &[&GroupRecord],
+        records: &[TypedRecord<'_>],
         _: i64,
     ) -> Result<Appended, ResponseError> {
-        self.push(GroupType::Share, records)
+        self.push(records)
     }
 
     fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
         unreachable!("the coordinator loads share groups too")
     }
 
-    fn read_with_share_groups(
-        &self,
-        _: i32,
-        _: i64,
-    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
-        let decode = |(key, value): &RawRecord| match share::decode(key, value.as_deref()).unwrap()
-        {
-            Some((group, record)) => LoadedRecord::Share { group, record },
+    fn read_typed(&self, _: i32, _: i64) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+        let decode = |(key, value): &RawRecord| match Part::decode(key, value.as_deref()).unwrap() {
+            Some((group_type, group, part)) => LoadedRecord::Part(group_type, group, part),
             None => {
                 let record = GroupRecord::decode(key, value.as_deref());
                 LoadedRecord::Other(ReplayedRecord::Plain(record.unwrap().unwrap()))

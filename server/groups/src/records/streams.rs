@@ -1,0 +1,162 @@
+//! The records of a Streams group (KIP-1071): key types 17 and 19 to 23. Every value is flexible and has version 0.
+//!
+//! In memory each is a [`ConsumerRecord`] with what both kinds of group have (epochs, a member's client, its state) and
+//! [`StreamsFields`] with the rest. The sets of partitions stay empty, and `PartitionMetadata` stands for the topology.
+
+mod codec;
+mod topology;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+pub(crate) use self::codec::decode;
+pub(super) use self::codec::{GROUP_KEY, put_key, put_value};
+use super::{ConsumerRecord, Part};
+use crate::state::{TaskId, Tasks, Topology};
+
+/// A topology epoch that is not there.
+pub(crate) const NO_EPOCH: i32 = -1;
+
+/// What a record of a Streams group has beyond that of a consumer group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StreamsFields {
+    /// Of a tombstone, and of the epoch of the target assignment.
+    Nothing,
+    Group(Arc<AssignmentBasis>),
+    Topology(Arc<Topology>),
+    Member(Arc<StreamThread>),
+    Target(Arc<TasksByRole>),
+    Current(Arc<CurrentTasks>),
+}
+
+/// What a group epoch rests on, besides the members and the topics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AssignmentBasis {
+    /// The topology's epoch if its topics are all there and fit.
+    pub(crate) validated_topology_epoch: i32,
+    /// The settings of the assignor.
+    pub(crate) settings: BTreeMap<Arc<str>, Arc<str>>,
+    /// The topology epochs whose description a plugin of Apache Kafka has stored, and has refused. They are only kept.
+    pub(crate) description_epochs: [i32; 2],
+}
+
+impl Default for AssignmentBasis {
+    fn default() -> Self {
+        AssignmentBasis {
+            validated_topology_epoch: NO_EPOCH,
+            settings: BTreeMap::new(),
+            description_epochs: [NO_EPOCH; 2],
+        }
+    }
+}
+
+/// What only a member of a Streams group says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StreamThread {
+    /// The epoch of the topology that it runs.
+    pub topology_epoch: i32,
+    /// Threads of one process share a state directory.
+    pub process_id: Arc<str>,
+    /// `application.server`.
+    pub endpoint: Option<Endpoint>,
+    /// `client.tag.*`.
+    pub tags: BTreeMap<Arc<str>, Arc<str>>,
+}
+
+/// Where a process answers interactive queries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    /// The host.
+    pub host: Arc<str>,
+    /// The port.
+    pub port: u16,
+}
+
+/// How a member holds a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    Active,
+    Standby,
+    Warmup,
+}
+
+impl Role {
+    /// In the order of the records.
+    pub(crate) const ALL: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
+}
+
+/// The tasks of one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TasksByRole {
+    /// Those that it processes.
+    pub active: Tasks,
+    /// Those of which it keeps a copy of the state.
+    pub standby: Tasks,
+    /// Those whose state it copies in order to take them over.
+    pub warmup: Tasks,
+}
+
+impl TasksByRole {
+    pub(crate) fn of(&self, role: Role) -> &Tasks {
+        match role {
+            Role::Active => &self.active,
+            Role::Standby => &self.standby,
+            Role::Warmup => &self.warmup,
+        }
+    }
+
+    pub(crate) fn of_mut(&mut self, role: Role) -> &mut Tasks {
+        match role {
+            Role::Active => &mut self.active,
+            Role::Standby => &mut self.standby,
+            Role::Warmup => &mut self.warmup,
+        }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&TaskId, Role)> {
+        let of_role = |role| self.of(role).iter().map(move |task| (task, role));
+        Role::ALL.into_iter().flat_map(of_role)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.iter().next().is_none()
+    }
+
+    pub(crate) fn role_of(&self, task: &TaskId) -> Option<Role> {
+        let mut roles = Role::ALL.into_iter();
+        roles.find(|role| self.of(*role).contains(task))
+    }
+}
+
+/// The tasks that a member owns.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CurrentTasks {
+    /// What it is told to own.
+    pub(crate) assigned: TasksByRole,
+    /// What it owns until it says that it has given it up.
+    pub(crate) pending_revocation: TasksByRole,
+    /// For the active tasks of both, the member epoch in which they were assigned.
+    pub(crate) active_since: BTreeMap<TaskId, i32>,
+}
+
+impl CurrentTasks {
+    pub(crate) fn held(&self) -> impl Iterator<Item = (&TaskId, Role)> {
+        self.assigned.iter().chain(self.pending_revocation.iter())
+    }
+}
+
+impl Part {
+    pub(crate) fn topology(topology: Arc<Topology>) -> Self {
+        let record = ConsumerRecord::PartitionMetadata(Some(Bytes::new()));
+        Part::streams(record, StreamsFields::Topology(topology))
+    }
+
+    pub(crate) fn streams(record: ConsumerRecord, fields: StreamsFields) -> Self {
+        Part {
+            record,
+            streams: Some(fields),
+        }
+    }
+}

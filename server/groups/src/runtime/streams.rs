@@ -1,0 +1,76 @@
+//! The requests and settings of Streams groups (KIP-1071).
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use highwater_config::streams::StreamsConfig;
+use highwater_coordinator::Answer;
+use highwater_replication::cluster::image::STREAMS_VERSION_FEATURE;
+use kafka_protocol::ResponseError;
+
+use super::GroupCoordinator;
+use crate::state::{GroupReply, Refusal, StreamsGroupDescription, StreamsHeartbeat, StreamsReply};
+
+#[doc(hidden)]
+impl GroupCoordinator {
+    /// Sets `group.streams.*`, at the start and while running.
+    pub fn set_streams_config(&self, config: StreamsConfig) {
+        self.streams.config.store(Arc::new(config));
+    }
+
+    /// Whether the settings and the feature `streams.version` allow Streams groups. If not, their requests are refused
+    /// with UNSUPPORTED_VERSION.
+    pub fn serves_streams_groups(&self) -> bool {
+        let image = &self.cluster.load().image;
+        self.streams.config.load().is_enabled && image.feature_level(STREAMS_VERSION_FEATURE) >= 1
+    }
+
+    /// StreamsGroupHeartbeat, for a request that has passed [`StreamsHeartbeat::validate`].
+    pub fn streams_heartbeat(
+        &self,
+        request: &StreamsHeartbeat,
+    ) -> Answer<Result<StreamsReply, Refusal>> {
+        let started = self.shard(&request.member.group_id).and_then(|shard| {
+            shard.run_with_token(|groups, token, now| groups.streams_heartbeat(request, token, now))
+        });
+        let (reply, waiting) = match started {
+            Err(error) => return Answer::Ready(Err(error.into())),
+            Ok((Err(refusal), _)) => return Answer::Ready(Err(refusal)),
+            Ok((Ok(reply), waiting)) => (reply, waiting),
+        };
+        let answer = waiting.answer(|written| match written {
+            Some(GroupReply::Written(Ok(()))) => Ok(reply),
+            Some(GroupReply::Written(Err(error))) => Err(not_stored(error)),
+            _ => Err(ResponseError::NotCoordinator.into()),
+        });
+        let timed_out = Err(ResponseError::CoordinatorNotAvailable.into());
+        answer.timeout(self.commit_timeout(), timed_out)
+    }
+
+    /// StreamsGroupDescribe, for one group.
+    pub fn describe_streams_group(
+        &self,
+        group_id: &str,
+    ) -> Result<StreamsGroupDescription, Refusal> {
+        if group_id.is_empty() {
+            return Err(ResponseError::InvalidGroupId.into());
+        }
+        self.shard(group_id)?
+            .read_committed(|groups| groups.describe_streams_group(group_id))?
+    }
+
+    /// How many new epochs of Streams groups were committed since the start.
+    pub fn streams_group_rebalances(&self) -> u64 {
+        self.streams.rebalances.load(Ordering::Relaxed)
+    }
+}
+
+/// The log's refusal of what is too large has no code of its own, and ends the application.
+fn not_stored(error: ResponseError) -> Refusal {
+    let cause = "The group could not be stored. Its topology, or the tasks of one member, may be larger than \
+                 max.message.bytes of __consumer_offsets.";
+    Refusal {
+        error,
+        message: (error == ResponseError::UnknownServerError).then(|| cause.to_owned()),
+    }
+}

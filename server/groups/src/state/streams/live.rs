@@ -1,0 +1,127 @@
+//! What a Streams group has only in memory. A new coordinator starts without it, and an undo does not bring it back.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::answer::EndpointPartitions;
+use super::stored::StreamsParts;
+use super::topics::ConfiguredTopology;
+use super::topology::TaskOffsets;
+use crate::ids::MemberId;
+use crate::records::streams::StreamsFields;
+use crate::records::{ConsumerRecord, Part};
+use crate::state::Now;
+
+/// The most task offsets and end offsets that are kept of all members of a group. They are only hints.
+const MAX_REPORTED_OFFSETS: usize = 1_000_000;
+
+#[derive(Debug, Default)]
+pub(in crate::state) struct Live {
+    pub(super) topics: Option<CheckedTopics>,
+    /// The end of the initial delay on the monotonic clock, while it lasts.
+    pub(super) delayed_until_ms: Option<i64>,
+    /// The first member that asked for the application to end.
+    pub(super) shutdown_by: Option<MemberId>,
+    /// Changes whenever the list of endpoints may have.
+    pub(super) endpoint_epoch: i32,
+    /// That list, once a member has needed it in this epoch.
+    pub(super) endpoints: Option<Arc<[EndpointPartitions]>>,
+    offsets: HashMap<MemberId, ReportedOffsets>,
+    /// The number of entries in `offsets`.
+    offset_count: usize,
+}
+
+/// The topology as it was last compared with the metadata.
+#[derive(Clone, Debug)]
+pub(super) struct CheckedTopics {
+    pub(super) image_offset: i64,
+    pub(super) metadata_hash: i64,
+    pub(super) configured: Arc<ConfiguredTopology>,
+}
+
+/// How far a member has come in the changelogs of the tasks whose state it has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReportedOffsets {
+    /// Where its stores are.
+    pub offsets: Arc<TaskOffsets>,
+    /// Where the changelogs end.
+    pub end_offsets: Arc<TaskOffsets>,
+}
+
+impl ReportedOffsets {
+    fn count(&self) -> usize {
+        self.offsets.len() + self.end_offsets.len()
+    }
+}
+
+impl Live {
+    /// Members still have endpoint epochs of the last coordinator. Starting from the clock, this one repeats none of
+    /// them, unless that one has had more than one a millisecond.
+    pub(in crate::state) fn after_load(now: Now) -> Self {
+        Live {
+            endpoint_epoch: now.wall_ms as i32 & i32::MAX,
+            ..Live::default()
+        }
+    }
+
+    /// Follows a record, or its undo, that is about to be applied to `before`.
+    pub(in crate::state) fn follow(&mut self, before: &StreamsParts, part: &Part) {
+        let has_endpoint = |id| before.thread(id).endpoint.is_some();
+        let changes_endpoints = match (&part.record, &part.streams) {
+            (ConsumerRecord::PartitionMetadata(_), _) => {
+                self.topics = None;
+                false
+            }
+            (ConsumerRecord::Member(id, _), Some(StreamsFields::Member(thread))) => {
+                thread.endpoint != before.thread(id).endpoint
+            }
+            (ConsumerRecord::Member(id, _), _) => {
+                self.take_offsets(id);
+                has_endpoint(id)
+            }
+            (ConsumerRecord::Current(id, _), Some(StreamsFields::Current(tasks))) => {
+                has_endpoint(id) && tasks.assigned != before.current(id).assigned
+            }
+            _ => false,
+        };
+        if changes_endpoints {
+            self.outdate_endpoints();
+        }
+    }
+
+    pub(super) fn outdate_endpoints(&mut self) {
+        self.endpoint_epoch = self.endpoint_epoch.checked_add(1).unwrap_or(0);
+        self.endpoints = None;
+    }
+
+    pub(super) fn offsets_of(&self, member_id: &str) -> Option<&ReportedOffsets> {
+        self.offsets.get(member_id)
+    }
+
+    /// `None` is "as before".
+    pub(super) fn report_offsets(
+        &mut self,
+        member_id: &MemberId,
+        offsets: Option<&Arc<TaskOffsets>>,
+        end_offsets: Option<&Arc<TaskOffsets>>,
+    ) {
+        if offsets.is_none() && end_offsets.is_none() {
+            return;
+        }
+        let before = self.take_offsets(member_id).unwrap_or_default();
+        let reported = ReportedOffsets {
+            offsets: offsets.cloned().unwrap_or(before.offsets),
+            end_offsets: end_offsets.cloned().unwrap_or(before.end_offsets),
+        };
+        if self.offset_count + reported.count() <= MAX_REPORTED_OFFSETS {
+            self.offset_count += reported.count();
+            self.offsets.insert(member_id.clone(), reported);
+        }
+    }
+
+    fn take_offsets(&mut self, member_id: &str) -> Option<ReportedOffsets> {
+        let reported = self.offsets.remove(member_id)?;
+        self.offset_count -= reported.count();
+        Some(reported)
+    }
+}

@@ -1,0 +1,73 @@
+//! Streams groups (KIP-1071): the threads of a Kafka Streams application, and the tasks that each of them runs.
+//!
+//! A Streams group is a [consumer group](super::consumer) whose members have tasks in place of partitions. It lies among
+//! the consumer groups of its shard, and has from them its epochs, sessions, static members, offsets, pace and undo.
+//! What is its own:
+//!
+//! | file | |
+//! |---|---|
+//! | [`stored`], [`live`] | what its records add to a consumer group's, and what is only in memory |
+//! | [`topology`], [`topics`] | what the application reads and writes, and the tasks and internal topics that follow |
+//! | [`request`], [`heartbeat`], [`answer`] | a heartbeat: its checks, its changes, and what the member is told |
+//! | [`target`], [`sticky`] | the group epoch, and who shall have which task |
+//! | [`reconcile`] | one step of a member towards that |
+
+mod answer;
+mod describe;
+mod heartbeat;
+mod live;
+mod reconcile;
+mod request;
+mod sticky;
+mod stored;
+mod target;
+mod topics;
+mod topology;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use arc_swap::ArcSwap;
+use highwater_config::streams::{StreamsConfig, StreamsGroupSettings};
+
+pub use self::answer::{EndpointPartitions, StreamsReply, StreamsStatus};
+pub use self::describe::{StreamsGroupDescription, StreamsMemberDescription};
+pub(super) use self::live::Live;
+pub use self::live::ReportedOffsets;
+pub use self::request::{MAX_LISTED_TASKS, StreamsHeartbeat};
+pub(super) use self::stored::StreamsParts;
+pub use self::topology::{
+    CopartitionGroup, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo, Topology,
+    by_subtopology,
+};
+use super::GroupShard;
+use super::change::Change;
+
+/// What the Streams groups of all shards have in common.
+#[derive(Debug, Default)]
+pub(crate) struct StreamsCommon {
+    pub(crate) config: ArcSwap<StreamsConfig>,
+    /// New group epochs that were committed.
+    pub(crate) rebalances: AtomicU64,
+}
+
+impl GroupShard {
+    pub(crate) fn with_streams_common(mut self, common: Arc<StreamsCommon>) -> Self {
+        self.streams = common;
+        self
+    }
+
+    /// Whether the id belongs to a Streams group, by all that was appended.
+    pub(super) fn is_streams_group(&self, group_id: &str) -> bool {
+        let group = self.consumers.get(group_id);
+        group.is_some_and(|group| group.stored.is_streams())
+    }
+}
+
+impl Change<'_> {
+    /// The broker's settings for Streams groups, with what this group has set for itself.
+    pub(super) fn streams_settings(&self) -> StreamsGroupSettings {
+        let own = self.cluster.image.group_settings(&self.id);
+        self.shard.streams.config.load().of_group(own)
+    }
+}

@@ -1,0 +1,128 @@
+//! StreamsGroupHeartbeat: the request, and what makes it invalid in any group.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kafka_protocol::ResponseError;
+
+use super::topology::{MAX_ID_BYTES, TaskOffsets, Topology};
+use crate::records::streams::{Endpoint, TasksByRole};
+use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
+use crate::state::{ConsumerHeartbeat, Refusal};
+
+/// The most entries of one list of tasks or of task offsets in a request. No group has more tasks.
+pub const MAX_LISTED_TASKS: usize = 100_000;
+/// The longest process id, and the longest host of an endpoint, which every member is told.
+const MAX_NAME_BYTES: usize = 1024;
+/// The most client tags of a member, and the most bytes of their keys and values.
+const MAX_TAGS: usize = 256;
+const MAX_TAG_BYTES: usize = 16 << 10;
+
+/// A StreamsGroupHeartbeat request. `None` means "as before".
+#[derive(Clone, Debug, Default)]
+pub struct StreamsHeartbeat {
+    /// The fields that a ConsumerGroupHeartbeat has too. The others are not set.
+    pub member: ConsumerHeartbeat,
+    /// The application's topology, at a join.
+    pub topology: Option<Arc<Topology>>,
+    /// What the member owns. Only this acknowledges that it has given up a task.
+    pub owned: Option<TasksByRole>,
+    /// Whether each of the lists of active, standby and warm-up tasks is empty, if it is not null.
+    pub are_lists_empty: [Option<bool>; 3],
+    /// The member's process.
+    pub process_id: Option<Arc<str>>,
+    /// `application.server`. At a join, `None` means that there is none.
+    pub endpoint: Option<Endpoint>,
+    /// `client.tag.*`.
+    pub tags: Option<BTreeMap<Arc<str>, Arc<str>>>,
+    /// How far the member's stores are.
+    pub task_offsets: Option<Arc<TaskOffsets>>,
+    /// Where their changelogs end.
+    pub task_end_offsets: Option<Arc<TaskOffsets>>,
+    /// Whether the whole application shall end.
+    pub shutdown_application: bool,
+    /// The endpoint epoch of the member's last answer.
+    pub endpoint_epoch: i32,
+    /// Version 1: the client knows the status of missing tags.
+    pub knows_missing_tags: bool,
+}
+
+impl StreamsHeartbeat {
+    /// Kafka's checks of the request by itself, in its order, and the bounds of what a group keeps of it.
+    pub fn validate(&self) -> Result<(), Refusal> {
+        let refusal = match (self.flaw().or_else(|| self.excess()), &self.topology) {
+            (Some(flaw), _) => Refusal::new(ResponseError::InvalidRequest, flaw),
+            (None, None) => return Ok(()),
+            (None, Some(topology)) => match topology.validate() {
+                Ok(()) => return Ok(()),
+                Err(flaw) => Refusal::new(ResponseError::StreamsInvalidTopology, flaw),
+            },
+        };
+        self.member.log_refused_join(&refusal);
+        Err(refusal)
+    }
+
+    fn flaw(&self) -> Option<String> {
+        let (member, lists) = (&self.member, self.are_lists_empty);
+        let (epoch, joins) = (member.epoch, member.epoch == JOIN);
+        let mut subtopologies = self.topology.iter().flat_map(|all| &all.subtopologies);
+        let has_pattern = subtopologies.any(|part| !part.source_topic_regex.is_empty());
+        let mut not_empty = (lists.iter().zip(["Active", "Standby", "Warmup"]))
+            .filter(|(is_empty, _)| joins && **is_empty != Some(true));
+        let flaw = if has_pattern {
+            "Regular expressions for source topics are not supported yet."
+        } else if is_blank(&member.member_id) {
+            "MemberId can't be empty."
+        } else if is_blank(&member.group_id) {
+            "GroupId can't be empty."
+        } else if member.instance_id.as_deref().is_some_and(is_blank) {
+            "InstanceId can't be empty."
+        } else if member.rack_id.as_deref().is_some_and(is_blank) {
+            "RackId can't be empty."
+        } else if joins && member.rebalance_timeout_ms.is_none() {
+            "RebalanceTimeoutMs must be provided in first request."
+        } else if let Some((_, role)) = not_empty.next() {
+            return Some(format!("{role}Tasks must be empty when (re-)joining."));
+        } else if joins && self.topology.is_none() {
+            "Topology must be non-null when (re-)joining."
+        } else if epoch == LEAVE_FOR_A_WHILE && member.instance_id.is_none() {
+            "InstanceId can't be null."
+        } else if epoch < LEAVE_FOR_A_WHILE {
+            return Some(format!(
+                "MemberEpoch is {epoch}, but must be greater than or equal to -2."
+            ));
+        } else if lists.contains(&None) && lists != [None; 3] {
+            "If one task-type is non-null, all must be non-null."
+        } else if !joins && self.topology.is_some() {
+            "Topology can only be provided when (re-)joining."
+        } else {
+            return None;
+        };
+        Some(flaw.to_owned())
+    }
+
+    fn excess(&self) -> Option<String> {
+        let tags = || self.tags.iter().flatten();
+        let tag_bytes: usize = tags().map(|(key, value)| key.len() + value.len()).sum();
+        let is_long = |name: &str| name.len() > MAX_NAME_BYTES;
+        let reported = self.task_offsets.iter().chain(&self.task_end_offsets);
+        let mut reported_tasks = reported.flat_map(|offsets| offsets.keys());
+        if self.process_id.as_deref().is_some_and(is_long) {
+            Some(format!("ProcessId is longer than {MAX_NAME_BYTES} bytes."))
+        } else if self.endpoint.as_ref().is_some_and(|at| is_long(&at.host)) {
+            Some(format!(
+                "The host of UserEndpoint is longer than {MAX_NAME_BYTES} bytes."
+            ))
+        } else if tags().count() > MAX_TAGS || tag_bytes > MAX_TAG_BYTES {
+            Some(format!(
+                "ClientTags has more than {MAX_TAGS} tags or {MAX_TAG_BYTES} bytes."
+            ))
+        } else if reported_tasks.any(|(id, _)| id.len() > MAX_ID_BYTES) {
+            Some(format!(
+                "A task offset has a subtopology id of more than {MAX_ID_BYTES} bytes."
+            ))
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The group epoch of a Streams group, and the target assignment that follows it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use highwater_config::streams::StreamsGroupSettings;
+use highwater_replication::cluster::ClusterImage;
+
+use super::live::CheckedTopics;
+use super::sticky::{self, Candidate};
+use super::topics::{self, ConfiguredTopology};
+use super::topology::{TaskOffsets, Topology};
+use crate::ids::MemberId;
+use crate::records::consumer::GroupEpoch;
+use crate::records::streams::{AssignmentBasis, NO_EPOCH, StreamsFields, TasksByRole};
+use crate::records::{ConsumerRecord, Part};
+use crate::state::TimerKey;
+use crate::state::change::Change;
+
+/// Why a target assignment is held back, and for how many milliseconds.
+#[derive(Clone, Copy)]
+pub(super) enum Delay {
+    Initial(i64),
+    Interval(i64),
+}
+
+pub(super) fn configure(topology: &Topology, image: &ClusterImage) -> ConfiguredTopology {
+    topics::configure(topology, |name| partition_count(image, name))
+}
+
+pub(super) fn partition_count(image: &ClusterImage, topic: &str) -> Option<i32> {
+    image
+        .topic(topic)
+        .map(|topic| topic.partitions.len() as i32)
+}
+
+/// Under the names that Apache Kafka stores.
+fn assignor_settings(settings: &StreamsGroupSettings) -> BTreeMap<Arc<str>, Arc<str>> {
+    let standbys = settings.standby_replicas.to_string();
+    let mut named = BTreeMap::from([("num.standby.replicas".into(), standbys.into())]);
+    if !settings.rack_aware_tags.is_empty() {
+        let tags = settings.rack_aware_tags.join(",");
+        named.insert("rack.aware.assignment.tags".into(), tags.into());
+    }
+    named
+}
+
+impl Change<'_> {
+    /// The tasks and internal topics of the topology. They are worked out again only when one of its topics changed.
+    pub(super) fn check_topics(&mut self, topology: &Topology) -> CheckedTopics {
+        let image_offset = self.cluster.image.offset();
+        let before = self.group.live.topics.clone();
+        if let Some(before) = before.clone().filter(|at| at.image_offset == image_offset) {
+            return before;
+        }
+        let metadata_hash = self.metadata_hash();
+        let configured = match before {
+            Some(before) if before.metadata_hash == metadata_hash => before.configured,
+            _ => {
+                let mut threads = self.group.stored.streams().threads.values();
+                if threads.any(|thread| thread.endpoint.is_some()) {
+                    self.group.live.outdate_endpoints();
+                }
+                Arc::new(configure(topology, &self.cluster.image))
+            }
+        };
+        let checked = CheckedTopics {
+            image_offset,
+            metadata_hash,
+            configured,
+        };
+        self.group.live.topics.insert(checked).clone()
+    }
+
+    /// Raises the group epoch if a member calls for it, or if the topics or the settings are not those of this epoch.
+    pub(super) fn update_epoch(
+        &mut self,
+        is_called_for: bool,
+        topology_epoch: i32,
+        topics: &CheckedTopics,
+        settings: &StreamsGroupSettings,
+    ) {
+        let stored = &self.group.stored;
+        let (old, problem) = (&stored.streams().basis, &topics.configured.problem);
+        let basis = AssignmentBasis {
+            validated_topology_epoch: problem.as_ref().map_or(topology_epoch, |_| NO_EPOCH),
+            settings: assignor_settings(settings),
+            description_epochs: old.description_epochs,
+        };
+        let has_new_topics = topics.metadata_hash != stored.metadata_hash();
+        if !is_called_for && !has_new_topics && basis == **old {
+            return;
+        }
+        let next = GroupEpoch {
+            epoch: stored.epoch().saturating_add(1),
+            metadata_hash: topics.metadata_hash,
+        };
+        if let Some(problem) = problem
+            .as_ref()
+            .filter(|_| has_new_topics || basis != **old)
+        {
+            self.note(format!("the group is not ready: {}", problem.detail));
+        }
+        self.put_part(Part::streams(
+            ConsumerRecord::Group(Some(next)),
+            StreamsFields::Group(Arc::new(basis)),
+        ));
+    }
+
+    /// An empty group is joined: its first assignment waits for more members.
+    pub(super) fn begin_initial_delay(&mut self, settings: &StreamsGroupSettings) {
+        let delay_ms = i64::from(settings.initial_rebalance_delay_ms);
+        if delay_ms > 0 && self.initial_delay_left_ms().is_none() {
+            let until_ms = self.now.monotonic_ms + delay_ms;
+            self.group.live.delayed_until_ms = Some(until_ms);
+            // No member has an empty id. The timer fires with those of the members, so all make one change.
+            let key = TimerKey::ConsumerMember {
+                group: self.id.clone(),
+                member: MemberId::default(),
+            };
+            self.shard.timers.schedule(until_ms, key);
+        }
+    }
+
+    fn initial_delay_left_ms(&self) -> Option<i64> {
+        let left_ms = self.group.live.delayed_until_ms? - self.now.monotonic_ms;
+        (left_ms > 0).then_some(left_ms)
+    }
+
+    /// Makes the first target assignment if the initial delay has just ended.
+    pub(in crate::state) fn end_initial_delay(&mut self) {
+        let now_ms = self.now.monotonic_ms;
+        let ended = (self.group.live.delayed_until_ms).take_if(|until_ms| *until_ms <= now_ms);
+        if ended.is_some()
+            && !self.group.is_empty()
+            && let Some(topology) = self.group.stored.streams().topology.clone()
+        {
+            let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
+            self.update_epoch(false, topology.epoch, &topics, &settings);
+            self.update_task_target(&settings);
+        }
+    }
+
+    /// Makes a new target assignment if one is due, of the topics that were checked last.
+    pub(super) fn update_task_target(&mut self, settings: &StreamsGroupSettings) -> Option<Delay> {
+        match self.initial_delay_left_ms() {
+            Some(left_ms) => Some(Delay::Initial(left_ms)),
+            None => self.update_target(&settings.timing).map(Delay::Interval),
+        }
+    }
+
+    /// The targets that differ from the stored ones. While the topics are not ready, nobody has a task.
+    pub(in crate::state) fn new_task_targets(&self) -> Vec<Part> {
+        let (stored, live) = (&self.group.stored, &self.group.live);
+        let (parts, no_offsets) = (stored.streams(), TaskOffsets::new());
+        let candidates = Vec::from_iter(stored.members.keys().map(|id| Candidate {
+            process_id: &parts.thread(id).process_id,
+            active: &parts.target(id).active,
+            standby: &parts.target(id).standby,
+            offsets: (live.offsets_of(id)).map_or(&no_offsets, |reported| &reported.offsets),
+        }));
+        let configured = live.topics.as_ref().map(|topics| &topics.configured);
+        let assigned = match configured.filter(|configured| configured.problem.is_none()) {
+            Some(configured) => {
+                let standbys = self.streams_settings().standby_replicas;
+                sticky::assign(&configured.subtopologies, &candidates, standbys)
+            }
+            None => vec![sticky::Assigned::default(); candidates.len()],
+        };
+        let changed = stored.members.keys().zip(assigned).filter_map(|(id, new)| {
+            let target = TasksByRole {
+                active: new.active,
+                standby: new.standby,
+                ..TasksByRole::default()
+            };
+            let is_new = parts.targets.get(id).is_none_or(|old| **old != target);
+            is_new.then(|| {
+                let record = ConsumerRecord::Target(id.clone(), Some(Arc::default()));
+                Part::streams(record, StreamsFields::Target(Arc::new(target)))
+            })
+        });
+        changed.collect()
+    }
+}

@@ -1,0 +1,257 @@
+//! The topology of a Kafka Streams application as its members send it and the log stores it, and its tasks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use highwater_replication::cluster::topic_name;
+
+/// The most subtopologies, topics, settings and co-partition entries of one topology, all counted together.
+const MAX_ENTRIES: usize = 100_000;
+/// The longest id of a subtopology. Kafka Streams numbers them, and tasks are compared by them.
+pub(super) const MAX_ID_BYTES: usize = 255;
+/// The most bytes of all names and settings of one topology.
+const MAX_TEXT_BYTES: usize = 4 << 20;
+
+/// The id of a subtopology.
+pub type SubtopologyId = Arc<str>;
+
+/// A task: a subtopology and a partition of its sources.
+pub type TaskId = (SubtopologyId, i32);
+
+/// Tasks in the order of subtopology and partition.
+pub type Tasks = BTreeSet<TaskId>;
+
+/// For each task, the sum of the offsets of its changelogs.
+pub type TaskOffsets = BTreeMap<TaskId, i64>;
+
+/// What an application reads and writes. Every list keeps the order in which it was sent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Topology {
+    /// The epoch that the application gives it.
+    pub epoch: i32,
+    /// Its parts.
+    pub subtopologies: Vec<Subtopology>,
+}
+
+/// A part of a topology that runs as one task for each partition of its sources.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subtopology {
+    /// Its id, unique in the topology.
+    pub id: SubtopologyId,
+    /// The topics of the user that it reads.
+    pub source_topics: Vec<Arc<str>>,
+    /// Patterns for more of them, which no broker supports yet.
+    pub source_topic_regex: Vec<Arc<str>>,
+    /// The changelogs of its stores.
+    pub state_changelog_topics: Vec<TopicInfo>,
+    /// The repartition topics that it writes.
+    pub repartition_sink_topics: Vec<Arc<str>>,
+    /// The repartition topics that it reads.
+    pub repartition_source_topics: Vec<TopicInfo>,
+    /// Sources that must have the same number of partitions.
+    pub copartition_groups: Vec<CopartitionGroup>,
+}
+
+/// An internal topic of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicInfo {
+    /// Its name.
+    pub name: Arc<str>,
+    /// Its number of partitions; 0 to have it worked out.
+    pub partitions: i32,
+    /// Its replication factor; 0 for the default.
+    pub replication_factor: i16,
+    /// The keys and values of its settings.
+    pub topic_configs: Vec<(Arc<str>, Arc<str>)>,
+}
+
+/// Sources that are joined, as indexes into the lists of their subtopology.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CopartitionGroup {
+    /// Into [`Subtopology::source_topics`].
+    pub source_topics: Vec<i16>,
+    /// Into [`Subtopology::source_topic_regex`].
+    pub source_topic_regex: Vec<i16>,
+    /// Into [`Subtopology::repartition_source_topics`].
+    pub repartition_source_topics: Vec<i16>,
+}
+
+/// The partitions of each subtopology, given in the order of their subtopologies.
+pub fn by_subtopology<'a>(
+    tasks: impl IntoIterator<Item = &'a TaskId>,
+) -> Vec<(SubtopologyId, Vec<i32>)> {
+    let mut subtopologies: Vec<(SubtopologyId, Vec<i32>)> = Vec::new();
+    for (id, partition) in tasks {
+        match subtopologies.last_mut() {
+            Some((last, partitions)) if last == id => partitions.push(*partition),
+            _ => subtopologies.push((Arc::clone(id), vec![*partition])),
+        }
+    }
+    subtopologies
+}
+
+impl Topology {
+    /// The source, repartition and changelog topics: those whose metadata the group follows. A name may repeat.
+    pub fn required_topics(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.subtopologies.iter().flat_map(|subtopology| {
+            let changelogs = subtopology.state_changelog_topics.iter();
+            subtopology
+                .sources()
+                .chain(changelogs.map(|topic| &topic.name))
+        })
+    }
+
+    /// Every topic that it names, once. A member needs the right to describe them.
+    pub fn all_topics(&self) -> BTreeSet<&Arc<str>> {
+        let subtopologies = self.subtopologies.iter();
+        let sinks = subtopologies.flat_map(|subtopology| &subtopology.repartition_sink_topics);
+        self.required_topics().chain(sinks).collect()
+    }
+
+    /// Whether both are equal but for the order of their subtopologies.
+    pub fn is_same_as(&self, other: &Topology) -> bool {
+        fn by_id(topology: &Topology) -> BTreeMap<&str, &Subtopology> {
+            let subtopologies = topology.subtopologies.iter();
+            subtopologies.map(|part| (&*part.id, part)).collect()
+        }
+        self.epoch == other.epoch && by_id(self) == by_id(other)
+    }
+
+    /// Checks all that does not depend on the cluster, apart from patterns for source topics.
+    ///
+    /// # Errors
+    /// A sentence for the client; the code is STREAMS_INVALID_TOPOLOGY.
+    pub fn validate(&self) -> Result<(), String> {
+        self.check_size()?;
+        self.check_names()?;
+        if self.epoch < 0 {
+            return Err("Topology epoch must be non-negative.".to_owned());
+        }
+        let mut ids = BTreeSet::new();
+        for subtopology in &self.subtopologies {
+            if !ids.insert(&subtopology.id) {
+                return Err(format!("Subtopology {} is there twice.", subtopology.id));
+            }
+            subtopology.check()?;
+        }
+        super::topics::check_repartition_topics(self)
+    }
+
+    fn check_size(&self) -> Result<(), String> {
+        let (mut entries, mut bytes) = (0, 0);
+        for part in &self.subtopologies {
+            if part.id.len() > MAX_ID_BYTES {
+                return Err(format!(
+                    "The id of a subtopology is longer than {MAX_ID_BYTES} bytes."
+                ));
+            }
+            let internal = part.internal_topics().flat_map(|topic| {
+                let settings = topic.topic_configs.iter();
+                let settings = settings.map(|(key, value)| key.len() + value.len());
+                settings.chain([topic.name.len()])
+            });
+            let names = [
+                &part.source_topics,
+                &part.source_topic_regex,
+                &part.repartition_sink_topics,
+            ];
+            let names = names.into_iter().flatten().chain([&part.id]);
+            for length in names.map(|name| name.len()).chain(internal) {
+                entries += 1;
+                bytes += length;
+            }
+            for group in &part.copartition_groups {
+                entries += 1
+                    + group.source_topics.len()
+                    + group.source_topic_regex.len()
+                    + group.repartition_source_topics.len();
+            }
+        }
+        if entries > MAX_ENTRIES || bytes > MAX_TEXT_BYTES {
+            return Err(format!(
+                "The topology has {entries} subtopologies, topics and settings in {bytes} bytes; the limits are \
+                 {MAX_ENTRIES} and {MAX_TEXT_BYTES}."
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_names(&self) -> Result<(), String> {
+        let topics = self.all_topics();
+        let list = |is_bad: fn(&str) -> bool| {
+            let bad = topics.iter().filter(|name| is_bad(name)).take(10);
+            let bad: Vec<String> = bad.map(|name| name.chars().take(300).collect()).collect();
+            (!bad.is_empty()).then(|| bad.join(","))
+        };
+        if let Some(names) = list(topic_name::is_internal) {
+            return Err(format!(
+                "Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."
+            ));
+        }
+        match list(|name| topic_name::validate(name).is_err()) {
+            Some(names) => Err(format!("Topic names {names} are not valid topic names.")),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Subtopology {
+    /// The source topics and the repartition topics that it reads.
+    pub fn sources(&self) -> impl Iterator<Item = &Arc<str>> {
+        let repartitioned = self.repartition_source_topics.iter();
+        let repartitioned = repartitioned.map(|topic| &topic.name);
+        self.source_topics.iter().chain(repartitioned)
+    }
+
+    /// The repartition topics that it reads, and its changelogs.
+    pub fn internal_topics(&self) -> impl Iterator<Item = &TopicInfo> {
+        let repartitioned = self.repartition_source_topics.iter();
+        repartitioned.chain(&self.state_changelog_topics)
+    }
+
+    /// The topics of a co-partition group, and `None` for an index that has none.
+    pub(super) fn copartitioned<'a>(
+        &'a self,
+        group: &'a CopartitionGroup,
+    ) -> impl Iterator<Item = Option<&'a Arc<str>>> {
+        fn at<T>(list: &[T], index: i16) -> Option<&T> {
+            list.get(usize::try_from(index).ok()?)
+        }
+        let external = group.source_topics.iter();
+        let repartitioned = group.repartition_source_topics.iter();
+        let repartitioned =
+            repartitioned.map(|index| Some(&at(&self.repartition_source_topics, *index)?.name));
+        external
+            .map(|index| at(&self.source_topics, *index))
+            .chain(repartitioned)
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let id = &self.id;
+        let mut changelogs = self.state_changelog_topics.iter();
+        if let Some(topic) = changelogs.find(|topic| topic.partitions != 0) {
+            return Err(format!(
+                "Changelog topic {} must have an undefined partition count, but it is set to {}.",
+                topic.name, topic.partitions
+            ));
+        }
+        if let Some(topic) = self.internal_topics().find(|topic| topic.partitions < 0) {
+            return Err(format!(
+                "Repartition topic {} has a negative partition count, {}.",
+                topic.name, topic.partitions
+            ));
+        }
+        // A pattern is a source too, and is refused with another code.
+        if self.sources().next().is_none() && self.source_topic_regex.is_empty() {
+            return Err(format!("No source topics found for subtopology {id}"));
+        }
+        let groups = self.copartition_groups.iter();
+        let mut topics = groups.flat_map(|group| self.copartitioned(group));
+        if topics.any(|topic| topic.is_none()) {
+            return Err(format!(
+                "A copartition group of subtopology {id} has an index that is not one of a source topic."
+            ));
+        }
+        Ok(())
+    }
+}

@@ -1,6 +1,9 @@
-//! Topics that are made because somebody asks for them: `auto.create.topics.enable`, and Kafka's internal topics.
+//! Topics that are made because somebody asks for them: `auto.create.topics.enable`, Kafka's internal topics, and those
+//! of Streams groups.
 
-use std::collections::HashMap;
+mod failures;
+
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+use self::failures::Failures;
 use super::controller_channel::{ChannelError, ControllerChannel};
 use super::internal_topics::{ClusterSize, InternalTopic};
 
@@ -26,6 +30,9 @@ const TIMEOUT_MS: i32 = 30_000;
 /// How long a creation is waited for. It counts from the creation's start, so that a controller that is away does not
 /// delay every request.
 const MAX_WAIT: Duration = Duration::from_secs(2);
+
+/// While this many topics are being made, no more are begun that come with their own description.
+const MAX_IN_FLIGHT: usize = 10_000;
 
 fn replication_factor(configured: i32) -> i16 {
     i16::try_from(configured).unwrap_or(i16::MAX)
@@ -50,7 +57,10 @@ pub struct AutoTopicCreation {
     cluster: Option<ClusterSize>,
     metadata: Option<Arc<MetadataPublisher>>,
     in_flight: Arc<Mutex<HashMap<String, InFlight>>>,
+    failures: Arc<Mutex<Failures>>,
 }
+
+type Results = Result<Vec<CreatableTopicResult>, ChannelError>;
 
 /// A creation that has begun.
 #[derive(Debug, Clone)]
@@ -69,6 +79,7 @@ impl AutoTopicCreation {
             cluster: None,
             metadata: None,
             in_flight: Arc::default(),
+            failures: Arc::default(),
         }
     }
 
@@ -97,7 +108,63 @@ impl AutoTopicCreation {
         }
     }
 
+    /// Whether [`create_described`](Self::create_described) is of use for this topic now: it is not being made, and has
+    /// not just failed.
+    #[doc(hidden)]
+    pub fn is_due(&self, name: &str) -> bool {
+        let in_flight = self.in_flight.lock();
+        let is_free = in_flight.len() < MAX_IN_FLIGHT && !in_flight.contains_key(name);
+        drop(in_flight);
+        is_free && !self.failures.lock().holds_back(name, clock::now())
+    }
+
+    /// Begins to make topics as they are described, and does not wait. A replication factor of -1 is this broker's
+    /// default. A topic that fails is not [due](Self::is_due) for `rest`, and has its
+    /// [error](Self::last_error) for twice as long.
+    #[doc(hidden)]
+    pub fn create_described(&self, mut topics: Vec<CreatableTopic>, rest: Duration) {
+        let default = replication_factor(self.config.current().default_replication_factor);
+        for topic in topics.iter_mut().filter(|it| it.replication_factor == -1) {
+            topic.replication_factor = default;
+        }
+        let names = Vec::from_iter(topics.iter().map(|topic| topic.name.to_string()));
+        let names = Vec::from_iter(names.iter().map(String::as_str));
+        self.begin_with(&names, move |this, new| async move {
+            let is_new = HashSet::<&str>::from_iter(new.iter().map(String::as_str));
+            topics.retain(|topic| is_new.contains(topic.name.as_str()));
+            let results = this.send(topics).await;
+            let (now, mut failures) = (clock::now(), this.failures.lock());
+            match &results {
+                Ok(results) => results.iter().for_each(|result| {
+                    failures.note(&result.name, refusal(result).as_deref(), now, rest);
+                }),
+                Err(error) => new.iter().for_each(|name| {
+                    failures.note(name, Some(&error.to_string()), now, rest);
+                }),
+            }
+            results
+        });
+    }
+
+    /// Why [`create_described`](Self::create_described) has lately failed for this topic.
+    #[doc(hidden)]
+    pub fn last_error(&self, name: &str) -> Option<Arc<str>> {
+        self.failures.lock().reason(name, clock::now())
+    }
+
     fn begin(&self, names: &[&str]) -> Vec<InFlight> {
+        self.begin_with(names, |this, new| async move { this.create(&new).await })
+    }
+
+    /// Has `create` make those of the topics that are not being made yet.
+    fn begin_with<F>(
+        &self,
+        names: &[&str],
+        create: impl FnOnce(Self, Arc<[String]>) -> F,
+    ) -> Vec<InFlight>
+    where
+        F: Future<Output = Results> + Send + 'static,
+    {
         let (running, ended) = watch::channel(());
         let deadline = clock::now() + MAX_WAIT;
         let own = InFlight { ended, deadline };
@@ -112,17 +179,18 @@ impl AutoTopicCreation {
         }
         drop(in_flight);
         if !new.is_empty() {
-            let this = self.clone();
+            let (this, new) = (self.clone(), Arc::from(new));
+            let creation = create(self.clone(), Arc::clone(&new));
             task::spawn(async move {
-                this.complete(&new, deadline).await;
+                this.complete(&new, creation.await, deadline).await;
                 drop(running);
             });
         }
         creations
     }
 
-    async fn complete(&self, names: &[String], deadline: Instant) {
-        let mut results = self.create(names).await.unwrap_or_else(|error| {
+    async fn complete(&self, names: &[String], results: Results, deadline: Instant) {
+        let mut results = results.unwrap_or_else(|error| {
             tracing::warn!(topics = ?names, %error, "automatic topic creation failed");
             Vec::new()
         });
@@ -217,7 +285,7 @@ impl AutoTopicCreation {
             .with_configs(configs.collect())
     }
 
-    async fn create(&self, names: &[String]) -> Result<Vec<CreatableTopicResult>, ChannelError> {
+    async fn create(&self, names: &[String]) -> Results {
         let mut topics = Vec::with_capacity(names.len());
         for name in names {
             topics.push(self.described(name).await);
@@ -225,10 +293,7 @@ impl AutoTopicCreation {
         self.send(topics).await
     }
 
-    async fn send(
-        &self,
-        topics: Vec<CreatableTopic>,
-    ) -> Result<Vec<CreatableTopicResult>, ChannelError> {
+    async fn send(&self, topics: Vec<CreatableTopic>) -> Results {
         let request = CreateTopicsRequest::default()
             .with_topics(topics)
             .with_timeout_ms(TIMEOUT_MS);

@@ -16,10 +16,12 @@ use highwater_replication::cluster::registration::{
 };
 use highwater_storage::BrokerEpoch;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, ApiKey, ControllerRegistrationRequest,
     ControllerRegistrationResponse, CreateTopicsRequest, CreateTopicsResponse, ProducerId,
+    TopicName,
 };
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -147,6 +149,46 @@ async fn topics_on_demand_are_described_by_this_broker() {
     topics.ensure("there").await.unwrap();
     let refused = topics.ensure("bad name").await.unwrap_err();
     assert!(matches!(refused, AutoTopicError::Refused(_)), "{refused}");
+}
+
+#[tokio::test]
+async fn described_topics_are_asked_for_once_and_a_refusal_is_kept() {
+    let asked: Arc<Mutex<Vec<CreatableTopic>>> = Arc::default();
+    let fixture = fixture({
+        let asked = Arc::clone(&asked);
+        move |received| {
+            let topics = received.body::<CreateTopicsRequest>().topics;
+            let results = topics.iter().map(|topic| {
+                let is_refused = topic.replication_factor > 1;
+                CreatableTopicResult::default()
+                    .with_name(topic.name.clone())
+                    .with_error_code(if is_refused { 38 } else { 0 })
+                    .with_error_message(is_refused.then(|| "too few brokers".into()))
+            });
+            let response = CreateTopicsResponse::default().with_topics(results.collect());
+            asked.lock().extend(topics);
+            received.answer(&response)
+        }
+    })
+    .await;
+    let topic = |name: &'static str, replicas| {
+        CreatableTopic::default()
+            .with_name(TopicName(name.into()))
+            .with_num_partitions(7)
+            .with_replication_factor(replicas)
+    };
+    let topics = AutoTopicCreation::new(fixture.channel.clone(), config());
+    let rest = Duration::from_secs(3_600);
+    topics.create_described(vec![topic("made", -1), topic("refused", 3)], rest);
+    assert!(!topics.is_due("made"));
+    topics.create_described(vec![topic("made", -1)], rest);
+    while !topics.is_due("made") {
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(*asked.lock(), [topic("made", 1), topic("refused", 3)]);
+    assert_eq!(topics.last_error("made"), None);
+    assert_eq!(topics.last_error("refused"), Some("too few brokers".into()));
+    assert!(!topics.is_due("refused"));
 }
 
 #[tokio::test]

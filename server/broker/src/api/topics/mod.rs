@@ -6,7 +6,7 @@ mod create_topics;
 mod delete_topics;
 mod describe_topic_partitions;
 mod metadata;
-mod mutation_quota;
+pub(super) mod mutation_quota;
 
 use kafka_protocol::messages::*;
 

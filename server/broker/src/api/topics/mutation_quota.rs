@@ -25,9 +25,9 @@ pub(super) fn admitter(
     }
 }
 
-/// Counts the partitions of a topic that a Metadata request would have created; false while the client is above its
-/// quota. The response cannot say so: the topic stays unknown, and the client asks again.
-pub(super) fn admits_automatic(ctx: &RequestContext, partitions: i32) -> bool {
+/// Counts the partitions of a topic that a Metadata request or a heartbeat would have created; false while the client
+/// is above its quota. The topic then stays unknown, and the client asks again.
+pub(in crate::api) fn admits_automatic(ctx: &RequestContext, partitions: i32) -> bool {
     ctx.allowance.as_ref().is_none_or(|allowance| {
         let is_admitted = allowance.report(&[KIND]) == 0;
         if is_admitted {

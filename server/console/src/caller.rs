@@ -13,6 +13,8 @@ use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
 use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext, Session};
 use highwater_storage::BrokerId;
+use highwater_wire::Api;
+use highwater_wire::messages::StreamsGroupDescribeRequest;
 use kafka_protocol::messages::{ApiKey, TopicName};
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::time::timeout;
@@ -78,24 +80,29 @@ impl<'a> Caller<'a> {
 
     /// Fails unless the caller may send a request of this API for the resource.
     pub(crate) fn permit(&self, api: ApiKey, resource: Resource<'_>) -> Result<()> {
-        let (authorizer, ctx) = (&self.console.node.authorizer, self.context_of(api));
-        let verdict = match (api, resource) {
+        self.permit_key(api as i16, resource)
+    }
+
+    /// As [`permit`](Self::permit), also for an API that kafka-protocol lacks.
+    pub(crate) fn permit_key(&self, api_key: i16, resource: Resource<'_>) -> Result<()> {
+        let (authorizer, ctx) = (&self.console.node.authorizer, self.context_of(api_key));
+        let verdict = match (ApiKey::try_from(api_key), resource) {
             // It has a right for each type of resource, where the other APIs on the cluster have one for the request.
-            (ApiKey::DescribeConfigs, _) => authorizer.check(&ctx, resource),
+            (Ok(ApiKey::DescribeConfigs), _) => authorizer.check(&ctx, resource),
             (_, Resource::Cluster) => authorizer.admit(&ctx),
             _ => authorizer.check(&ctx, resource),
         };
         verdict.or_else(|error| {
             let text = format!(
-                "The ACLs do not allow {api:?} to {}.",
+                "The ACLs do not allow {} to {}.",
+                Api::of(api_key).map_or("this", |api| api.name()),
                 ctx.session.principal()
             );
             check(error.code(), Some(&text.into()))
         })
     }
 
-    fn context_of(&self, api: ApiKey) -> RequestContext {
-        let api_key = api as i16;
+    fn context_of(&self, api_key: i16) -> RequestContext {
         RequestContext {
             api_key,
             api_version: version(api_key),
@@ -219,6 +226,7 @@ fn version(api_key: i16) -> i16 {
         Ok(DescribeConfigs | DescribeLogDirs) => 4,
         Ok(DescribeAcls) => 3,
         Ok(ShareGroupDescribe | DescribeShareGroupOffsets) => 1,
+        _ if api_key == StreamsGroupDescribeRequest::KEY => 1,
         _ => 0,
     }
 }

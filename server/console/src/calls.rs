@@ -97,6 +97,7 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         "transactions" => transactions::list(node, arguments(&body)?).await,
         "transaction" => transactions::transaction(node, arguments(&body)?).await?,
         "members" => groups::members(&read()?, arguments(&body)?).await?,
+        "topology" => groups::topology(&read()?, arguments(&body)?).await?,
         "settings" => settings::settings(&read()?, arguments(&body)?).await?,
         "log-dirs" => settings::log_dirs(&read()?, arguments(&body)?).await?,
         "acls" => security::acls(&read()?, arguments(&body)?).await?,

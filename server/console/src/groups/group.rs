@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use highwater_cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use highwater_wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
+use highwater_wire::messages::streams_group_describe_response::{
+    DescribedGroup as DescribedStreamsGroup, Subtopology,
+};
 use highwater_wire::primitives::{Prefix, ReadError, Reader};
 use kafka_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup as DescribedConsumerGroup,
@@ -14,6 +18,7 @@ use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup as DescribedShareGroup;
 use serde_json::{Value, json};
 
+use super::streams;
 use crate::lag;
 use crate::offsets::{self, Offsets, TopicPartitions, error_name};
 
@@ -24,11 +29,12 @@ const MAX_PARTITIONS: usize = 20;
 pub(super) const CLASSIC: &str = "classic";
 pub(super) const CONSUMER: &str = "consumer";
 pub(super) const SHARE: &str = "share";
+pub(super) const STREAMS: &str = "streams";
 
 pub(super) type Partition = (Arc<str>, i32);
 
 /// One group.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Group {
     pub(super) group_id: String,
     pub(super) coordinator: i32,
@@ -36,6 +42,10 @@ pub(crate) struct Group {
     state: String,
     protocol: String,
     pub(super) members: Vec<Member>,
+    /// Of a Streams group.
+    pub(super) subtopologies: Vec<Subtopology>,
+    /// The partitions that those read.
+    sources: TopicPartitions,
     /// Of a share group, the start offsets.
     pub(crate) committed: BTreeMap<Partition, i64>,
     /// The high watermarks that are known of what is committed or assigned.
@@ -46,7 +56,7 @@ pub(crate) struct Group {
     pub(super) problem: Option<String>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Member {
     pub(super) id: String,
     pub(super) instance_id: Option<String>,
@@ -55,6 +65,8 @@ pub(super) struct Member {
     pub(super) assigned: TopicPartitions,
     /// What the coordinator is moving it towards, in the consumer protocol.
     pub(super) target: Option<TopicPartitions>,
+    /// In a Streams group: its process, endpoint and tasks.
+    pub(super) thread: Option<Value>,
 }
 
 /// The state of a group, or why it is not known.
@@ -103,7 +115,7 @@ impl Group {
                 CONSUMER => classic_assignment(&member.member_assignment).unwrap_or_default(),
                 _ => Vec::new(),
             },
-            target: None,
+            ..Member::default()
         });
         Group {
             group_id: group.group_id.to_string(),
@@ -127,6 +139,7 @@ impl Group {
             host: member.client_host.to_string(),
             assigned: partitions(&member.assignment),
             target: Some(partitions(&member.target_assignment)),
+            thread: None,
         });
         Group {
             group_id: group.group_id.to_string(),
@@ -155,6 +168,35 @@ impl Group {
             state: state(group.error_code, &group.group_state),
             protocol: group.assignor_name.to_string(),
             members: members.collect(),
+            ..Group::default()
+        }
+    }
+
+    pub(super) fn of_streams(group: DescribedStreamsGroup, image: &ClusterImage) -> Self {
+        let members = group.members.iter().map(|member| Member {
+            id: member.member_id.to_string(),
+            instance_id: member.instance_id.as_ref().map(ToString::to_string),
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            thread: Some(streams::thread(member)),
+            ..Member::default()
+        });
+        let subtopologies = group.topology.and_then(|it| it.subtopologies);
+        let subtopologies = subtopologies.unwrap_or_default();
+        let sources = BTreeSet::from_iter(subtopologies.iter().flat_map(streams::sources));
+        let sources = sources.into_iter().filter_map(|name| image.topic(name));
+        let sources = sources.flat_map(|topic| {
+            let numbers = (0..).take(topic.partitions.len());
+            numbers.map(|number| (Arc::clone(&topic.name), number))
+        });
+        Group {
+            group_id: group.group_id.to_string(),
+            type_: STREAMS,
+            state: state(group.error_code, &group.group_state),
+            protocol: group.assignor_name.unwrap_or_default().to_string(),
+            members: members.collect(),
+            sources: sources.collect(),
+            subtopologies,
             ..Group::default()
         }
     }
@@ -201,10 +243,14 @@ impl Group {
         !self.members.is_empty()
     }
 
-    /// What is committed or assigned.
+    /// What is committed, assigned, or a source of its topology.
     pub(super) fn partitions(&self) -> BTreeSet<&Partition> {
         let assigned = self.members.iter().flat_map(|member| &member.assigned);
-        self.lags.keys().chain(assigned).collect()
+        self.lags
+            .keys()
+            .chain(assigned)
+            .chain(&self.sources)
+            .collect()
     }
 
     pub(super) fn set_ends(&mut self, ends: &Offsets) {

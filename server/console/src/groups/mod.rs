@@ -1,27 +1,30 @@
 //! Groups as their coordinators describe them.
 
 mod group;
+mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
+use highwater_cluster::image::STREAMS_VERSION_FEATURE;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
 use highwater_web::rows::Rows;
-use highwater_wire::messages::DescribeShareGroupOffsetsRequest;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use highwater_wire::messages::{DescribeShareGroupOffsetsRequest, StreamsGroupDescribeRequest};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     ApiKey, ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
     OffsetFetchRequest, ShareGroupDescribeRequest,
 };
+use kafka_protocol::protocol::Request as _;
 use serde_json::{Value, json};
 
 pub(crate) use self::group::Group;
-use self::group::{CLASSIC, CONSUMER, SHARE};
+use self::group::{CLASSIC, CONSUMER, SHARE, STREAMS};
 use crate::caller::{Caller, text};
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
@@ -87,6 +90,7 @@ pub(crate) async fn members(caller: &Caller<'_>, asked: Named) -> Result {
             caller.permit(api, Resource::Topic(topic))?;
         }
     }
+    permit_topology(caller, &group)?;
     let by_topic = |partitions: &TopicPartitions| {
         let mut topics: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
         for (topic, number) in partitions {
@@ -102,8 +106,29 @@ pub(crate) async fn members(caller: &Caller<'_>, asked: Named) -> Result {
             "host": member.host.trim_start_matches('/'),
             "assigned": by_topic(&member.assigned),
             "target": member.target.as_ref().map(by_topic),
+            "thread": member.thread,
         })
     }))
+}
+
+/// A page of the subtopologies of a Streams group.
+pub(crate) async fn topology(caller: &Caller<'_>, asked: Named) -> Result {
+    caller.permit_key(
+        StreamsGroupDescribeRequest::KEY,
+        Resource::Group(&asked.name),
+    )?;
+    let group = named(caller, &asked.name).await?;
+    permit_topology(caller, &group)?;
+    let partitions_of = |name: &str| Some(caller.image.topic(name)?.partitions.len());
+    Ok(paged(&group.subtopologies, asked.skip, |part| {
+        streams::subtopology_row(part, partitions_of)
+    }))
+}
+
+fn permit_topology(caller: &Caller<'_>, group: &Group) -> Result<()> {
+    let topics = BTreeSet::from_iter(group.subtopologies.iter().flat_map(streams::topics));
+    let permit = |name| caller.permit_key(StreamsGroupDescribeRequest::KEY, Resource::Topic(name));
+    topics.into_iter().try_for_each(permit)
 }
 
 /// One group, without the ends of its partitions.
@@ -150,6 +175,7 @@ async fn listed(caller: &Caller<'_>, broker: BrokerId) -> Result<Vec<ListedGroup
     check(response.error_code, None)?;
     response.groups.retain(|group| match type_of(group) {
         SHARE => caller.image.share_version() > 0,
+        STREAMS => caller.image.feature_level(STREAMS_VERSION_FEATURE) > 0,
         other => matches!(other, CLASSIC | CONSUMER),
     });
     Ok(response.groups)
@@ -167,7 +193,7 @@ async fn describe(
     broker: BrokerId,
     listed: Vec<ListedGroup>,
 ) -> Result<Vec<Group>> {
-    let [classic, consumer, share] = [CLASSIC, CONSUMER, SHARE].map(|wanted| {
+    let [classic, consumer, share, streams] = [CLASSIC, CONSUMER, SHARE, STREAMS].map(|wanted| {
         let groups = listed.iter().filter(|group| type_of(group) == wanted);
         Vec::from_iter(groups.map(|group| group.group_id.clone()))
     });
@@ -181,6 +207,14 @@ async fn describe(
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(consumer);
         let described = caller.call(broker, request).await?.groups;
         groups.extend(described.iter().map(Group::of_consumer));
+    }
+    if !streams.is_empty() {
+        let request = StreamsGroupDescribeRequest {
+            group_ids: streams.into_iter().map(|id| id.0).collect(),
+            ..Default::default()
+        };
+        let described = caller.call(broker, request).await?.groups.into_iter();
+        groups.extend(described.map(|group| Group::of_streams(group, &caller.image)));
     }
     if !groups.is_empty() {
         add_committed(caller, broker, &mut groups).await?;

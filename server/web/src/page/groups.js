@@ -4,10 +4,32 @@ const groupsPage = () => [title('Groups', null), list('Groups', 'groups', groupC
 
 const assignmentView = topics => Object.entries(topics).map(([topic, numbers]) => h('div', null, topicLink(topic), h('span', {class: 'number'}, ` ${numbers.join(', ')}`)));
 
+/** Tasks by role, each under its name in Kafka Streams: subtopology_partition. */
+function tasksView(roles) {
+  const names = tasks => Object.entries(tasks).flatMap(([id, numbers]) => numbers.map(number => `${id}_${number}`)).join(', ');
+  const held = Object.entries(roles).filter(([, tasks]) => Object.keys(tasks).length);
+  return held.length ? held.map(([role, tasks]) => h('div', null, `${role} `, mono(names(tasks)))) : [h('span', {class: 'quiet'}, 'none')];
+}
+
+const threadTasks = ({tasks, target}) => [...tasksView(tasks), JSON.stringify(target) === JSON.stringify(tasks) ? null : note('moving to ', tasksView(target))];
+
+const topicsView = topics => topics.length
+  ? topics.map(({topic, partitions}) => h('div', null, partitions === null ? [named(topic), ' ', badge('warn', '!', 'missing')] : [topicLink(topic), note(plural(partitions, 'partition'))]))
+  : h('span', {class: 'quiet'}, 'none');
+
+const topologyColumns = [
+  ['Subtopology', row => named(row.id)],
+  ['Reads', row => topicsView(row.reads)],
+  ['Repartitions into', row => topicsView(row.writes)],
+  ['Changelogs', row => topicsView(row.changelogs)],
+];
+
 const memberColumns = [
-  ['Member', row => [mono(row.id), row.instance_id === null ? null : note('instance ', named(row.instance_id))]],
+  ['Member', row => [
+    mono(row.id), row.instance_id === null ? null : note('instance ', named(row.instance_id)),
+    row.thread && note('process ', named(row.thread.process)), row.thread?.endpoint ? note('endpoint ', named(row.thread.endpoint)) : null]],
   ['Client', row => [named(row.client_id), note(row.host)]],
-  ['Assigned partitions', row => [
+  ['Assigned partitions', row => row.thread ? threadTasks(row.thread) : [
     ...Object.keys(row.assigned).length ? assignmentView(row.assigned) : [h('span', {class: 'quiet'}, 'none')],
     row.target && JSON.stringify(row.target) !== JSON.stringify(row.assigned) ? note('moving to ', Object.keys(row.target).length ? assignmentView(row.target) : 'none') : null], 'wide'],
 ];
@@ -25,10 +47,19 @@ function groupPage(query) {
   const lag = chart('lag', `group ${name}`, 'Lag');
   let group = null;
   const reset = button('reset', 'Reset offsets', async () => say(done, await resetOffsets(group) ? 'The offsets are reset.' : ''), 'danger');
+  const members = about.no_read ? closed('Members') : list('Members', 'members', memberColumns, 'The group has no members.', {of: name});
+  let topology = null;
   const draw = answer => {
     group = answer;
     reset.hidden = !group;
     if (group) lags.relabel(1, group.type === 'share' ? 'Start offset' : 'Committed');
+    const isStreams = group?.type === 'streams';
+    members.relabel?.(2, isStreams ? 'Tasks' : 'Assigned partitions');
+    if (isStreams && !topology) {
+      topology = about.no_read ? closed('Topology') : list('Topology', 'topology', topologyColumns, 'The group has no topology.', {of: name});
+      members.after(topology);
+    }
+    if (topology) topology.hidden = !isStreams;
     glance.show(group ? [
       ['State', groupState(group)],
       ['Members', numberText(group.members)],
@@ -42,7 +73,7 @@ function groupPage(query) {
   return [
     title('Group', name, reset), problem, done, h('div', {class: 'glance'}, glance, lag),
     lags,
-    about.no_read ? closed('Members') : list('Members', 'members', memberColumns, 'The group has no members.', {of: name}),
+    members,
     settingsCard({group: name}),
   ];
 }
@@ -63,7 +94,8 @@ function resetOffsets(group) {
     const effect = group.type === 'share'
       ? 'The group will get every record from these offsets on, also those that it has acknowledged, and none before them. Their delivery counts begin anew.'
       : 'The group will read again what lies after an earlier offset, and never read what lies before a later one.';
-    return dialog('Reset these offsets?', [h('p', null, effect), plan], 'Reset', commit, true);
+    const state = group.type === 'streams' ? ' The application keeps its stores, so what it reads again counts twice there.' : '';
+    return dialog('Reset these offsets?', [h('p', null, effect, state), plan], 'Reset', commit, true);
   };
   const content = [
     h('div', {class: 'pair'}, field('Topic', topic), field('Partition', partition)),

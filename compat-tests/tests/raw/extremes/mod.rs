@@ -7,6 +7,7 @@
 mod apis;
 mod client;
 mod lives;
+#[allow(dead_code, reason = "only the layouts are needed here")]
 #[path = "../../../../server/wire/src/request_shape/schema.rs"]
 mod schema;
 mod settings;

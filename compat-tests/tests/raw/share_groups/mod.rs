@@ -142,3 +142,11 @@ fn a_restart_loses_nothing_and_no_fault_of_apache_kafka_is_ours() {
         &["faults", "restarts"],
     );
 }
+
+#[test]
+fn the_safeguards_that_apache_kafka_lacks_hold() {
+    let options = GroupScript::share_broker_options();
+    for transcript in answers(BrokerKind::Highwater, &options, &["safeguards"]).values() {
+        assert!(!transcript.ends_with(FAILED), "{transcript}");
+    }
+}

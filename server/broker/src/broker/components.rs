@@ -91,6 +91,7 @@ pub(super) fn components(
     ));
     groups.set_share_persister(persister.clone());
     groups.set_share_config(config.share().groups.clone());
+    groups.set_streams_config(config.streams().as_ref().clone());
     let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
     let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
     let records = Arc::new(RecordsPart {

@@ -229,6 +229,7 @@ pub(super) fn config_subscriber(
             return;
         }
         let (before, share_before) = (config.current(), config.share());
+        let streams_before = config.streams();
         let now = apply_dynamic_config(&config, image, id);
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
@@ -242,6 +243,9 @@ pub(super) fn config_subscriber(
         }
         if config.share().groups != share_before.groups {
             groups.set_share_config(config.share().groups.clone());
+        }
+        if config.streams() != streams_before {
+            groups.set_streams_config(config.streams().as_ref().clone());
         }
         if now.security != before.security {
             security.look_again();

@@ -20,9 +20,13 @@ const TYPES: i16 = 5;
 
 /// Lists groups, by state and type if the request says so. Upper and lower case do not matter.
 pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: ListGroupsRequest) -> Reply {
-    let [states, types] = [&request.states_filter, &request.types_filter].map(|filter| {
+    let [mut states, types] = [&request.states_filter, &request.types_filter].map(|filter| {
         BTreeSet::from_iter(filter.iter().map(|name| name.trim().to_ascii_lowercase()))
     });
+    // Apache Kafka's filter knows this state only by that name.
+    if states.remove("not_ready") {
+        states.insert("notready".to_owned());
+    }
     let passes = |filter: &BTreeSet<String>, value: &str| {
         filter.is_empty() || filter.contains(&value.to_ascii_lowercase())
     };

@@ -1,4 +1,4 @@
-//! Consumer groups, share groups and their offsets.
+//! Consumer groups, share groups, Streams groups and their offsets.
 
 mod alter_share_group_offsets;
 mod commit_results;
@@ -19,12 +19,17 @@ mod offset_fetch;
 mod share_access;
 mod share_group_describe;
 mod share_group_heartbeat;
+mod streams_group_describe;
+mod streams_group_heartbeat;
+mod streams_group_topology_description_update;
+mod streams_topics;
 mod sync_group;
 mod txn_offset_commit;
 
 use highwater_wire::messages::{
     DeleteGroupsRequest, DescribeShareGroupOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
-    TxnOffsetCommitRequest,
+    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
+    StreamsGroupTopologyDescriptionUpdateRequest, TxnOffsetCommitRequest,
 };
 use kafka_protocol::messages::*;
 
@@ -51,5 +56,8 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         sync DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest) => describe_share_group_offsets::handle;
         sync AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) => alter_share_group_offsets::handle;
         sync DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) => delete_share_group_offsets::handle;
+        sync StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) => streams_group_heartbeat::handle;
+        sync StreamsGroupDescribe(StreamsGroupDescribeRequest) => streams_group_describe::handle;
+        sync StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateRequest) => streams_group_topology_description_update::handle;
     }
 };

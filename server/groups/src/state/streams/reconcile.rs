@@ -121,7 +121,7 @@ impl Reconciliation<'_> {
         let revoking_epoch = match self.current.state {
             MemberState::Stable | MemberState::UnreleasedPartitions => epoch,
             MemberState::UnrevokedPartitions => {
-                if !self.has_released(&self.tasks.pending_revocation) {
+                if !self.has_released(&self.tasks.pending_revocation, &self.tasks.assigned) {
                     return Ok(None);
                 }
                 epoch.saturating_add(1).min(self.target_epoch)
@@ -137,20 +137,21 @@ impl Reconciliation<'_> {
         Ok(Some(self.towards_target(revoking_epoch)))
     }
 
-    /// Silence is no acknowledgement.
-    fn has_released(&self, tasks: &TasksByRole) -> bool {
-        let owned = self.owned;
-        owned.is_some_and(|owned| {
-            !tasks
-                .iter()
-                .any(|(task, role)| owned.of(role).contains(task))
+    /// Silence is no acknowledgement. A member that has missed its promotion names the task in its old role, so one
+    /// that it does not keep must be gone in every role.
+    fn has_released(&self, revoked: &TasksByRole, kept: &TasksByRole) -> bool {
+        self.owned.is_some_and(|owned| {
+            revoked.iter().all(|(task, role)| match kept.role_of(task) {
+                Some(_) => !owned.of(role).contains(task),
+                None => owned.role_of(task).is_none(),
+            })
         })
     }
 
     /// `revoking_epoch` is the member's epoch if it has to give up tasks first.
     fn towards_target(&self, revoking_epoch: i32) -> (CurrentAssignment, CurrentTasks) {
         let (mut assigned, mut revoked) = self.split_assigned();
-        let (epoch, state) = if !revoked.is_empty() && !self.has_released(&revoked) {
+        let (epoch, state) = if !revoked.is_empty() && !self.has_released(&revoked, &assigned) {
             (revoking_epoch, MemberState::UnrevokedPartitions)
         } else {
             revoked = TasksByRole::default();

@@ -15,6 +15,8 @@ pub mod broker_changes;
 pub mod brokers;
 pub mod codec;
 pub mod configs;
+#[doc(hidden)]
+pub mod cordon;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delegation_tokens;

@@ -3,9 +3,10 @@
 use highwater_types::BrokerId;
 use uuid::Uuid;
 
+use super::cordon::{is_cordoned, takes_replicas};
 use super::directories::UNASSIGNED_DIRECTORY;
 use super::error::ClusterError;
-use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
+use super::image::{ClusterImage, PartitionImage};
 use super::racks::Racks;
 use highwater_types::{LeaderEpoch, PartitionEpoch};
 
@@ -53,11 +54,20 @@ pub(super) fn place(
     };
     let usable = || {
         let brokers = image.brokers().values();
-        brokers.filter(|broker| !broker.in_controlled_shutdown && !is_cordoned(broker))
+        brokers.filter(|broker| takes_replicas(broker))
     };
     let voting = || usable().filter(|broker| !observers.contains(&broker.id));
     if voting().all(|broker| broker.fenced) {
-        return refuse("All brokers are currently fenced.".to_owned());
+        return refuse(
+            "All brokers are currently fenced, or have all their log directories cordoned."
+                .to_owned(),
+        );
+    }
+    let is_closed = |id: &&BrokerId| image.broker(**id).is_some_and(|it| is_cordoned(it));
+    if let Some(id) = observers.iter().find(is_closed) {
+        return refuse(format!(
+            "Broker {id} is an observer, but all its log directories are cordoned."
+        ));
     }
     if voters > voting().count() {
         let registered = usable().count();
@@ -74,16 +84,6 @@ pub(super) fn place(
         placed
     };
     Ok((0..request.partition_count.max(0)).map(place_one).collect())
-}
-
-/// Whether no log directory of the broker takes new replicas.
-fn is_cordoned(broker: &BrokerRegistration) -> bool {
-    let cordoned = broker.cordoned_log_dirs.as_deref().unwrap_or_default();
-    !broker.log_dirs.is_empty()
-        && broker
-            .log_dirs
-            .iter()
-            .all(|directory| cordoned.contains(directory))
 }
 
 /// Refuses a manual assignment of one partition that cannot be used. `replication_factor` is what earlier partitions
@@ -103,9 +103,14 @@ pub(super) fn validate_manual_assignment(
     sorted.sort_unstable();
     let mut previous = None;
     for broker in sorted {
-        if image.broker(BrokerId(broker)).is_none() {
+        let Some(registration) = image.broker(BrokerId(broker)) else {
             return refuse(format!(
                 "The manual partition assignment includes broker {broker}, but no such broker is registered."
+            ));
+        };
+        if is_cordoned(registration) {
+            return refuse(format!(
+                "The manual partition assignment includes broker {broker}, but all its log directories are cordoned."
             ));
         }
         if previous == Some(broker) {

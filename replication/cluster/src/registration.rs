@@ -11,6 +11,7 @@ use super::image::{BrokerRegistration, ClusterImage, METADATA_VERSION_FEATURE, P
 use super::liveness::BrokerLiveness;
 use super::records::{
     Endpoint, FeatureRange, MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord,
+    UnregisterControllerRecord,
 };
 use super::topic_rules::ReplicationDefaults;
 
@@ -274,4 +275,23 @@ pub fn register_controller(request: ControllerRegistrationRequest) -> MetadataRe
         features: request.features,
     }
     .into()
+}
+
+/// The record that removes the registration of the controller `id` (KIP-1312); `None` if it has none.
+///
+/// # Errors
+/// When it is `active`, the controller that decides.
+#[doc(hidden)]
+pub fn unregister_controller(
+    image: &ClusterImage,
+    active: i32,
+    id: i32,
+) -> Result<Option<MetadataRecord>, ClusterError> {
+    if id == active {
+        return Err(ClusterError::InvalidRequest(
+            "Controller cannot unregister itself while it is active.".to_owned(),
+        ));
+    }
+    let record = UnregisterControllerRecord { controller_id: id };
+    Ok(image.controllers().contains_key(&id).then(|| record.into()))
 }

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 31] = [
+    const READ_BY_HAND: [&str; 32] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -49,6 +49,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "controller.listener.names",
         "controller.quorum.bootstrap.servers",
         "controller.quorum.voters",
+        "cordoned.log.dirs",
         "create.topics",
         "create.topics.separator",
         "http.bearer.token.file",
@@ -269,7 +270,8 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 21] = [
+    const FOLLOWED_BY_A_PART: [&str; 22] = [
+        "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
         "group.share.assignment.interval.ms",

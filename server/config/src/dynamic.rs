@@ -1,17 +1,20 @@
 //! Configuration that changes at run time (KIP-226), and what DescribeConfigs says of it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use highwater_types::log_config::topic_config_key;
 
 use crate::broker_config::BrokerConfig;
+use crate::cordon::{self, CORDONED_LOG_DIRS};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
 use crate::key::{ConfigKey, Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
+use crate::node::with_node_id;
 use crate::protection::{Protection, is_unresolved_secret};
 use crate::providers::CONFIG_PROVIDERS;
 use crate::reconfiguration::{LISTENER_KEYS, check_listeners, without_listeners};
@@ -34,6 +37,7 @@ pub enum DynamicScope {
 #[derive(Debug)]
 pub struct DynamicConfig {
     base: StaticConfig,
+    cordoned_log_dirs: ArcSwap<Vec<PathBuf>>,
     current: ArcSwap<BrokerConfig>,
     share: ArcSwap<ShareConfig>,
     streams: ArcSwap<StreamsConfig>,
@@ -54,8 +58,10 @@ impl DynamicConfig {
         let layers = Layers(vec![base.entries()]);
         let share = ArcSwap::from_pointee(ShareConfig::from_layers(&layers)?);
         let streams = ArcSwap::from_pointee(StreamsConfig::from_layers(&layers)?);
+        let cordoned_log_dirs = ArcSwap::from_pointee(cordon::at_start(&base, &current.load())?);
         Ok(DynamicConfig {
             base,
+            cordoned_log_dirs,
             current,
             share,
             streams,
@@ -79,6 +85,12 @@ impl DynamicConfig {
         self.streams.load_full()
     }
 
+    /// Those of `log.dirs` that get no new replicas.
+    #[doc(hidden)]
+    pub fn cordoned_log_dirs(&self) -> Arc<Vec<PathBuf>> {
+        self.cordoned_log_dirs.load_full()
+    }
+
     /// Whether the file, the environment or the command line sets `key`.
     pub fn is_set_at_start(&self, key: &str) -> bool {
         self.base.entries().contains_key(key)
@@ -96,6 +108,7 @@ impl DynamicConfig {
     ) -> Arc<BrokerConfig> {
         let usable_all = usable(all_brokers, DynamicScope::AllBrokers);
         let usable_this = usable(this_broker, DynamicScope::Broker);
+        self.apply_cordon(&usable_this);
         let built = self.build(&usable_all, &usable_this).or_else(|error| {
             let config = self.build(&usable_all, &without_listeners(usable_this))?;
             tracing::error!(%error, "the listeners that were set at run time have no effect");
@@ -121,6 +134,18 @@ impl DynamicConfig {
             tracing::warn!("{warning}");
         }
         config
+    }
+
+    fn apply_cordon(&self, this_broker: &Entries) {
+        let value = cordon::value(this_broker).or(cordon::value(self.base.entries()));
+        let config = self.current();
+        if let Err(error) = cordon::check(value, None, &config) {
+            tracing::warn!(error, "a part of {CORDONED_LOG_DIRS} has no effect");
+        }
+        let dirs = Arc::new(cordon::cordoned(value, &config.log_dirs));
+        if self.cordoned_log_dirs.swap(Arc::clone(&dirs)) != dirs {
+            tracing::info!(?dirs, "the cordoned log directories have changed");
+        }
     }
 
     fn over_base(&self, changes: &Entries) -> Entries {
@@ -270,6 +295,7 @@ impl DynamicConfig {
             this = without_listeners(this);
         }
         let (changed, ..) = self.build(&all, &this).map_err(|error| error.to_string())?;
+        cordon::check(cordon::value(&this), cordon::value(&old_this), &changed)?;
         let protection = Protection {
             entries: &self.over_base(entries),
             config: &changed,
@@ -302,9 +328,10 @@ impl DynamicConfig {
         names.extend(all_brokers.keys().map(String::as_str));
         names.extend(this_broker.keys().map(String::as_str));
         let sources = self.sources(all_brokers, this_broker);
+        let node_id = self.current().node_id;
         names
             .into_iter()
-            .map(|name| describe_key(name, &sources))
+            .map(|name| with_node_id(describe_key(name, &sources), node_id))
             .collect()
     }
 

@@ -97,7 +97,7 @@ fn changes_are_judged_as_kafka_judges_them() {
     assert!(validate(all, "min.insync.replicas", "0").is_err());
     let rate = "leader.replication.throttled.rate";
     assert_eq!(validate(DynamicScope::Broker, rate, "5"), Ok(()));
-    let unsupported = "cordoned.log.dirs";
+    let unsupported = "remote.fetch.max.wait.ms";
     let set = validate(DynamicScope::Broker, unsupported, "5");
     assert!(set.is_err_and(|error| error.contains("not supported yet")));
     let taken_away = config.validate(
@@ -204,4 +204,16 @@ fn a_topic_key_has_the_brokers_keys_as_synonyms() {
         config.topic_synonyms("no.such.key", &map(&[]), &map(&[])),
         []
     );
+}
+
+#[test]
+fn broker_id_is_described_as_the_nodes_id() {
+    for (given, id) in [
+        (&[][..], "1"),
+        (&[("node.id", "7")], "7"),
+        (&[("node.id", "7"), ("broker.id", "-1")], "7"),
+    ] {
+        let entries = dynamic(given).describe(&map(&[]), &map(&[]));
+        assert_eq!(entry(&entries, "broker.id").value.as_deref(), Some(id));
+    }
 }

@@ -13,6 +13,7 @@ mod broker_config;
 mod console;
 mod consumer_groups;
 mod container;
+mod cordon;
 mod description;
 mod documentation;
 mod duration;
@@ -28,6 +29,8 @@ mod key;
 pub mod keys;
 mod layers;
 mod listeners;
+#[doc(hidden)]
+pub mod log_levels;
 mod memory_defaults;
 mod metrics;
 mod node;
@@ -57,6 +60,8 @@ pub use console::ConsoleAccess;
 #[doc(hidden)]
 pub use container::other_container_file;
 pub use container::{container_defaults, container_file};
+#[doc(hidden)]
+pub use cordon::{CORDONED_LOG_DIRS, only_uncordons};
 pub use description::{BrokerConfigEntry, ConfigSource, ConfigSynonym};
 pub use documentation::markdown;
 #[doc(hidden)]

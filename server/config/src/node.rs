@@ -1,5 +1,6 @@
 //! Who this node is.
 
+use crate::description::BrokerConfigEntry;
 use crate::error::ConfigError;
 use crate::layers::Layers;
 
@@ -19,4 +20,12 @@ pub(super) fn check_node_id(layers: &Layers<'_>) -> Result<(), ConfigError> {
         )));
     }
     Ok(())
+}
+
+/// `broker.id` is described as the node's id also where it is left at -1, which stands for that.
+pub(super) fn with_node_id(mut entry: BrokerConfigEntry, node_id: i32) -> BrokerConfigEntry {
+    if entry.name == "broker.id" {
+        entry.value = Some(node_id.to_string());
+    }
+    entry
 }

@@ -3,6 +3,7 @@
 
 mod cleaner;
 mod contents;
+mod cordon;
 mod deletion;
 mod duplicates;
 mod folders;
@@ -18,7 +19,7 @@ mod unusable;
 mod upkeep;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -64,6 +65,8 @@ pub struct LogManager {
     changing: Mutex<()>,
     /// Where the next new log goes.
     next_dir: AtomicUsize,
+    /// The absolute paths of those of `log.dirs` that get no new logs.
+    cordoned: ArcSwap<Vec<PathBuf>>,
 }
 
 impl LogManager {
@@ -128,6 +131,7 @@ impl LogManager {
             compacting: Mutex::default(),
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
+            cordoned: ArcSwap::default(),
         }
     }
 
@@ -288,15 +292,13 @@ impl LogManager {
             }
         }
         // Where the turn is, or where there is space and a disk that works.
-        let first = self.next_dir.fetch_add(1, Ordering::Relaxed);
+        let turn = self.next_dir.fetch_add(1, Ordering::Relaxed);
         let mut error = StorageError::UnknownPartition(topic_partition.clone());
-        let dirs = self.data_dirs();
         let candidates: Vec<_> = if *topic_partition.topic == *CLUSTER_METADATA_TOPIC {
             let is_wanted = |dir: &&Arc<LogDir>| self.settings.load().is_metadata_dir(dir.path());
             self.dirs.iter().filter(is_wanted).collect()
         } else {
-            let in_turn = (0..dirs.len()).map(|turn| &dirs[first.wrapping_add(turn) % dirs.len()]);
-            preferred.iter().chain(in_turn).collect()
+            self.dirs_for_new_log(preferred.as_ref(), turn)
         };
         for log_dir in candidates {
             match self.create_in(log_dir, topic_partition, config.clone(), now_ms) {

@@ -1,4 +1,5 @@
 mod checkpoints;
+mod cordon;
 mod links;
 mod moves;
 mod reconfiguring;

@@ -6,6 +6,7 @@ mod assign_dirs;
 mod broker_life;
 mod churn;
 mod configs;
+mod cordon;
 mod create_partitions;
 mod create_topics;
 mod delete_topics;

@@ -317,3 +317,27 @@ fn the_mark_of_a_clean_stop_proves_the_end_of_that_run_only() {
     assert_eq!(moved.predecessor(&image), Some(epoch));
     assert_eq!(moved.predecessor(&restart(&image, 1, Some(epoch))), None);
 }
+
+#[test]
+fn a_controller_is_unregistered_unless_it_is_active_or_unknown() {
+    use super::super::registration::{
+        ControllerRegistrationRequest, register_controller, unregister_controller,
+    };
+    let registered = [1, 2].map(|id| {
+        register_controller(ControllerRegistrationRequest {
+            id,
+            incarnation_id: Uuid::from_u128(7),
+            end_points: Vec::new(),
+            features: Vec::new(),
+        })
+    });
+    let image = apply(&cluster_of(&[3]), &registered);
+    let refused = unregister_controller(&image, 1, 1);
+    assert!(matches!(refused, Err(ClusterError::InvalidRequest(_))));
+    assert_eq!(unregister_controller(&image, 1, 3), Ok(None));
+    let record = unregister_controller(&image, 1, 2).expect("allowed");
+    let record = record.expect("registered");
+    assert_eq!(record.encode(), [1, 29, 0, 0, 0, 0, 2, 0]);
+    let image = apply(&image, &[record]);
+    assert!(image.controllers().keys().eq(&[1]));
+}

@@ -35,6 +35,14 @@ impl ReplicaManager {
         let _ = self.directory_ids.set(ids);
     }
 
+    /// The ids of the log directories that are cordoned (KIP-1066).
+    #[doc(hidden)]
+    pub fn cordoned_directory_ids(&self) -> Vec<Uuid> {
+        let ids = self.directory_ids.get().into_iter().flatten();
+        let cordoned = ids.filter(|(path, _)| self.logs.is_cordoned(path));
+        cordoned.map(|(_, id)| *id).collect()
+    }
+
     /// What the controller is to be told of where replicas lie. To be looked at again when
     /// [`places_changed`](crate::runtime::context::ReplicaContext::places_changed) says so.
     pub fn wanted_assignments(&self) -> Vec<DirectoryAssignment> {

@@ -99,6 +99,7 @@ settings! {
     active {
         "log.dirs": List => "Directories that hold the data; more than one is separated by commas.";
         "log.dir": List = "./highwater-data", in_kafka(Some("/tmp/kafka-logs")) => "Directory that holds the data; used when `log.dirs` is absent.";
+        "cordoned.log.dirs": List = "", per_broker() => "Those of `log.dirs` that get no new replicas, or `*` for all.";
         "log.dir.failure.timeout.ms" as log_dir_failure_timeout_ms: Long = "30000", at_least(1) => "A broker stops if it cannot report a failed log to the controller for this long.";
         "log.reserve.ahead.bytes" as log_reserve_ahead_bytes: Int = "16777216", at_least(0) => "The most disk space that is reserved ahead of a busy partition's appends; 0 for none.";
         "log.writeback.bytes" as log_writeback_bytes: Int = "1048576", at_least(0) => "Appended bytes go to the disk in pieces of this size; 0 leaves it to the system.";
@@ -155,7 +156,6 @@ settings! {
         "compression.zstd.level": Int = "3", between(-131072, 22).cluster_wide() => "Level when batches are stored with zstd.";
     }
     not_supported_yet {
-        "cordoned.log.dirs": List = "", per_broker() => "Data directories that get no new partitions.";
         "num.replica.alter.log.dirs.threads": Int => "Threads that move replicas between directories.";
         "log.local.retention.bytes": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Size kept locally of a partition with remote storage; -2 takes `log.retention.bytes`.";
         "log.local.retention.ms": Long = "-2", at_least(-2).cluster_wide().refused_unless_default() => "Time records stay local with remote storage; -2 takes `log.retention.ms`.";

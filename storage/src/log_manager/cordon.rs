@@ -1,0 +1,45 @@
+//! Log directories that get no new logs (KIP-1066).
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::LogManager;
+use crate::log_dir::LogDir;
+
+impl LogManager {
+    /// From now on these directories, and no others, are cordoned. What is in them or on its way there stays.
+    #[doc(hidden)]
+    pub fn set_cordoned(&self, dirs: &[PathBuf]) {
+        let dirs = dirs.iter().map(|dir| absolute(dir));
+        self.cordoned.store(Arc::new(dirs.collect()));
+    }
+
+    /// Whether a directory is cordoned, by its configured or its absolute path.
+    #[doc(hidden)]
+    pub fn is_cordoned(&self, dir: &Path) -> bool {
+        let cordoned = self.cordoned.load();
+        !cordoned.is_empty() && cordoned.contains(&absolute(dir))
+    }
+
+    /// Where to try to create a log, in this order. If all directories are cordoned, none counts as such: the
+    /// controller has assigned the replica before it knew.
+    pub(super) fn dirs_for_new_log<'a>(
+        &'a self,
+        preferred: Option<&'a Arc<LogDir>>,
+        turn: usize,
+    ) -> Vec<&'a Arc<LogDir>> {
+        let all = self.data_dirs();
+        let mut dirs = Vec::from_iter(all.iter().filter(|dir| !self.is_cordoned(dir.path())));
+        if dirs.is_empty() {
+            dirs.extend(all);
+        }
+        let first = turn.checked_rem(dirs.len()).unwrap_or(0);
+        dirs.rotate_left(first);
+        let preferred = preferred.filter(|it| dirs.iter().any(|dir| Arc::ptr_eq(dir, it)));
+        preferred.into_iter().chain(dirs).collect()
+    }
+}
+
+fn absolute(dir: &Path) -> PathBuf {
+    std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned())
+}

@@ -31,7 +31,19 @@ type StepError = Box<dyn std::error::Error + Send + Sync>;
 pub(super) struct Request {
     pub(super) change: VoterChange,
     pub(super) timeout: Duration,
-    pub(super) reply: oneshot::Sender<Outcome>,
+    /// Whether success is told only once the new voters are committed, or as soon as they are in this node's log.
+    pub(super) ack_when_committed: bool,
+    /// `None` once it is answered.
+    pub(super) reply: Option<oneshot::Sender<Outcome>>,
+}
+
+impl Request {
+    fn answer(&mut self, outcome: Outcome) {
+        if let Some(reply) = self.reply.take() {
+            // Fails only if the requester has stopped waiting.
+            let _ = reply.send(outcome);
+        }
+    }
 }
 
 struct Pending {
@@ -41,6 +53,19 @@ struct Pending {
     reason: String,
     /// The voters that were proposed for it.
     proposed: Option<Ids>,
+}
+
+impl Pending {
+    /// Whether the log has the voters that were proposed. A request that waits for no more is answered then, and stays
+    /// pending, so that no other change begins.
+    fn on_membership(&mut self, metrics: &Metrics) -> bool {
+        let sets = metrics.membership_config.membership().get_joint_config();
+        let has_begun = self.proposed.is_some() && self.proposed.as_ref() == sets.last();
+        if has_begun && !self.request.ack_when_committed {
+            self.request.answer(Ok(()));
+        }
+        has_begun
+    }
 }
 
 pub(super) struct Reconfigurer {
@@ -145,11 +170,10 @@ impl Reconfigurer {
         })
     }
 
-    async fn accept(&mut self, request: Request) {
+    async fn accept(&mut self, mut request: Request) {
         let deadline = clock::now() + request.timeout;
         match self.admit(&request.change).await {
-            // Fails only if the requester has stopped waiting.
-            Err(error) => drop(request.reply.send(Err(error))),
+            Err(error) => request.answer(Err(error)),
             Ok(()) => {
                 self.pending = Some(Pending {
                     request,
@@ -190,10 +214,11 @@ impl Reconfigurer {
     /// Answers the pending request if its outcome is known. Returns the voters to propose for it, if it is time.
     fn review(&mut self, metrics: &Metrics, situation: Option<&Situation>) -> Option<Ids> {
         let mut pending = self.pending.take()?;
+        let has_begun = pending.on_membership(metrics);
         let change = &pending.request.change;
         let sets = metrics.membership_config.membership().get_joint_config();
         let mut granted = None;
-        let outcome = if pending.proposed.is_some() && pending.proposed.as_ref() == sets.last() {
+        let outcome = if has_begun {
             pending.reason = "The change has begun, but is not committed yet.".to_owned();
             (sets.len() == 1 && is_membership_applied(metrics)).then_some(Ok(()))
         } else {
@@ -217,8 +242,7 @@ impl Reconfigurer {
             return granted;
         }
         let outcome = outcome.unwrap_or(Err(VoterChangeError::TimedOut(pending.reason)));
-        // Fails only if the requester has stopped waiting.
-        let _ = pending.request.reply.send(outcome);
+        pending.request.answer(outcome);
         None
     }
 
@@ -237,7 +261,7 @@ impl Reconfigurer {
             .is_some()
     }
 
-    async fn take(&self, step: Step, before: &Metrics) -> Result<(), StepError> {
+    async fn take(&mut self, step: Step, before: &Metrics) -> Result<(), StepError> {
         self.disk_space.reserve(entry_bytes(MAX_MEMBERS), false)?;
         let change = match step {
             Step::Compact => return self.compact(before).await,
@@ -258,6 +282,9 @@ impl Reconfigurer {
             biased;
             appended = metrics.wait_for(|now| now.membership_config.log_id() != previous) => drop(appended?),
             result = &mut changed => drop(result?),
+        }
+        if let Some(pending) = &mut self.pending {
+            pending.on_membership(&metrics.borrow());
         }
         metrics.wait_for(is_membership_applied).await?;
         Ok(())

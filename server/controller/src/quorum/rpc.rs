@@ -90,12 +90,25 @@ impl QuorumServer {
         change: VoterChange,
         timeout: Duration,
     ) -> Result<(), VoterChangeError> {
+        self.request_voter_change(change, timeout, true).await
+    }
+
+    /// As [`change_voters`](Self::change_voters). Without `ack_when_committed` it returns as soon as the new voters are in
+    /// this node's log, from where they can still be lost.
+    #[doc(hidden)]
+    pub async fn request_voter_change(
+        &self,
+        change: VoterChange,
+        timeout: Duration,
+        ack_when_committed: bool,
+    ) -> Result<(), VoterChangeError> {
         self.raft().ok_or(VoterChangeError::NotLeader)?;
         let (reply, outcome) = oneshot::channel();
         let request = Request {
             change,
             timeout,
-            reply,
+            ack_when_committed,
+            reply: Some(reply),
         };
         self.changes
             .send(request)

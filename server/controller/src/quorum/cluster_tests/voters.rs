@@ -233,6 +233,34 @@ fn requests_change_the_voters_and_a_stale_list_undoes_nothing() {
 }
 
 #[test]
+fn only_a_request_that_waits_for_no_commit_succeeds_without_one() {
+    let run = |ack_when_committed: bool| {
+        let mut cluster = Cluster::stopped(|_| {});
+        cluster.run_with(&[1], &[1]);
+        cluster.create("a");
+        cluster.format(2, &[]);
+        cluster.restart(2);
+        cluster.until_alike(&["a"]);
+        // The new voter, without which there is no majority, never gets the entry.
+        cluster.set_trap(Trap {
+            matches: is_joint,
+            is_delivered: false,
+        });
+        let outcome = cluster.add_once(2, ack_when_committed);
+        cluster.until_trapped();
+        assert_eq!(outcome.is_ok(), !ack_when_committed, "{outcome:?}");
+        cluster.heal();
+        cluster.until_voters(&[1, 2]);
+        cluster.create("b");
+        cluster.until_alike(&["a", "b"]);
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| run(false));
+        scope.spawn(|| run(true));
+    });
+}
+
+#[test]
 fn a_wrong_list_can_be_corrected_before_the_first_election() {
     let mut cluster = Cluster::stopped(|_| {});
     cluster.run_with(&[1, 2], THREE);

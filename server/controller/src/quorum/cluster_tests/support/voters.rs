@@ -87,10 +87,26 @@ impl Cluster {
     }
 
     pub(crate) fn add(&self, id: i32) -> Result<(), VoterChangeError> {
-        self.change(VoterChange::Add {
+        self.change(self.addition(id))
+    }
+
+    fn addition(&self, id: i32) -> VoterChange {
+        VoterChange::Add {
             voter: self.voter(id),
             directory_id: directory_id(id),
-        })
+        }
+    }
+
+    /// Asks the leader once to add a voter.
+    pub(crate) fn add_once(
+        &self,
+        id: i32,
+        ack_when_committed: bool,
+    ) -> Result<(), VoterChangeError> {
+        let server = self.handle(self.leader()).quorum_server();
+        let server = server.expect("a controller");
+        let (change, timeout) = (self.addition(id), Duration::from_secs(5));
+        self.block_on(server.request_voter_change(change, timeout, ack_when_committed))
     }
 
     pub(crate) fn remove(&self, id: i32) -> Result<(), VoterChangeError> {

@@ -9,6 +9,8 @@ pub mod api;
 pub mod broker;
 pub mod console;
 pub mod log_dirs;
+#[doc(hidden)]
+pub mod loggers;
 pub mod metrics;
 mod node;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use highwater_controller::ControllerHandle;
 use highwater_host::clock;
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest as Registration;
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
@@ -20,8 +21,8 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 /// The longest one.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
-/// Registers this run of the controller, and again whenever another controller becomes active whose metadata do not
-/// have it. Never ends by itself.
+/// Registers this run of the controller, and again whenever the metadata do not have it: after it was unregistered,
+/// or under another active controller. Never ends by itself.
 pub async fn keep_registered(
     registration: Registration,
     channel: ControllerChannel,
@@ -41,7 +42,8 @@ pub async fn keep_registered(
                 && set.contains(registration.id)
                 && !controller.quorum().is_without_vote()
         };
-        let is_due = is_known && is_one_of_several && !is_registered(&controller, &registration);
+        let is_due =
+            is_known && is_one_of_several && !is_registered(&controller.image(), &registration);
         let failure = match is_due {
             false => None,
             true => match channel.call(&request).await {
@@ -56,7 +58,14 @@ pub async fn keep_registered(
         let Some(reason) = failure else {
             backoff = FIRST_BACKOFF;
             outage.end();
+            // A second run with this id replaces the registration, and is not fought over it.
+            let is_in = |image: &ClusterImage| image.controllers().contains_key(&registration.id);
+            let removed = async {
+                controller.publisher().wait_for(|it| is_in(it)).await;
+                controller.publisher().wait_for(|it| !is_in(it)).await;
+            };
             let changed = tokio::select! {
+                () = removed => Ok(()),
                 changed = active.changed() => changed,
                 changed = voters.changed() => changed,
             };
@@ -72,8 +81,7 @@ pub async fn keep_registered(
     }
 }
 
-fn is_registered(controller: &ControllerHandle, registration: &Registration) -> bool {
-    let image = controller.image();
+fn is_registered(image: &ClusterImage, registration: &Registration) -> bool {
     let known = image.controllers().get(&registration.id);
     known.is_some_and(|known| known.incarnation_id == registration.incarnation_id)
 }

@@ -8,6 +8,7 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::cordon::takes_replicas;
 use highwater_replication::cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
@@ -173,11 +174,10 @@ impl ClusterSize {
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }
         let image = self.metadata.image();
-        // A broker that was stopped in order is given no replicas.
         let brokers = image
             .brokers()
             .values()
-            .filter(|broker| !broker.in_controlled_shutdown);
+            .filter(|broker| takes_replicas(broker));
         brokers.count().clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
     }
 }

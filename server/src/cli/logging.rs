@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::log_budget::LogBudget;
+use super::log_filter::LogFilter;
 use super::log_targets::expand_library_paths;
 use super::{LogFormat, StartArguments};
 
@@ -20,7 +21,7 @@ const DEFAULT_FILTER: &str = "info";
 /// What the consensus says of itself; the controller says what matters of it. A filter that names it is left alone.
 const CONSENSUS: &str = "openraft";
 
-/// Begins to log as the command line or the environment asks for.
+/// Begins to log as the command line or the environment asks for, until a client changes the levels.
 ///
 /// # Errors
 /// A sentence, when the filter or the format cannot be read.
@@ -29,7 +30,11 @@ pub(super) fn begin(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<(), String> {
     let (filter, format) = settings(arguments, variable)?;
-    install(filter, format, BoxMakeWriter::new(io::stderr))
+    let filter = LogFilter::new(filter);
+    let levels = Arc::clone(&filter.levels);
+    install(filter, format, BoxMakeWriter::new(io::stderr))?;
+    highwater_broker::loggers::serve(levels);
+    Ok(())
 }
 
 /// Begins to log in a process that runs several nodes. `on_line` gets each line with the name of its node, which is
@@ -43,7 +48,8 @@ pub(super) fn begin_for_nodes(
     on_line: impl Fn(&str, &str) + Send + Sync + 'static,
 ) -> Result<(), String> {
     let lines = Arc::new(NodeLines(Box::new(on_line)));
-    install(parse_filter(filter)?, format, BoxMakeWriter::new(lines))
+    let filter = LogFilter::new(parse_filter(filter)?);
+    install(filter, format, BoxMakeWriter::new(lines))
 }
 
 type OnLine = dyn Fn(&str, &str) + Send + Sync;
@@ -64,24 +70,16 @@ impl io::Write for &NodeLines {
     }
 }
 
-fn install(filter: EnvFilter, format: LogFormat, writer: BoxMakeWriter) -> Result<(), String> {
-    let builder = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(writer);
-    let budget = LogBudget::new();
-    let begun = match format {
-        LogFormat::Json => builder
-            .json()
-            .flatten_event(true)
-            .finish()
-            .with(budget)
-            .try_init(),
-        LogFormat::Text => builder
-            .with_ansi(io::stderr().is_terminal())
-            .finish()
-            .with(budget)
-            .try_init(),
+fn install(filter: LogFilter, format: LogFormat, writer: BoxMakeWriter) -> Result<(), String> {
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(writer)
+        .log_internal_errors(true);
+    let lines = match format {
+        LogFormat::Json => lines.json().flatten_event(true).boxed(),
+        LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
     };
+    let filtered = tracing_subscriber::registry().with(lines).with(filter);
+    let begun = filtered.with(LogBudget::new()).try_init();
     begun.map_err(|error| format!("cannot begin to log: {error}"))
 }
 

@@ -11,6 +11,7 @@ mod help;
 mod initial_users;
 mod link_tools;
 mod log_budget;
+mod log_filter;
 mod log_targets;
 mod logging;
 mod playground;

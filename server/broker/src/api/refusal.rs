@@ -102,7 +102,10 @@ macro_rules! refused_with {
     (error_code $(and $message:ident)?: $request:ty) => {
         impl $crate::api::refusal::Refusable for $request {
             fn refused(&self, refusal: &$crate::api::refusal::Refusal, _version: i16) -> Self::Response {
-                Self::Response::default().with_error_code(refusal.code())$(.with_error_message(refusal.$message.clone()))?
+                let mut response = Self::Response::default();
+                response.error_code = refusal.code();
+                $(response.error_message = refusal.$message.clone();)?
+                response
             }
         }
     };

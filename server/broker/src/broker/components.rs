@@ -145,6 +145,7 @@ pub(super) fn components(
             controller: controller.clone(),
             broker_sessions: Arc::clone(&broker_sessions),
             config: Arc::clone(&config),
+            replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),

@@ -46,6 +46,7 @@ impl Membership {
         let incarnation_id = registration.request.incarnation_id;
         let handle = broker.controller.clone();
         let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
+        lifecycle.report_cordoned(&broker.replicas);
         if let Some(controller) = controller
             && controller.started_alone()
             && is_alone(broker)

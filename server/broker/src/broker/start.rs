@@ -98,6 +98,7 @@ impl RunningBroker {
         server.settings().replace(current.network());
         server.settings().set_listeners(current.network_listeners());
         logs.reconfigure(current.log_manager());
+        logs.set_cordoned(&config.cordoned_log_dirs());
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;

@@ -235,6 +235,7 @@ pub(super) fn config_subscriber(
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }
         replicas.logs().reconfigure(now.log_manager());
+        replicas.logs().set_cordoned(&config.cordoned_log_dirs());
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
         }

@@ -14,6 +14,7 @@ use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
 
@@ -56,6 +57,7 @@ pub(crate) struct ClusterPart {
     pub(crate) controller: ControllerHandle,
     pub(crate) broker_sessions: Arc<BrokerSessions>,
     pub(crate) config: Arc<DynamicConfig>,
+    pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,

@@ -47,6 +47,7 @@ controller_requests! {
     "BrokerRegistration" BrokerRegistrationRequest;
     "ControllerRegistration" ControllerRegistrationRequest;
     "BrokerHeartbeat" BrokerHeartbeatRequest;
+    "BrokerHeartbeat" highwater_wire::messages::BrokerHeartbeatRequest;
     "AlterPartition" AlterPartitionRequest;
     "AllocateProducerIds" AllocateProducerIdsRequest;
     "AssignReplicasToDirs" AssignReplicasToDirsRequest;

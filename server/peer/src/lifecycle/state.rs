@@ -226,6 +226,11 @@ impl Lifecycle {
 
     /// There are log ends to report, which an election may be waiting for.
     pub fn on_log_ends(&mut self, now_ms: i64) {
+        self.on_news(now_ms);
+    }
+
+    /// The next heartbeat has something new to say.
+    pub(super) fn on_news(&mut self, now_ms: i64) {
         if self.broker_epoch.is_some() && self.failures == 0 {
             self.make_due(now_ms);
         }

@@ -8,17 +8,16 @@ use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
-use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, encode_reports};
+use highwater_replication::cluster::log_ends::encode_reports;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
 use highwater_wire::kafka_names::error_text;
+use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, Opaque};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationResponse,
-};
+use kafka_protocol::messages::BrokerRegistrationResponse;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -55,6 +54,8 @@ pub struct BrokerLifecycle {
     started: Instant,
     /// Whose log ends the heartbeats report.
     replicas: OnceLock<Arc<ReplicaManager>>,
+    /// Whose cordoned directories they report.
+    directories: OnceLock<Arc<ReplicaManager>>,
 }
 
 /// What became of a request.
@@ -80,6 +81,7 @@ impl BrokerLifecycle {
             refusal: Mutex::new("no controller answered".into()),
             started: clock::now(),
             replicas: OnceLock::new(),
+            directories: OnceLock::new(),
         })
     }
 
@@ -169,13 +171,15 @@ impl BrokerLifecycle {
         }
     }
 
-    fn with_log_ends(&self, request: BrokerHeartbeatRequest) -> BrokerHeartbeatRequest {
-        let replicas = self.replicas.get();
-        let reports = replicas.map_or_else(Vec::new, |replicas| replicas.next_log_end_reports());
-        if reports.is_empty() {
-            return request;
-        }
-        request.with_unknown_tagged_field(LOG_ENDS_TAG, encode_reports(&reports).into())
+    /// Has the heartbeats report the cordoned directories (KIP-1066), at once when the metadata have changed them.
+    #[doc(hidden)]
+    pub fn report_cordoned(&self, replicas: &Arc<ReplicaManager>) {
+        self.directories.get_or_init(|| Arc::clone(replicas));
+    }
+
+    fn log_ends(&self) -> Option<Opaque> {
+        let reports = self.replicas.get()?.next_log_end_reports();
+        (!reports.is_empty()).then(|| Opaque(encode_reports(&reports).into()))
     }
 
     /// Waits until the broker is unfenced for the first time.
@@ -225,9 +229,15 @@ impl BrokerLifecycle {
         let mut offset = controller.publisher().published_offset();
         let mut outage = Outage::default();
         let mut in_flight: Option<BoxFuture<'static, Outcome>> = None;
+        let mut cordoned = None;
         loop {
             let published = *offset.borrow_and_update();
+            let now_cordoned = (self.directories.get()).map(|it| it.cordoned_directory_ids());
+            let was_cordoned = std::mem::replace(&mut cordoned, now_cordoned);
             let communication = self.update(|lifecycle, now_ms| {
+                if cordoned != was_cordoned {
+                    lifecycle.on_news(now_ms);
+                }
                 lifecycle.on_metadata_offset(published, now_ms);
                 if let Err(error) = lifecycle.check(now_ms) {
                     tracing::error!(%error, last = &**self.refusal.lock(), "shutting down");
@@ -250,14 +260,17 @@ impl BrokerLifecycle {
                         want_fence,
                         want_shut_down,
                     } => {
-                        // No failed directories are reported: replicas that are lost are, one by one, by AssignReplicasToDirs.
-                        let request = BrokerHeartbeatRequest::default()
-                            .with_broker_id(id.into())
-                            .with_broker_epoch(broker_epoch)
-                            .with_current_metadata_offset(metadata_offset)
-                            .with_want_fence(want_fence)
-                            .with_want_shut_down(want_shut_down);
-                        let request = self.with_log_ends(request);
+                        let request = BrokerHeartbeatRequest {
+                            broker_id: id,
+                            broker_epoch,
+                            current_metadata_offset: metadata_offset,
+                            want_fence,
+                            want_shut_down,
+                            // Replicas that are lost are reported one by one, by AssignReplicasToDirs.
+                            offline_log_dirs: Vec::new(),
+                            cordoned_log_dirs: cordoned.clone(),
+                            log_ends: self.log_ends(),
+                        };
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }
                 });

@@ -101,6 +101,11 @@ fn start(
         let topic = image.topic(&topic_partition.topic);
         topic.is_some_and(|topic| topic.partition(topic_partition.partition).is_some())
     };
+    if replicas.logs().is_cordoned(Path::new(log_dir)) {
+        // The response has no room for the reason.
+        tracing::info!(%topic_partition, log_dir, "no replica is moved to a cordoned directory");
+        return Err(ResponseError::InvalidReplicaAssignment);
+    }
     let started = replicas.move_replica(topic_partition, Path::new(log_dir));
     started.map_err(|error| match error {
         MoveError::NameTooLong => ResponseError::InvalidTopicException,

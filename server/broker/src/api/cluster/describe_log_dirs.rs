@@ -8,11 +8,11 @@ use highwater_replication::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::log_manager::FutureReplica;
 use highwater_storage::{Log, TopicPartition};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::describe_log_dirs_response::{
+use highwater_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
-use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use kafka_protocol::ResponseError;
 
 use crate::api::coordinator_answer::text;
 use crate::api::refusal::{Refusal, refused_with};
@@ -63,23 +63,30 @@ pub(super) fn handle(
                 add(&future.topic_partition, future_size(future));
             }
         }
-        let mut result = DescribeLogDirsResult::default()
-            .with_log_dir(absolute(&dir.path).into())
-            .with_total_bytes(i64::try_from(dir.total_bytes).unwrap_or(i64::MAX))
-            .with_usable_bytes(i64::try_from(dir.usable_bytes).unwrap_or(i64::MAX))
-            .with_topics(topics.into_iter().map(topic).collect());
+        let mut result = DescribeLogDirsResult {
+            error_code: 0,
+            log_dir: absolute(&dir.path).into(),
+            topics: topics.into_iter().map(topic).collect(),
+            total_bytes: i64::try_from(dir.total_bytes).unwrap_or(i64::MAX),
+            usable_bytes: i64::try_from(dir.usable_bytes).unwrap_or(i64::MAX),
+            is_cordoned: manager.is_cordoned(&dir.path),
+        };
         // Kafka takes a directory out of use when one file in it fails; here the other logs in it go on, and are reported.
         if has_failed_log {
             result.error_code = ResponseError::KafkaStorageError.code();
         }
         result
     });
-    let unusable = manager.unusable_dirs().iter().map(|dir| {
-        DescribeLogDirsResult::default()
-            .with_log_dir(absolute(&dir.path).into())
-            .with_error_code(ResponseError::KafkaStorageError.code())
+    let unusable = manager.unusable_dirs().iter();
+    let unusable = unusable.map(|dir| DescribeLogDirsResult {
+        error_code: ResponseError::KafkaStorageError.code(),
+        log_dir: absolute(&dir.path).into(),
+        ..DescribeLogDirsResult::default()
     });
-    Ok(DescribeLogDirsResponse::default().with_results(results.chain(unusable).collect()))
+    Ok(DescribeLogDirsResponse {
+        results: results.chain(unusable).collect(),
+        ..DescribeLogDirsResponse::default()
+    })
 }
 
 /// Kafka reports absolute paths.
@@ -91,18 +98,21 @@ fn absolute(path: &std::path::Path) -> String {
 }
 
 fn partition_size(log: &Log) -> DescribeLogDirsPartition {
-    DescribeLogDirsPartition::default()
-        .with_partition_index(log.topic_partition().partition)
-        .with_partition_size(i64::try_from(log.size_in_bytes()).unwrap_or(i64::MAX))
-        .with_offset_lag((log.high_watermark() - log.log_end_offset()).max(0))
+    DescribeLogDirsPartition {
+        partition_index: log.topic_partition().partition,
+        partition_size: i64::try_from(log.size_in_bytes()).unwrap_or(i64::MAX),
+        offset_lag: (log.high_watermark() - log.log_end_offset()).max(0),
+        is_future_key: false,
+    }
 }
 
 fn future_size(future: &FutureReplica) -> DescribeLogDirsPartition {
-    DescribeLogDirsPartition::default()
-        .with_partition_index(future.topic_partition.partition)
-        .with_partition_size(i64::try_from(future.size_bytes).unwrap_or(i64::MAX))
-        .with_offset_lag(future.offset_lag)
-        .with_is_future_key(true)
+    DescribeLogDirsPartition {
+        partition_index: future.topic_partition.partition,
+        partition_size: i64::try_from(future.size_bytes).unwrap_or(i64::MAX),
+        offset_lag: future.offset_lag,
+        is_future_key: true,
+    }
 }
 
 fn topic(
@@ -111,7 +121,6 @@ fn topic(
     partitions.sort_by_key(|partition| partition.partition_index);
     // A copy that has just become the log.
     partitions.dedup_by_key(|partition| partition.partition_index);
-    DescribeLogDirsTopic::default()
-        .with_name(text(&name).into())
-        .with_partitions(partitions)
+    let name = text(&name);
+    DescribeLogDirsTopic { name, partitions }
 }

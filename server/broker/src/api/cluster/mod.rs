@@ -9,8 +9,12 @@ mod elect_leaders;
 mod list_partition_reassignments;
 mod raft_voters;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;
 
+use highwater_wire::messages::{
+    AddRaftVoterRequest, DescribeLogDirsRequest, UnregisterControllerRequest,
+};
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};
@@ -25,6 +29,7 @@ pub(super) const APIS: &[ApiEntry] = api_table! {
         forwarded AlterPartitionReassignments(AlterPartitionReassignmentsRequest) => alter_partition_reassignments::handle;
         forwarded ListPartitionReassignments(ListPartitionReassignmentsRequest) => list_partition_reassignments::handle;
         forwarded UnregisterBroker(UnregisterBrokerRequest) => unregister_broker::handle;
+        forwarded UnregisterController(UnregisterControllerRequest) => unregister_controller::handle;
         forwarded UpdateFeatures(UpdateFeaturesRequest) => update_features::handle;
         forwarded DescribeQuorum(DescribeQuorumRequest) => describe_quorum::handle;
         forwarded AddRaftVoter(AddRaftVoterRequest) => raft_voters::add;

@@ -6,10 +6,9 @@ use highwater_config::QuorumVoter;
 use highwater_controller::{VoterChange, VoterChangeError};
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
+use highwater_wire::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{
-    AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
-};
+use kafka_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
@@ -25,8 +24,12 @@ pub(super) async fn add(
 ) -> Result<AddRaftVoterResponse, Refusal> {
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let (change, timeout) = (addition(part, request), timeout.min(MAX_WAIT));
-    submit(part, ctx, request.cluster_id.as_deref(), change, timeout).await?;
-    Ok(AddRaftVoterResponse::default().with_error_message(None))
+    let (cluster_id, when_committed) = (request.cluster_id.as_deref(), request.ack_when_committed);
+    submit(part, ctx, cluster_id, change, timeout, when_committed).await?;
+    Ok(AddRaftVoterResponse {
+        error_message: None,
+        ..AddRaftVoterResponse::default()
+    })
 }
 
 /// Handles a RemoveRaftVoter request.
@@ -40,7 +43,8 @@ pub(super) async fn remove(
         true => Ok(VoterChange::Remove { id, directory_id }),
         false => Err(invalid_voter()),
     };
-    submit(part, ctx, request.cluster_id.as_deref(), change, MAX_WAIT).await?;
+    let cluster_id = request.cluster_id.as_deref();
+    submit(part, ctx, cluster_id, change, MAX_WAIT, true).await?;
     Ok(RemoveRaftVoterResponse::default().with_error_message(None))
 }
 
@@ -80,6 +84,7 @@ async fn submit(
     cluster_id: Option<&str>,
     change: Result<VoterChange, VoterChangeError>,
     timeout: Duration,
+    ack_when_committed: bool,
 ) -> Result<(), Refusal> {
     let own = part.controller.image().cluster_id().to_string();
     if let Some(given) = cluster_id.filter(|id| *id != own) {
@@ -90,7 +95,10 @@ async fn submit(
     let outcome = match (server.filter(|_| part.controller.is_active()), change) {
         (None, _) => Err(VoterChangeError::NotLeader),
         (_, Err(error)) => Err(error),
-        (Some(server), Ok(change)) => server.change_voters(change, timeout).await,
+        (Some(server), Ok(change)) => {
+            let requested = server.request_voter_change(change, timeout, ack_when_committed);
+            requested.await
+        }
     };
     outcome.map_err(|error| {
         let code = match error {

@@ -27,24 +27,34 @@ macro_rules! alter_handler {
         }
 
         impl $crate::api::forwarding::Screened for $request {
-            async fn take_refused(
+            async fn take_answered(
                 &mut self,
                 part: &$crate::node::ClusterPart,
                 ctx: &highwater_network::RequestContext,
             ) -> Option<$response> {
+                use $crate::api::configs::screening::answers;
                 let changes: Vec<_> = self.resources.iter().map($to_change).collect();
-                let refusals = $crate::api::configs::screening::refusals(part, ctx, &changes).await;
-                let (mut refused, mut results) = (Self::default(), Vec::new());
+                let answers = answers(part, ctx, &changes, self.validate_only).await;
+                let (mut answered, mut results) = (Self::default(), Vec::new());
                 let resources = std::mem::take(&mut self.resources);
-                for (resource, refusal) in resources.into_iter().zip(refusals) {
-                    if refusal.is_some() {
-                        refused.resources.push(resource);
-                        results.push(outcome(ctx, refusal));
+                for (resource, answer) in resources.into_iter().zip(answers) {
+                    if let Some(answer) = answer {
+                        answered.resources.push(resource);
+                        results.push(outcome(ctx, answer.err()));
                     } else {
                         self.resources.push(resource);
                     }
                 }
-                (!results.is_empty()).then(|| response(&refused, results))
+                (!results.is_empty()).then(|| response(&answered, results))
+            }
+
+            fn is_empty(&self) -> bool {
+                self.resources.is_empty()
+            }
+
+            fn cordons(&self, part: &$crate::node::ClusterPart) -> bool {
+                let mut changes = self.resources.iter().map($to_change);
+                changes.any(|change| $crate::api::configs::cordon::is_own_cordon(part, &change))
             }
 
             fn merge(response: &mut $response, other: $response) {

@@ -13,6 +13,7 @@ use kafka_protocol::ResponseError;
 
 use super::authorization::guarding;
 use super::open_listeners::{check_protocols, check_unscreened};
+use super::{cordon, loggers};
 use crate::api::config_entries::{BROKER_LOGGER, dynamic_broker_configs};
 use crate::api::metadata_change;
 use crate::api::metadata_change::unless_validating;
@@ -27,11 +28,14 @@ pub(super) struct ResourceChange {
     pub(super) change: Change,
 }
 
+/// A key, the number of the operation on it, and a value.
+pub(super) type Operation = (String, i8, Option<String>);
+
 /// What shall change.
 #[derive(Debug, Clone)]
 pub(super) enum Change {
-    /// Each key: the number of the operation and a value (IncrementalAlterConfigs).
-    Incremental(Vec<(String, i8, Option<String>)>),
+    /// One operation for each key (IncrementalAlterConfigs).
+    Incremental(Vec<Operation>),
     /// All keys that shall be set (AlterConfigs).
     Replace(Vec<(String, Option<String>)>),
 }
@@ -64,10 +68,10 @@ impl Change {
     }
 }
 
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-const APPEND: i8 = 2;
-const SUBTRACT: i8 = 3;
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
+pub(super) const APPEND: i8 = 2;
+pub(super) const SUBTRACT: i8 = 3;
 
 /// A change that passed the checks of this broker.
 pub(super) enum Checked {
@@ -83,12 +87,13 @@ pub(super) async fn alter_configs(
     validate_only: bool,
 ) -> Vec<Option<Refusal>> {
     let repeated = repeated_resources(&changes);
+    let cordons = changes.iter().any(|it| cordon::is_own_cordon(part, it));
     let mut refusals = vec![None; changes.len()];
     let (mut places, mut checked) = (Vec::new(), Vec::new());
     for (place, change) in changes.into_iter().enumerate() {
         let result = match repeated.contains(&(change.resource_type, change.name.clone())) {
             true => Err(invalid("Each resource must appear at most once.")),
-            false => check(part, ctx, change),
+            false => check(part, ctx, change, validate_only),
         };
         match result {
             Ok(Some(change)) => {
@@ -102,6 +107,9 @@ pub(super) async fn alter_configs(
     let decided = submit(part, checked, validate_only).await;
     for (place, refusal) in places.into_iter().zip(decided) {
         refusals[place] = refusal;
+    }
+    if cordons {
+        cordon::until_cordon_is_reported(part).await;
     }
     refusals
 }
@@ -152,11 +160,12 @@ async fn submit(
     submitted.await.unwrap_or_else(all_refused)
 }
 
-/// Checks a change as the broker that received it does; `None` when there is nothing left to do.
+/// Checks a change as the broker that received it does. One of loggers is also made, and leaves `None`.
 pub(super) fn check(
     part: &ClusterPart,
     ctx: &RequestContext,
     change: ResourceChange,
+    validate_only: bool,
 ) -> Result<Option<Checked>, Refusal> {
     let ResourceChange {
         resource_type,
@@ -174,32 +183,23 @@ pub(super) fn check(
             without_value.join(", ")
         )));
     }
-    let authorize = || {
-        let checked = part.authorizer.check(ctx, guarding(resource_type, &name));
-        checked.map_err(Refusal::denial)
-    };
     let Some(kind) = ResourceType::from_id(resource_type) else {
-        let is_logger = resource_type == BROKER_LOGGER && matches!(change, Change::Incremental(_));
-        return match is_logger {
-            true => authorize()
-                .and_then(|()| check_loggers(part, &name, &keys))
-                .map(|()| None),
-            false => Err(invalid(format!("Unknown resource type {resource_type}"))),
+        return match change {
+            Change::Incremental(operations) if resource_type == BROKER_LOGGER => {
+                loggers::alter(part, ctx, &name, &operations, validate_only).map(|()| None)
+            }
+            _ => Err(invalid(format!("Unknown resource type {resource_type}"))),
         };
     };
     // Before the values are looked at, unlike in Kafka: checking them may read files and tell of other settings.
-    authorize()?;
+    let allowed = part.authorizer.check(ctx, guarding(resource_type, &name));
+    allowed.map_err(Refusal::denial)?;
     let resource = ConfigResource {
         resource_type: kind,
         name: name.as_str().into(),
     };
     if kind == ResourceType::Broker {
-        // A broker takes changes of its own configuration only, and hands them on to the controller.
-        let any_broker = ctx.listener.kind == ListenerKind::Controller;
-        if any_broker && !matches!(ctx.session.proof(), Proof::Forwarded { .. }) {
-            check_unscreened(part, &name, &keys)?;
-        }
-        check_broker_change(part, &resource, &change, any_broker)?;
+        check_broker_change(part, ctx, &resource, &change)?;
     }
     Ok(Some(match change {
         Change::Incremental(operations) => {
@@ -214,34 +214,16 @@ pub(super) fn check(
     }))
 }
 
-fn node_id(name: &str) -> Result<i32, Refusal> {
+pub(super) fn node_id(name: &str) -> Result<i32, Refusal> {
     name.parse()
         .map_err(|_| invalid(format!("Node id must be an integer, but it is: {name}")))
 }
 
-/// Log levels cannot be changed at run time: no logger has a name that a client could use.
-fn check_loggers(part: &ClusterPart, name: &str, loggers: &[&str]) -> Result<(), Refusal> {
-    let own = part.controller.broker_id().0;
-    let id = node_id(name)?;
-    if id != own {
-        return Err(invalid(format!(
-            "Unexpected node id. Expected {own}, but received {id}"
-        )));
-    }
-    match loggers.first() {
-        Some(logger) => Err(Refusal::new(
-            ResponseError::InvalidConfig,
-            format!("Logger {logger} does not exist!"),
-        )),
-        None => Ok(()),
-    }
-}
-
 fn parse_operations(
-    operations: Vec<(String, i8, Option<String>)>,
+    operations: Vec<Operation>,
     kind: ResourceType,
 ) -> Result<Vec<(String, ConfigOperation)>, Refusal> {
-    let parse = |(key, operation, value): (String, i8, Option<String>)| {
+    let parse = |(key, operation, value): Operation| {
         let value = value.unwrap_or_default();
         let operation = match operation {
             SET => ConfigOperation::Set(value),
@@ -262,12 +244,18 @@ fn parse_operations(
 /// A broker validates changes of its own configuration, and of that of all brokers, before the controller does.
 fn check_broker_change(
     part: &ClusterPart,
+    ctx: &RequestContext,
     resource: &ConfigResource,
     change: &Change,
-    any_broker: bool,
 ) -> Result<(), Refusal> {
     let own = part.controller.broker_id().0;
     let name = &*resource.name;
+    // A broker takes changes of its own configuration only, and hands them on to the controller.
+    let any_broker = ctx.listener.kind == ListenerKind::Controller;
+    let is_unscreened = any_broker && !matches!(ctx.session.proof(), Proof::Forwarded { .. });
+    if is_unscreened {
+        check_unscreened(part, name, &change.keys())?;
+    }
     let scope = match name.is_empty() {
         true => DynamicScope::AllBrokers,
         false => DynamicScope::Broker,
@@ -292,6 +280,9 @@ fn check_broker_change(
     part.config
         .validate(scope, &entries, &changed)
         .map_err(invalid)?;
+    if is_unscreened {
+        cordon::check_unscreened(&current, &entries)?;
+    }
     // A controller does not know what the broker that forwarded a change runs with.
     if any_broker && name.parse() != Ok(own) {
         return Ok(());
@@ -315,7 +306,7 @@ fn check_broker_change(
 /// The entries of a broker resource after the operations.
 fn after_operations(
     mut entries: ConfigMap,
-    operations: &[(String, i8, Option<String>)],
+    operations: &[Operation],
 ) -> Result<ConfigMap, Refusal> {
     for (key, operation, value) in operations {
         let value = value.as_deref().unwrap_or_default();

@@ -1,6 +1,6 @@
-//! DescribeConfigs: topics, brokers and groups, every key with its source and synonyms.
+//! DescribeConfigs: topics, brokers, loggers and groups, every key with its source and synonyms.
 //!
-//! Client metrics and loggers have no key that acts here: they are described without entries.
+//! Client metrics have no key that acts here: they are described without entries.
 
 use std::collections::BTreeSet;
 
@@ -18,6 +18,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::guarding;
 use super::config_changes::invalid;
+use super::loggers;
 use crate::api::config_entries::{
     BROKER_LOGGER, Synonym, TopicConfigEntry, dynamic_broker_configs, topic_config_entries,
 };
@@ -67,7 +68,8 @@ pub(super) fn handle(
         let guard = guarding(resource.resource_type, &resource.resource_name);
         part.authorizer.check(ctx, guard).map_err(Refusal::denial)?;
         // A broker's id has many spellings, and only one broker is described here.
-        let is_broker = ResourceType::from_id(resource.resource_type) == Some(ResourceType::Broker);
+        let is_broker =
+            [ResourceType::Broker.id(), BROKER_LOGGER].contains(&resource.resource_type);
         let name = resource.resource_name.as_str();
         let id = name.parse::<i32>().ok().filter(|_| is_broker);
         let admitted = repeats.admit((resource.resource_type, id.ok_or(name)));
@@ -137,7 +139,7 @@ impl View<'_> {
             None if name.is_empty() => return Err(invalid("Broker id must not be empty")),
             None => {
                 self.check_broker_id(name, "but")?;
-                Vec::new()
+                loggers::describe()?
             }
         };
         let asked = resource.configuration_keys.as_deref().unwrap_or_default();

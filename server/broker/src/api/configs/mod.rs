@@ -4,14 +4,17 @@ mod alter_configs;
 mod alter_handler;
 mod authorization;
 mod config_changes;
+mod cordon;
 mod describe_configs;
 mod incremental_alter_configs;
 mod list_config_resources;
+mod loggers;
 mod open_listeners;
 mod screening;
 
 use kafka_protocol::messages::*;
 
+pub(super) use self::cordon::until_cordon_is_reported;
 use super::table::{ApiEntry, api_table};
 
 pub(super) const APIS: &[ApiEntry] = api_table! {

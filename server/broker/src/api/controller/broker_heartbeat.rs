@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
+use highwater_replication::cluster::cordon::cordon_record;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
-use highwater_replication::cluster::log_ends::{LOG_ENDS_TAG, decode_reports};
+use highwater_replication::cluster::log_ends::decode_reports;
 use highwater_storage::{BrokerEpoch, BrokerId};
+use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
 use super::broker_requests::{refuse, with_sessions};
 use crate::api::metadata_change::{active_epoch, submit};
@@ -24,15 +25,15 @@ pub(super) async fn handle(
     request: &BrokerHeartbeatRequest,
 ) -> Result<BrokerHeartbeatResponse, Refusal> {
     let heartbeat = BrokerHeartbeat {
-        id: BrokerId(request.broker_id.0),
+        id: BrokerId(request.broker_id),
         epoch: BrokerEpoch(request.broker_epoch),
         current_metadata_offset: request.current_metadata_offset,
         want_fence: request.want_fence,
         want_shut_down: request.want_shut_down,
         offline_log_dirs: request.offline_log_dirs.clone(),
     };
-    let log_ends = request.unknown_tagged_fields.get(&LOG_ENDS_TAG);
-    let log_ends = log_ends.map_or(&[][..], |field| field);
+    let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
+    let cordoned = request.cordoned_log_dirs.clone();
 
     let controller_epoch = active_epoch(&part.controller)?;
     let reports = decode_reports(log_ends).map_err(|_| ResponseError::InvalidRequest)?;
@@ -46,9 +47,11 @@ pub(super) async fn handle(
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = submit(&part.controller, move |image| {
         sessions.log_ends().add(image, id, epoch, reports);
-        sessions.with(controller_epoch, image, |liveness, _| {
+        let (mut records, reply) = sessions.with(controller_epoch, image, |liveness, _| {
             broker_heartbeat(image, &defaults, liveness, &heartbeat)
-        })
+        })?;
+        records.extend(cordoned.and_then(|dirs| cordon_record(image, id, &dirs)));
+        Ok((records, reply))
     });
     let reply = submitted
         .await
@@ -64,10 +67,12 @@ pub(super) async fn handle(
             liveness.on_session_end(id, epoch);
         }
     });
-    Ok(BrokerHeartbeatResponse::default()
-        .with_is_caught_up(reply.is_caught_up)
-        .with_is_fenced(reply.is_fenced())
-        .with_should_shut_down(reply.should_shut_down()))
+    Ok(BrokerHeartbeatResponse {
+        is_caught_up: reply.is_caught_up,
+        is_fenced: reply.is_fenced(),
+        should_shut_down: reply.should_shut_down(),
+        ..BrokerHeartbeatResponse::default()
+    })
 }
 
 // The response says that the broker is fenced, which is the field's default.

@@ -11,6 +11,7 @@ mod fetch_metadata;
 mod fetch_snapshot;
 mod metadata_quorum;
 
+use highwater_wire::messages::BrokerHeartbeatRequest;
 use kafka_protocol::messages::*;
 
 use super::table::{ApiEntry, api_table};

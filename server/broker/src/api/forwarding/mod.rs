@@ -18,6 +18,7 @@ use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse, ResponseHeader
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 
 use super::replayed::is_awaited;
+use crate::api::configs::until_cordon_is_reported;
 use crate::api::forwarded_principal;
 use crate::api::refusal::Refusable;
 use crate::api::replayed::until_replayed;
@@ -28,12 +29,22 @@ const CORRELATION_ID_BYTES: usize = 4;
 
 /// A forwarded request with parts that the receiving broker has to judge.
 pub(crate) trait Screened: Refusable {
-    /// Removes the parts that this broker refuses; the response for those, if there are any.
-    fn take_refused(
+    /// Removes the parts that this broker refuses or carries out itself; the response for those, if there are any.
+    fn take_answered(
         &mut self,
         part: &ClusterPart,
         ctx: &RequestContext,
     ) -> impl Future<Output = Option<Self::Response>> + Send;
+
+    /// Whether the controller need not be asked.
+    fn is_empty(&self) -> bool {
+        false
+    }
+
+    /// Whether it changes which directories this broker has cordoned.
+    fn cordons(&self, _part: &ClusterPart) -> bool {
+        false
+    }
 
     /// Adds the results of `other` to `response`.
     fn merge(response: &mut Self::Response, other: Self::Response);
@@ -90,7 +101,7 @@ fn forward_frame(
     }))
 }
 
-/// As [`forward`], without the parts that this broker refuses.
+/// As [`forward`], without the parts that this broker answers itself.
 pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'static>(
     broker: &Arc<Broker>,
     ctx: &RequestContext,
@@ -101,11 +112,20 @@ pub(super) fn screen_and_forward<R: Screened<Response: Send> + Send + Sync + 'st
     let mut request = decode::<R>(ctx.api_version, body)?;
     let (broker, ctx) = (Arc::clone(broker), ctx.clone());
     let forwarded = async move {
-        let refused = request.take_refused(&broker.parts.cluster, &ctx).await;
-        let answered = call(Route::of(&broker, &ctx), &ctx, header, &request).await;
+        let part = &broker.parts.cluster;
+        let own = match request.take_answered(part, &ctx).await {
+            Some(own) if request.is_empty() => return Reply::from(ctx.encode(&own)),
+            own => own,
+        };
+        let (mut route, cordons) = (Route::of(&broker, &ctx), request.cordons(part));
+        route.replaying = route.replaying.or(cordons.then_some(&broker.controller));
+        let answered = call(route, &ctx, header, &request).await;
+        if cordons && answered.is_ok() {
+            until_cordon_is_reported(part).await;
+        }
         let mut response = answered.unwrap_or_else(|error| refuse(&ctx, &request, error));
-        if let Some(refused) = refused {
-            R::merge(&mut response, refused);
+        if let Some(own) = own {
+            R::merge(&mut response, own);
         }
         Reply::from(ctx.encode(&response))
     };

@@ -9,6 +9,7 @@ use highwater_client::fake_node::{FakeNode, Received};
 use highwater_controller::ControllerNode;
 use highwater_network::{NetworkMetrics, Proof, Session};
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
+use highwater_wire::messages as newest;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};
 use tokio::sync::watch;
@@ -181,8 +182,9 @@ fn every_refusal_has_an_encoding() {
     });
     check_refusals(|_| ListPartitionReassignmentsRequest::default());
     check_refusals(|_| UnregisterBrokerRequest::default());
+    check_refusals(|_| newest::UnregisterControllerRequest::default());
     check_refusals(|_| UpdateFeaturesRequest::default());
     check_refusals(|_| DescribeQuorumRequest::default());
-    check_refusals(|_| AddRaftVoterRequest::default());
+    check_refusals(|_| newest::AddRaftVoterRequest::default());
     check_refusals(|_| RemoveRaftVoterRequest::default());
 }

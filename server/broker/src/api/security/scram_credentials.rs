@@ -213,7 +213,7 @@ impl Refusable for AlterUserScramCredentialsRequest {
 
 /// The controller may lack the listeners, and so the users, of the broker that is asked.
 impl Screened for AlterUserScramCredentialsRequest {
-    async fn take_refused(
+    async fn take_answered(
         &mut self,
         part: &ClusterPart,
         ctx: &RequestContext,

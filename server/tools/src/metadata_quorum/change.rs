@@ -6,12 +6,14 @@ use std::path::Path;
 use anyhow::{Context as _, Error, Result, anyhow, ensure};
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_storage::types::TopicId;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_raft_voter_request::Listener;
 use kafka_protocol::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest};
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::print::bracketed;
+use crate::cluster_tool::unregister_controller;
 
 /// How long the quorum may take.
 const TIMEOUT_MS: i32 = 60_000;
@@ -67,11 +69,12 @@ pub(super) async fn add(
     Ok(())
 }
 
-/// Takes the controller out of the voters.
+/// Takes the controller out of the voters, and with `unregister` out of the metadata.
 pub(super) async fn remove(
     cluster: &Cluster,
     id: i32,
     directory_id: &str,
+    unregister: bool,
     dry_run: bool,
     out: &mut dyn Write,
 ) -> Result<()> {
@@ -86,8 +89,16 @@ pub(super) async fn remove(
             .with_cluster_id(None)
             .with_voter_id(id)
             .with_voter_directory_id(directory.0);
-        let response = cluster.call_controller("removeRaftVoter", &request).await?;
-        KafkaError::check(response.error_code, response.error_message.as_deref())?;
+        let response = cluster.call_controller("removeRaftVoter", &request).await;
+        let removed =
+            response.and_then(|it| KafkaError::check(it.error_code, it.error_message.as_deref()));
+        let is_no_voter = |error: &KafkaError| {
+            error.is_unsupported() || error.code == ResponseError::VoterNotFound.code()
+        };
+        removed.map_err(|error| match unregister && is_no_voter(&error) {
+            true => still_registered("remove KRaft voter", id, &error),
+            false => error.into(),
+        })?;
     }
     writeln!(
         out,
@@ -98,7 +109,22 @@ pub(super) async fn remove(
             "Removed"
         }
     )?;
+    if unregister && dry_run {
+        writeln!(out, "DRY RUN of unregistering KRaft controller {id}")?;
+    } else if unregister {
+        let unregistered = unregister_controller(cluster, id).await;
+        unregistered.map_err(|error| still_registered("unregister controller", id, &error))?;
+        writeln!(out, "Unregistered KRaft controller {id}")?;
+    }
     Ok(())
+}
+
+fn still_registered(step: &str, id: i32, error: &KafkaError) -> Error {
+    anyhow!(
+        "Failed to {step} {id}: {}. To unregister the controller from the cluster, run \
+         `kafka-cluster.sh unregister-controller --id {id}`.",
+        error.message
+    )
 }
 
 fn invalid(what: &str) -> Error {

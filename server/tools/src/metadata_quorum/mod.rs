@@ -64,6 +64,10 @@ enum QuorumCommand {
         #[arg(long, short = 'd', value_name = "ID")]
         controller_directory_id: String,
 
+        /// Then remove its registration too
+        #[arg(long)]
+        unregister: bool,
+
         /// Only print what would be done
         #[arg(long)]
         dry_run: bool,
@@ -110,10 +114,19 @@ pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write)
         QuorumCommand::RemoveController {
             controller_id,
             controller_directory_id,
+            unregister,
             dry_run,
         } => {
             let directory_id = &controller_directory_id;
-            change::remove(&cluster, controller_id, directory_id, dry_run, out).await
+            change::remove(
+                &cluster,
+                controller_id,
+                directory_id,
+                unregister,
+                dry_run,
+                out,
+            )
+            .await
         }
     }
 }

@@ -1,21 +1,17 @@
 //! `kafka-cluster.sh`: the cluster's id and its nodes.
 
-mod unregister_controller;
-
 use std::io::{self, Write};
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_wire::messages::UnregisterControllerRequest;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{
     BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest,
-    UnregisterBrokerResponse,
 };
-use kafka_protocol::protocol::Request;
 
-use self::unregister_controller::UnregisterControllerRequest;
 use crate::broker_api_versions;
 use crate::cluster_options::EitherBootstrap;
 
@@ -89,10 +85,14 @@ pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<
             let described = describe(&connection.cluster(out)?, false).await?;
             Ok(writeln!(out, "Cluster ID: {}", described.cluster_id)?)
         }
-        ClusterCommand::Unregister(node) => node.send("Broker", node.request(), out).await,
+        ClusterCommand::Unregister(node) => {
+            let cluster = node.connection.cluster(out)?;
+            node.report("Broker", unregister_broker(&cluster, node.id).await, out)
+        }
         ClusterCommand::UnregisterController(node) => {
-            let request = UnregisterControllerRequest(node.request());
-            node.send("Controller", request, out).await
+            let cluster = node.connection.cluster(out)?;
+            let outcome = unregister_controller(&cluster, node.id).await;
+            node.report("Controller", outcome, out)
         }
         ClusterCommand::ListEndpoints {
             connection,
@@ -126,24 +126,34 @@ async fn describe(
     Ok(response)
 }
 
-impl Unregister {
-    fn request(&self) -> UnregisterBrokerRequest {
-        UnregisterBrokerRequest::default().with_broker_id(BrokerId(self.id))
-    }
+async fn unregister_broker(cluster: &Cluster, id: i32) -> Result<(), KafkaError> {
+    const CALL: &str = "unregisterBroker";
+    let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(id));
+    let attempt = async || {
+        let response = cluster.call_controller(CALL, &request).await?;
+        KafkaError::check(response.error_code, response.error_message.as_deref())
+    };
+    cluster.retry(CALL, attempt).await
+}
 
-    async fn send(
+pub(crate) async fn unregister_controller(cluster: &Cluster, id: i32) -> Result<(), KafkaError> {
+    const CALL: &str = "unregisterController";
+    let request = UnregisterControllerRequest { controller_id: id };
+    let attempt = async || {
+        let response = cluster.call_controller(CALL, &request).await?;
+        KafkaError::check(response.error_code, response.error_message.as_deref())
+    };
+    cluster.retry(CALL, attempt).await
+}
+
+impl Unregister {
+    fn report(
         &self,
         role: &str,
-        request: impl Request<Response = UnregisterBrokerResponse>,
+        outcome: Result<(), KafkaError>,
         out: &mut dyn Write,
     ) -> Result<()> {
-        let cluster = self.connection.cluster(out)?;
-        let call = format!("unregister{role}");
-        let attempt = async || {
-            let response = cluster.call_controller(&call, &request).await?;
-            KafkaError::check(response.error_code, response.error_message.as_deref())
-        };
-        match cluster.retry(&call, attempt).await {
+        match outcome {
             Ok(()) => writeln!(out, "{role} {} is no longer registered.", self.id)?,
             Err(error) if error.is_unsupported() => {
                 let role = role.to_lowercase();

@@ -183,11 +183,24 @@ pub(super) fn encode_for_any_role(families: &mut Families<'_>, broker: &Broker) 
         "Log directories that cannot be used, or in which a log has failed.",
         number(offline.len()),
     )?;
-    let measured = manager
-        .log_dirs()
-        .into_iter()
-        .filter(|dir| dir.total_bytes > 0);
-    let dirs = Vec::from_iter(measured.map(|dir| (dir.path.display().to_string(), dir)));
+    let dirs = manager.log_dirs().into_iter();
+    let mut dirs = Vec::from_iter(dirs.map(|dir| (dir.path.display().to_string(), dir)));
+    let cordoned = dirs.iter().map(|(path, dir)| {
+        let is_cordoned = manager.is_cordoned(&dir.path);
+        ([("logDirectory", path.as_str())], i64::from(is_cordoned))
+    });
+    let cordoned = Vec::from_iter(cordoned);
+    families.gauge(
+        "kafka_log_logmanager_cordonedlogdirectorycount",
+        "Log directories that get no new partitions.",
+        cordoned.iter().map(|(_, one)| one).sum::<i64>(),
+    )?;
+    families.gauges(
+        "kafka_log_logmanager_logdirectorycordoned",
+        "1 for a log directory that cordoned.log.dirs names.",
+        cordoned,
+    )?;
+    dirs.retain(|(_, dir)| dir.total_bytes > 0);
     families.gauges(
         "highwater_log_dir_total_bytes",
         "Size of the file system of a log directory.",

@@ -39,8 +39,13 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     families.gauges(
         &format!("{PREFIX}_group_count"),
         "Groups that this broker coordinates, by protocol.",
-        [GroupType::Classic, GroupType::Consumer, GroupType::Share]
-            .map(|each| ([("protocol", each.as_str())], number(of_type(each).count()))),
+        [
+            GroupType::Classic,
+            GroupType::Consumer,
+            GroupType::Share,
+            GroupType::Streams,
+        ]
+        .map(|each| ([("protocol", each.as_str())], number(of_type(each).count()))),
     )?;
     families.gauges(
         &format!("{PREFIX}_consumer_group_count"),
@@ -68,6 +73,19 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         &format!("{PREFIX}_share_group_rebalance_count"),
         "New epochs of share groups.",
         broker.groups.share_group_rebalances(),
+    )?;
+    families.gauges(
+        &format!("{PREFIX}_streams_group_count"),
+        "Streams groups, by state.",
+        ["Empty", "NotReady", "Assigning", "Reconciling", "Stable"].map(|state| {
+            let in_state = of_type(GroupType::Streams).filter(|group| group.state == state);
+            ([("state", state)], number(in_state.count()))
+        }),
+    )?;
+    families.counter(
+        &format!("{PREFIX}_streams_group_rebalance_count"),
+        "New epochs of Streams groups.",
+        broker.groups.streams_group_rebalances(),
     )?;
     let times = broker.groups.load_times();
     for (name, time) in [("max", times.max), ("avg", times.average)] {

@@ -74,9 +74,12 @@ pub(super) async fn list(
 /// When there is no such group, too.
 pub(super) async fn describe(cluster: &Cluster, id: &str) -> Result<Description, KafkaError> {
     match describe_new(cluster, id).await {
-        Err(error) if error.code == NOT_FOUND || error.is_unsupported() => {
-            describe_classic(cluster, id).await
-        }
+        Err(error) if error.is_unsupported() => describe_classic(cluster, id).await,
+        Err(error) if error.code == NOT_FOUND => match describe_classic(cluster, id).await {
+            // Of a share group or a Streams group, the first answer says that it is no consumer group.
+            Err(second) if second.code == NOT_FOUND => Err(error),
+            result => result,
+        },
         result => result,
     }
 }

@@ -38,6 +38,14 @@ pub(crate) fn bare(error: KafkaError) -> Failure {
     Failure(error.message)
 }
 
+/// An error as Kafka's tool prints it where it has wrapped it once more.
+pub(crate) fn wrapped(error: KafkaError) -> Failure {
+    Failure(format!(
+        "java.util.concurrent.ExecutionException: {}",
+        error.in_full()
+    ))
+}
+
 pub(crate) fn print_error(out: &mut dyn Write, text: &str) -> Result<()> {
     Ok(writeln!(out, "\nError: {text}")?)
 }

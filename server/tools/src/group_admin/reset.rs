@@ -14,6 +14,7 @@ use kafka_protocol::ResponseError;
 
 use super::{
     Failure, GroupOptions, Offsets, RelativeReset, bare, csv, plan_file, print_error, tables, time,
+    wrapped,
 };
 use crate::error::warn;
 use crate::lists::joined;
@@ -178,7 +179,7 @@ async fn check_leaders(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>)
         return Ok(());
     }
     let topics: Vec<_> = by_topic(partitions).into_keys().collect();
-    let existing = cluster.partitions_of(&topics).await.map_err(bare)?;
+    let existing = cluster.partitions_of(&topics).await.map_err(wrapped)?;
     let missing: Vec<_> = partitions.difference(&existing).collect();
     if !missing.is_empty() {
         let text = format!("The partitions \"{}\" do not exist", joined(missing));

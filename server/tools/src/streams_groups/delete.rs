@@ -9,8 +9,8 @@ use kafka_protocol::ResponseError;
 
 use super::arguments::StreamsGroupsArguments;
 use super::group::Group;
-use super::{KIND, internal_topics, wrapped};
-use crate::group_admin::{self, print_error, report_deletions};
+use super::{KIND, internal_topics};
+use crate::group_admin::{self, print_error, report_deletions, wrapped};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 use crate::topics::delete_named;

@@ -13,14 +13,14 @@ use std::io::Write;
 
 use anyhow::{Result, bail};
 pub(crate) use arguments::StreamsGroupsArguments;
-use highwater_cluster_client::admin::{Cluster, EARLIEST, KafkaError, LATEST};
+use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST};
 
 use self::arguments::Action;
 use self::group::Group;
 use self::tables::Progress;
 use crate::error::Exit;
 use crate::group_admin::{
-    self, Failure, GroupOptions, committed, is_failure, print_error, report_failure,
+    self, Failure, GroupOptions, committed, is_failure, print_error, report_failure, wrapped,
 };
 use crate::printable::cell;
 
@@ -58,14 +58,6 @@ fn fail_if(has_failed: bool) -> Result<()> {
         bail!(Exit(1));
     }
     Ok(())
-}
-
-/// An error as Kafka's tool prints it where it has wrapped it once more.
-fn wrapped(error: KafkaError) -> Failure {
-    Failure(format!(
-        "java.util.concurrent.ExecutionException: {}",
-        error.in_full()
-    ))
 }
 
 /// The groups that are named, or all.

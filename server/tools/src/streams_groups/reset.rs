@@ -9,9 +9,9 @@ use kafka_protocol::ResponseError;
 
 use super::arguments::StreamsGroupsArguments;
 use super::group::Group;
-use super::{internal_topics, tables, wanted, wrapped};
+use super::{internal_topics, tables, wanted};
 use crate::group_admin::reset::Reset;
-use crate::group_admin::{NOT_FOUND, Offsets, committed, print_error};
+use crate::group_admin::{NOT_FOUND, Offsets, committed, print_error, wrapped};
 use crate::printable::cell;
 use crate::topics::delete_named;
 

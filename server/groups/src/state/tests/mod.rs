@@ -20,6 +20,7 @@ mod model;
 mod offsets;
 mod oracle;
 mod static_members;
+mod streams;
 mod sync;
 mod transactions;
 

@@ -2,7 +2,8 @@
 //!
 //! Kafka's rule: the offsets of a group with a protocol type are kept from the moment it became Empty; while it is
 //! Stable, only those of topics that no consumer subscribes to run out, from the commit; during a rebalance none do. A
-//! simple group's offsets are kept from their commit, and so are a consumer group's for topics that it does not consume. An Empty group without offsets goes with the last of them.
+//! simple group's offsets are kept from their commit, and so are those of a consumer or a Streams group for topics that
+//! it does not consume. An Empty group without offsets goes with the last of them.
 //! A pending offset keeps its group and the committed offset of its partition, whose tombstone would drop it too.
 
 use super::effects::Effects;

@@ -58,7 +58,8 @@ impl GroupShard {
             .map(|each| each.name.len() + each.metadata.len())
             .sum();
         let is_empty = self.consumers.get(&group_id).map(|group| group.is_empty());
-        let is_running_streams_group = is_empty == Some(false) && self.is_streams_group(&group_id);
+        let is_running_streams_group =
+            is_empty == Some(false) && !self.is_consumer_group(&group_id);
         match is_empty {
             _ if bytes > MAX_REQUEST_BYTES => {
                 tracing::warn!(

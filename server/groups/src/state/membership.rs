@@ -34,7 +34,7 @@ impl GroupShard {
         now: Now,
     ) -> Result<(), ResponseError> {
         let mut effects = Effects::default();
-        if self.consumers.contains_key(group_id) {
+        if self.is_consumer_group(group_id) {
             let mut change = self.change(&group_id.into(), now, &mut effects);
             let result = change.classic_heartbeat(member_id, instance_id, generation);
             change.append(None);
@@ -66,7 +66,7 @@ impl GroupShard {
     ) -> (Vec<Result<(), ResponseError>>, Effects) {
         let mut effects = Effects::default();
         let reply = token.map(|token| (token, GroupReply::Written(Ok(()))));
-        if self.consumers.contains_key(group_id) && !self.is_streams_group(group_id) {
+        if self.is_consumer_group(group_id) {
             let mut change = self.change(&group_id.into(), now, &mut effects);
             let results = change.leave(members);
             change.append(reply);

@@ -80,6 +80,12 @@ impl GroupShard {
         self.groups.get(group_id)
     }
 
+    /// Whether the id belongs to a consumer group, by all that was appended.
+    pub(super) fn is_consumer_group(&self, group_id: &str) -> bool {
+        let group = self.consumers.get(group_id);
+        group.is_some_and(|group| !group.stored.is_streams())
+    }
+
     /// When [`GroupShard::on_time`] is to be called next, on the monotonic clock.
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.timers.next_deadline_ms()

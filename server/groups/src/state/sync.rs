@@ -39,7 +39,7 @@ impl GroupShard {
     pub fn sync(&mut self, request: SyncRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
-        if self.consumers.contains_key(&group_id) {
+        if self.is_consumer_group(&group_id) {
             let mut change = self.change(&group_id, now, &mut effects);
             match change.classic_sync(&request) {
                 Ok(reply) => change.append(Some((token, GroupReply::Sync(reply)))),

@@ -56,12 +56,6 @@ impl GroupShard {
         self.streams = common;
         self
     }
-
-    /// Whether the id belongs to a Streams group, by all that was appended.
-    pub(super) fn is_streams_group(&self, group_id: &str) -> bool {
-        let group = self.consumers.get(group_id);
-        group.is_some_and(|group| group.stored.is_streams())
-    }
 }
 
 impl Change<'_> {

@@ -10,7 +10,7 @@ use super::request::StreamsHeartbeat;
 use super::stored::StreamsParts;
 use super::target::{Delay, partition_count};
 use super::topics::{ConfiguredTopology, MISSING_SOURCE_TOPICS};
-use super::topology::{Subtopology, TaskId, TopicInfo, by_subtopology};
+use super::topology::{TaskId, TopicInfo, by_subtopology};
 use crate::ids::MemberId;
 use crate::records::streams::{Endpoint, TasksByRole};
 use crate::state::change::Change;
@@ -189,14 +189,17 @@ impl Change<'_> {
 }
 
 fn list_endpoints(parts: &StreamsParts, image: &ClusterImage) -> Arc<[EndpointPartitions]> {
-    let subtopologies = parts.topology.iter().flat_map(|all| &all.subtopologies);
-    let subtopologies = BTreeMap::from_iter(subtopologies.map(|part| (&*part.id, part)));
+    // A topic counts once, however often the topology names it.
+    let mut sources = BTreeMap::<&str, Vec<_>>::new();
+    for (topic, reader) in parts.readers.iter() {
+        sources.entry(reader).or_default().push(topic);
+    }
     let each = parts.threads.iter().filter_map(|(member_id, thread)| {
         let tasks = &parts.current(member_id).assigned;
         Some(EndpointPartitions {
             endpoint: thread.endpoint.clone()?,
-            active: partitions_of(tasks.active.iter(), &subtopologies, image),
-            standby: partitions_of(tasks.standby.union(&tasks.warmup), &subtopologies, image),
+            active: partitions_of(tasks.active.iter(), &sources, image),
+            standby: partitions_of(tasks.standby.union(&tasks.warmup), &sources, image),
         })
     });
     each.collect()
@@ -205,13 +208,12 @@ fn list_endpoints(parts: &StreamsParts, image: &ClusterImage) -> Arc<[EndpointPa
 /// A subtopology has as many tasks as its largest source has partitions, so a task may have none of another source.
 fn partitions_of<'a>(
     tasks: impl Iterator<Item = &'a TaskId>,
-    subtopologies: &BTreeMap<&str, &Subtopology>,
+    sources: &BTreeMap<&str, Vec<&Arc<str>>>,
     image: &ClusterImage,
 ) -> Vec<(Arc<str>, Vec<i32>)> {
     let mut topics = Vec::new();
     for (id, indexes) in by_subtopology(tasks) {
-        let subtopology = subtopologies.get(&*id).into_iter();
-        for topic in subtopology.flat_map(|part| part.sources()) {
+        for topic in sources.get(&*id).into_iter().flatten().copied() {
             let count = partition_count(image, topic).unwrap_or(0);
             let existing = &indexes[..indexes.partition_point(|index| *index < count)];
             if !existing.is_empty() {

@@ -22,7 +22,7 @@ pub(in crate::state) struct StreamsParts {
     pub(super) basis: Arc<AssignmentBasis>,
     pub(in crate::state) topology: Option<Arc<Topology>>,
     /// The subtopology that reads each source and repartition topic.
-    readers: Arc<BTreeMap<Arc<str>, SubtopologyId>>,
+    pub(super) readers: Arc<BTreeMap<Arc<str>, SubtopologyId>>,
     pub(super) threads: BTreeMap<MemberId, Arc<StreamThread>>,
     pub(super) targets: BTreeMap<MemberId, Arc<TasksByRole>>,
     pub(in crate::state) currents: BTreeMap<MemberId, Arc<CurrentTasks>>,

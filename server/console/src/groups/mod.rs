@@ -75,7 +75,8 @@ pub(crate) async fn group(caller: &Caller<'_>, asked: Named) -> Result {
 /// A page of a group's members.
 pub(crate) async fn members(caller: &Caller<'_>, asked: Named) -> Result {
     caller.permit(ApiKey::DescribeGroups, Resource::Group(&asked.name))?;
-    let group = named(caller, &asked.name).await?;
+    // Asked in the principal's name, this broker would describe a group with a forbidden topic as one without members.
+    let group = named(&Caller::of_node(caller.console), &asked.name).await?;
     let api_with_topics = match group.type_ {
         CONSUMER => Some(ApiKey::ConsumerGroupDescribe),
         SHARE => Some(ApiKey::ShareGroupDescribe),
@@ -117,7 +118,7 @@ pub(crate) async fn topology(caller: &Caller<'_>, asked: Named) -> Result {
         StreamsGroupDescribeRequest::KEY,
         Resource::Group(&asked.name),
     )?;
-    let group = named(caller, &asked.name).await?;
+    let group = named(&Caller::of_node(caller.console), &asked.name).await?;
     permit_topology(caller, &group)?;
     let partitions_of = |name: &str| Some(caller.image.topic(name)?.partitions.len());
     Ok(paged(&group.subtopologies, asked.skip, |part| {

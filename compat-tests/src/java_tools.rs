@@ -37,6 +37,7 @@ pub fn main_class(tool: &str) -> Result<&'static str> {
         "configs" => "org.apache.kafka.tools.ConfigCommand",
         "consumer-groups" => "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
         "share-groups" => "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+        "streams-groups" => "org.apache.kafka.tools.streams.StreamsGroupCommand",
         "console-share-consumer" => "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
         "groups" => "org.apache.kafka.tools.GroupsCommand",
         "console-producer" => "org.apache.kafka.tools.ConsoleProducer",

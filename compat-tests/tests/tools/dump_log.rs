@@ -9,7 +9,7 @@ use compat_tests::own_tools;
 use super::frame::{both_plain, ours};
 
 /// The files of a partition on a node that still writes to it, copied so that both tools see the same.
-fn copied(cluster: &Cluster, node: i32, partition: &str) -> tempfile::TempDir {
+pub(crate) fn copied(cluster: &Cluster, node: i32, partition: &str) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
     let folder = find(cluster.data(node).unwrap(), partition)
         .unwrap_or_else(|| panic!("node {node} has {partition}"));
@@ -45,7 +45,7 @@ fn files(folder: &Path, suffix: &str) -> Option<String> {
     (!names.is_empty()).then(|| names.join(","))
 }
 
-fn dump(folder: &Path, suffix: &str, options: &[&str]) -> String {
+pub(crate) fn dump(folder: &Path, suffix: &str, options: &[&str]) -> String {
     let files = files(folder, suffix).unwrap_or_else(|| panic!("there are {suffix} files"));
     let args = [&["--files", &files], options].concat();
     both_plain("dump-log", &args, b"").same()

@@ -13,7 +13,7 @@ use compat_tests::own_tools;
 use super::recorded::recorded;
 
 /// Who runs, as `@` in a name.
-const WHO: [&str; 2] = ["viajava", "viaours"];
+pub(crate) const WHO: [&str; 2] = ["viajava", "viaours"];
 
 /// The same call with both tools.
 #[derive(Debug)]
@@ -166,6 +166,20 @@ impl Both {
         let (java, ours) = (said(&self.java), said(&self.ours));
         assert_eq!(ours, java, "left is ours: {self:#?}");
         ours
+    }
+
+    /// Both must fail with the same exit code and print the same: for a tool that reports on standard output. Gives it.
+    #[track_caller]
+    pub(crate) fn failed(self) -> String {
+        assert_ne!(self.java.status, 0, "{self:#?}");
+        let (java, ours) = (&self.java, &self.ours);
+        assert_eq!(
+            (ours.status, &ours.out),
+            (java.status, &java.out),
+            "left is ours: {}",
+            self.what
+        );
+        self.ours.out
     }
 
     /// Both must fail with the same exit code; ours says this, in one line.

@@ -21,6 +21,7 @@ mod reassign;
 mod recorded;
 mod security;
 mod share_groups;
+mod streams_groups;
 mod topics;
 mod transactions;
 mod undelivered;

@@ -31,6 +31,8 @@ fn offsets_are_the_same_for_every_time_and_filter() {
             "-4",
             "-5",
             "latest-tiered",
+            "-6",
+            "earliest-pending-upload",
             "0",
             "9999999999999",
         ] {

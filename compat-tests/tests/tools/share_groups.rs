@@ -140,6 +140,7 @@ fn records_are_shared_and_groups_are_shown_and_changed_alike() {
             "--topic sg-t:1 --to-offset 1 --dry-run",
             "--topic sg-t:7 --to-offset 1 --dry-run",
             "--topic sg-none --to-latest --dry-run",
+            "--topic sg-none:0 --to-latest --dry-run",
             "--topic sg-t --to-datetime 2020-01-01T00:00:00.000 --dry-run",
             &format!("--from-file {} --execute", path(&plan)),
         ] {

@@ -6,9 +6,8 @@ use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_groups::state::TopicInfo;
 use highwater_network::RequestContext;
 use highwater_peer::auto_topics::AutoTopicCreation;
+use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::create_topics::MAX_PARTITIONS_PER_BATCH;
-use highwater_wire::kafka_names::error_text;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
@@ -47,7 +46,7 @@ pub(super) fn make_missing(
             break;
         }
         if !mutation_quota::admits_automatic(ctx, topic.partitions) {
-            let reason = error_text(ResponseError::ThrottlingQuotaExceeded.code());
+            let reason = ClusterError::ThrottlingQuotaExceeded;
             throttled = Some(format!("{} ({reason})", topic.name));
             break;
         }

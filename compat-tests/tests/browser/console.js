@@ -1,10 +1,10 @@
-// Each page and action of the console, by keyboard alone: `node console.js URL BINARY BOOTSTRAP BROKERS`.
-// console.rs says what the brokers hold.
+// Each page and action of the console, by keyboard alone: `node console.js URL BINARY BOOTSTRAP BROKERS [streams]`.
+// console.rs and streams.rs say what the brokers hold.
 'use strict';
 const {execFileSync, spawn} = require('node:child_process');
 const {DESKTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, until} = require('./browser');
 
-const [url, binary, bootstrap, brokers] = process.argv.slice(2);
+const [url, binary, bootstrap, brokers, scenario] = process.argv.slice(2);
 const MARKUP = '<img src=x onerror=window.hacked=1>/?&#"';
 const MAX_TABS = 400;
 
@@ -290,6 +290,33 @@ async function shareGroups(page) {
   await look(page, 'groups-share');
 }
 
+async function streamsGroups(page) {
+  await press(page, '#views a', 'Groups');
+  await shows(page, '#groups', 'countsstreams✓Stable230orders-1: 30 (10 of 40)', 'waitingstreamsNotReady1', 'stoppedstreamsEmpty0');
+  await press(page, '#groups a', 'counts');
+  await shows(page, '#tiles', 'StableMembers2Typestreams sticky');
+  await shows(page, '#lags', 'orders-1104030', 'counts-counts-repartition-2nothing yet');
+  await shows(page, '[aria-label=Members] thead', 'Tasks');
+  await shows(page, '#members', `process ${MARKUP}endpoint ${MARKUP}:8080`, 'process process-of-second', 'active 0_', 'standby 1_');
+  await shows(page, '#topology', '0orders3 partitionscounts-counts-repartition3 partitionsnone', 'nonecounts-counts-changelog3 partitions');
+  await look(page, 'group-streams');
+  await press(page, '#reset');
+  await submit(page);
+  await refused(page, 'dialog', 'The group has members');
+  await visit(page, {group: 'waiting'});
+  await shows(page, '#topology', 'absent !missing');
+  await look(page, 'group-streams-waiting');
+  await visit(page, {group: 'guarded'});
+  for (const card of ['Members', 'Topology']) await refused(page, `[aria-label=${card}]`, 'The ACLs do not allow StreamsGroupDescribe to User:console');
+  await visit(page, {group: 'stopped'});
+  await press(page, '#reset');
+  await fill(page, '#reset-topic', 'orders');
+  await submit(page);
+  await shows(page, 'dialog', 'orders-2', 'keeps its stores');
+  await submit(page);
+  await shows(page, '#lags', 'orders-20');
+}
+
 async function transactionsAndSecurity(page) {
   await press(page, '#views a', 'Transactions');
   await shows(page, '#transactions', MARKUP, 'Ongoing');
@@ -361,7 +388,8 @@ run(async browser => {
   const page = await open(browser, url);
   await press(page, '.skip');
   check(await page.evaluate(() => document.activeElement.id) === 'main', 'the first link does not lead past the header');
-  for (const part of [overview, records, oddRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes]) {
+  const parts = scenario === 'streams' ? [streamsGroups] : [overview, records, oddRecords, manyRecords, groups, shareGroups, transactionsAndSecurity, changes];
+  for (const part of parts) {
     await part(page);
     seen(part.name);
   }

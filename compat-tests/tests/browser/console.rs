@@ -14,10 +14,10 @@ use kafka_protocol::messages::ProduceRequest;
 use crate::support::node;
 
 /// As in `console.js`.
-const MARKUP: &str = "<img src=x onerror=window.hacked=1>/?&#\"";
+pub(crate) const MARKUP: &str = "<img src=x onerror=window.hacked=1>/?&#\"";
 const LIMIT: Duration = Duration::from_secs(60);
 /// The console's principal may use what has no ACL.
-const SETTINGS: [(&str, &str); 7] = [
+pub(crate) const SETTINGS: [(&str, &str); 7] = [
     ("http.console.access", "write"),
     ("http.console.principal", "User:console"),
     (
@@ -115,7 +115,7 @@ fn drive(http: &str, brokers: &[SocketAddr]) {
 }
 
 /// Tries again while the leader is not ready.
-fn write(leader: &mut Connection, request: &ProduceRequest) {
+pub(crate) fn write(leader: &mut Connection, request: &ProduceRequest) {
     eventually(LIMIT, "a write", || {
         let response = leader.call(9, request).unwrap();
         (response.responses[0].partition_responses[0].error_code == code::NONE).then_some(())

@@ -5,4 +5,5 @@ mod calls;
 mod console;
 mod pages;
 mod playground;
+mod streams;
 mod support;

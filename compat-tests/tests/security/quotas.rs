@@ -2,8 +2,13 @@
 
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::for_each_broker_with;
+use compat_tests::groups::coordinator;
+use compat_tests::node::BrokerKind;
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, batch_ranges, code, fetch_partition, fetch_request};
+use compat_tests::raw::{
+    Connection, StreamsMember, batch_ranges, code, counting_topology, fetch_partition,
+    fetch_request,
+};
 use compat_tests::security::Mechanism;
 use kafka_protocol::messages::{FetchResponse, ProduceRequest};
 
@@ -210,6 +215,38 @@ fn mutations_beyond_the_quota_are_refused_or_for_old_clients_throttled() {
         });
         assert_eq!(create(5, &refused), (code::NONE, true));
     });
+}
+
+#[test]
+fn the_internal_topics_of_a_streams_group_count_as_mutations() {
+    let broker = Broker::start(BrokerKind::Highwater, BrokerOptions::new()).unwrap();
+    let mut connection = Connection::open(broker.address()).unwrap();
+    let mut create = |name: &str| {
+        let reply = connection.call(7, &topics_request(&[name], 1)).unwrap();
+        reply.topics[0].error_code
+    };
+    assert_eq!(create("words"), code::NONE);
+    let everybody = [("client-id", None)];
+    let mut admin = Connection::open(broker.address()).unwrap();
+    set_quota(
+        &mut admin,
+        &everybody,
+        "controller_mutation_rate",
+        Some(0.001),
+    );
+    eventually(LIMIT, "the quota acts", || {
+        (create(&unique("open")) == code::THROTTLING_QUOTA_EXCEEDED).then_some(())
+    });
+    let mut member = StreamsMember::new("g", "member", counting_topology("g", "words"));
+    let mut coordinator = eventually(LIMIT, "the status tells of the quota", || {
+        let mut coordinator = coordinator::connect(broker.address(), "g").ok()?;
+        let statuses = member.heartbeat(&mut coordinator).unwrap().status?;
+        let told = "Creation failed: g-counts-changelog (The throttling quota has been exceeded.)";
+        let is_told = statuses.iter().any(|it| it.status_detail.contains(told));
+        is_told.then_some(coordinator)
+    });
+    set_quota(&mut admin, &everybody, "controller_mutation_rate", None);
+    member.join(&mut coordinator).unwrap();
 }
 
 /// On a broker of its own, since these quotas reach everybody.

@@ -5,6 +5,7 @@ mod cost;
 mod page;
 mod prometheus;
 mod share;
+mod streams;
 mod values;
 
 use std::collections::BTreeMap;

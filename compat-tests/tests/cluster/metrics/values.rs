@@ -1,6 +1,7 @@
 //! The values are those of what was done.
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
+use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use compat_tests::raw::{Batch, Connection, code, produce_request, s};
 use kafka_protocol::messages::ApiVersionsRequest;
@@ -353,5 +354,26 @@ fn a_failed_log_of_a_broker_alone_has_no_leader() {
             (Page::of(ports[&1]).all("kafka_topic_partition_leader", &[ORDERS]) == [-1.0])
                 .then_some(())
         });
+    });
+}
+
+#[test]
+fn a_cordoned_log_directory_is_counted() {
+    let (options, ports) = with_http(alone(), &[1]);
+    for_highwater_cluster(&options, |cluster| {
+        let both_are = |value| {
+            for name in ["cordonedlogdirectorycount", "logdirectorycordoned"] {
+                let name = format!("kafka_log_logmanager_{name}");
+                expect(&[ports[&1]], &name, &[], &[value]);
+            }
+        };
+        both_are(0.0);
+        let address = cluster.address(1).unwrap();
+        let line = format!(
+            "--bootstrap-server {address} --alter --broker 1 --add-config cordoned.log.dirs=*"
+        );
+        let ran = own_tools::run("configs", &Vec::from_iter(line.split(' ')), b"").unwrap();
+        assert_eq!(ran.status, 0, "{}{}", ran.out, ran.err);
+        both_are(1.0);
     });
 }

@@ -8,13 +8,11 @@ use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::each_broker::for_each_broker;
 use compat_tests::process::free_port;
 use compat_tests::raw::frame_of;
-use kafka_protocol::messages::{
-    ApiVersionsRequest, MetadataRequest, OffsetCommitRequest, RequestKind,
-};
+use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest, OffsetCommitRequest};
 
 use crate::compare::subject;
 use crate::process::resident_bytes;
-use crate::requests::variants;
+use crate::requests::{Subject, latest, variants};
 use crate::support::{connect, on_highwater, s};
 use crate::versions::SERVED;
 
@@ -163,29 +161,35 @@ const HUGE_COUNTS: [&[u8]; 3] = [
 /// where an array, a string or anything else may be.
 fn frames_with_huge_counts(broker: &Broker) -> Vec<Vec<u8>> {
     let on = subject(broker, "huge");
+    let mut requests = every_request(&on);
+    requests.dedup_by_key(|(key, version, _)| (*key, *version));
     let mut frames = Vec::new();
-    for (key, min, max) in SERVED {
-        for version in *min..=*max {
-            let Some((_, request)) = variants(*key, version, &on).into_iter().next() else {
-                continue;
-            };
-            let body = encoded(&request, version);
-            let places = body.len().min(120);
-            for place in 0..=places {
-                for count in HUGE_COUNTS {
-                    let cut = [&body[..place], count].concat();
-                    frames.push(frame_of(*key as i16, version, 1, &cut).to_vec());
-                }
+    for (key, version, body) in requests {
+        for place in 0..=body.len().min(120) {
+            for count in HUGE_COUNTS {
+                let cut = [&body[..place], count].concat();
+                frames.push(frame_of(key, version, 1, &cut).to_vec());
             }
         }
     }
     frames
 }
 
-fn encoded(request: &RequestKind, version: i16) -> Vec<u8> {
-    let mut body = bytes::BytesMut::new();
-    request.encode(&mut body, version).expect("it encodes");
-    body.to_vec()
+/// Key, version and body of each request of the table.
+fn every_request(on: &Subject) -> Vec<(i16, i16, Vec<u8>)> {
+    let mut all = Vec::new();
+    for (key, min, max) in SERVED {
+        for version in *min..=*max {
+            for (_, request) in variants(*key, version, on) {
+                let mut body = bytes::BytesMut::new();
+                request.encode(&mut body, version).expect("it encodes");
+                all.push((*key as i16, version, body.to_vec()));
+            }
+        }
+    }
+    let latest = latest::questions(on).into_iter();
+    all.extend(latest.map(|each| (each.key, each.version, each.body)));
+    all
 }
 
 #[test]
@@ -407,15 +411,9 @@ fn request_that_comes_byte_by_byte_is_answered() {
 fn mutated_requests_never_end_the_broker() {
     on_highwater(&BrokerOptions::new(), |broker| {
         let on = subject(broker, "mutated");
-        let mut bases = Vec::new();
-        for (key, min, max) in SERVED {
-            for version in *min..=*max {
-                for (_, request) in variants(*key, version, &on) {
-                    let body = encoded(&request, version);
-                    bases.push(frame_of(*key as i16, version, 1, &body).to_vec());
-                }
-            }
-        }
+        let frame =
+            |(key, version, body): (_, _, Vec<u8>)| frame_of(key, version, 1, &body).to_vec();
+        let bases = Vec::from_iter(every_request(&on).into_iter().map(frame));
         let total = 20_000;
         let before = resident_bytes(broker);
         std::thread::scope(|scope| {

@@ -9,7 +9,7 @@ use compat_tests::raw::TxnProducer;
 use kafka_protocol::messages::ApiKey;
 use regex::Regex;
 
-use crate::requests::{Subject, variants};
+use crate::requests::{Subject, latest, variants};
 use crate::support::{
     NOW_MS, batch, connect, create_topic, produce_ok, wait_for_coordinator,
     wait_for_share_coordinator, wait_for_transaction_coordinator, wait_until_served,
@@ -25,7 +25,7 @@ const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
         ApiKey::ApiVersions,
         "*",
         "*",
-        "each broker lists its own APIs and features; versions.rs looks at them",
+        "each broker lists its own APIs and features; api_versions.rs looks at them",
     ),
     (
         ApiKey::DescribeProducers,
@@ -134,6 +134,10 @@ fn normalised(reply: &str) -> String {
             ("port: [1-9][0-9]*", "port: PORT"),
             ("start_time_ms: [0-9]+", "start_time_ms: SOME"),
             ("throttle_time_ms: [0-9]+", "throttle_time_ms: ANY"),
+            (
+                "endpoint_information_epoch: -?[0-9]+",
+                "endpoint_information_epoch: ANY",
+            ),
             ("session_id: [1-9-][0-9]*", "session_id: SESSION"),
             (r"producer_id: ProducerId\([0-9]+\)", "producer_id: SOME"),
             (r"(, )?unknown_tagged_fields: \{\}", ""),
@@ -160,7 +164,7 @@ fn fields(reply: &str) -> Vec<String> {
 }
 
 /// The answers of one broker: API, version, request, reply.
-fn answers(broker: &Broker) -> Vec<(ApiKey, i16, &'static str, String)> {
+fn answers(broker: &Broker) -> Vec<(String, i16, &'static str, String)> {
     let on = subject_at(broker, "compare", TIMESTAMP);
     let mut connection = connect(broker);
     let mut out = Vec::new();
@@ -171,9 +175,14 @@ fn answers(broker: &Broker) -> Vec<(ApiKey, i16, &'static str, String)> {
                 connection.send_kind(*key, version, &request).expect(&what);
                 let frame = connection.read_frame().expect(&what).expect(&what);
                 let reply = frame.decode_kind(*key, version).expect(&what);
-                out.push((*key, version, name, normalised(&format!("{reply:?}"))));
+                let reply = normalised(&format!("{reply:?}"));
+                out.push((format!("{key:?}"), version, name, reply));
             }
         }
+    }
+    for each in latest::questions(&on) {
+        let reply = normalised(&each.ask(&mut connection));
+        out.push((each.api.to_owned(), each.version, each.name, reply));
     }
     out
 }
@@ -197,9 +206,11 @@ fn difference(ours: &[String], theirs: &[String]) -> Vec<String> {
     out
 }
 
-fn is_known(key: ApiKey, name: &str, line: &str) -> bool {
+fn is_known(api: &str, name: &str, line: &str) -> bool {
     KNOWN_DIFFERENCES.iter().any(|(k, n, field, _)| {
-        *k == key && (*n == "*" || *n == name) && (*field == "*" || line.contains(field))
+        format!("{k:?}") == api
+            && (*n == "*" || *n == name)
+            && (*field == "*" || line.contains(field))
     })
 }
 
@@ -211,28 +222,30 @@ fn both_brokers_answer_the_same_field_by_field() {
         // Unless it is set, ours tells a group that has just changed a shorter one.
         .set("group.consumer.heartbeat.interval.ms", 5000)
         .set("group.share.heartbeat.interval.ms", 5000)
+        .set("group.streams.heartbeat.interval.ms", 5000)
+        .set("group.streams.initial.rebalance.delay.ms", 0)
         .set("share.coordinator.state.topic.num.partitions", 1)
         .set("transaction.state.log.num.partitions", 2);
     let start = |kind: BrokerKind| Broker::start(kind, options.clone()).expect("the broker starts");
-    let question = |key: ApiKey, version: i16, name: &str| format!("{key:?} v{version}, {name}");
+    let question = |api: &str, version: i16, name: &str| format!("{api} v{version}, {name}");
     let theirs = Golden::new("responses").answers(|| {
         let answers = answers(&start(BrokerKind::ApacheKafka)).into_iter();
         answers
-            .map(|(key, version, name, reply)| (question(key, version, name), reply))
+            .map(|(api, version, name, reply)| (question(&api, version, name), reply))
             .collect()
     });
     let theirs = theirs.unwrap_or_else(|error| panic!("{error:#}"));
     let ours = answers(&start(BrokerKind::Highwater));
     assert_eq!(ours.len(), theirs.len(), "new requests must be recorded");
     let mut found = Vec::new();
-    for (key, version, name, ours) in &ours {
-        let question = question(*key, *version, name);
+    for (api, version, name, ours) in &ours {
+        let question = question(api, *version, name);
         let theirs = theirs
             .get(&question)
             .unwrap_or_else(|| panic!("{question} is not recorded"));
         let lines: Vec<String> = difference(&fields(ours), &fields(theirs))
             .into_iter()
-            .filter(|line| !is_known(*key, name, line))
+            .filter(|line| !is_known(api, name, line))
             .collect();
         if !lines.is_empty() {
             found.push(format!("{question}:\n{}", lines.join("\n")));

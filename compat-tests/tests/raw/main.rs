@@ -4,6 +4,7 @@
 //! see the crate's documentation for `BROKER`, which chooses the broker.
 
 mod acls;
+mod api_versions;
 mod bad_input;
 mod compare;
 mod connections;
@@ -17,16 +18,13 @@ mod process;
 mod produce;
 mod produce_errors;
 mod requests;
-mod requests_admin;
-mod requests_cluster;
-mod requests_consumer_groups;
-mod requests_share_groups;
-mod requests_transactions;
 mod rights;
+mod scripts;
 mod security_metadata;
 mod sessions;
 mod share_groups;
 mod storage;
+mod streams_groups;
 mod support;
 mod topics;
 mod transactions;

@@ -6,10 +6,10 @@ use compat_tests::raw::Connection;
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 
 use crate::compare::subject;
-use crate::requests::variants;
+use crate::requests::{latest, variants};
 use crate::support::{code, connect, s};
 
-/// What the issue of this broker names, with what kafka-protocol can decode of it.
+/// The APIs and versions that kafka-protocol has. [`latest`] has requests for the rest.
 pub(crate) const SERVED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::Produce, 3, 13),
     (ApiKey::Fetch, 4, 18),
@@ -86,6 +86,19 @@ pub(crate) const SERVED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::AlterUserScramCredentials, 0, 0),
 ];
 
+/// The version after that in [`SERVED`] has tests with bytes made by hand, in `groups`, `transactions` and `share_groups`.
+const BY_HAND: [ApiKey; 9] = [
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
+    ApiKey::TxnOffsetCommit,
+    ApiKey::WriteTxnMarkers,
+    ApiKey::ShareFetch,
+    ApiKey::ShareAcknowledge,
+    ApiKey::WriteShareGroupState,
+    ApiKey::ReadShareGroupStateSummary,
+    ApiKey::DescribeShareGroupOffsets,
+];
+
 fn api_versions(connection: &mut Connection) -> ApiVersionsResponse {
     let request = ApiVersionsRequest::default()
         .with_client_software_name(s("raw"))
@@ -122,27 +135,7 @@ fn api_versions_lists_what_is_served() {
             // librdkafka turns compression off when Produce does not start at 0.
             let first = if *key == ApiKey::Produce { 0 } else { *min };
             assert_eq!(range.min_version, first, "{key:?}");
-            if broker.is_highwater() {
-                // The last version of these has tests with bytes made by hand, in `groups`, `transactions` and `share_groups`.
-                let by_hand = [
-                    ApiKey::OffsetCommit,
-                    ApiKey::OffsetFetch,
-                    ApiKey::TxnOffsetCommit,
-                    ApiKey::WriteTxnMarkers,
-                    ApiKey::ShareFetch,
-                    ApiKey::ShareAcknowledge,
-                    ApiKey::WriteShareGroupState,
-                    ApiKey::ReadShareGroupStateSummary,
-                    ApiKey::DescribeShareGroupOffsets,
-                ];
-                let last = max + i16::from(by_hand.contains(key));
-                assert!(
-                    (*min..=last).contains(&range.max_version),
-                    "{key:?} {range:?}"
-                );
-            } else {
-                assert!(range.max_version >= *max, "{key:?} {range:?}");
-            }
+            assert!(range.max_version >= *max, "{key:?} {range:?}");
         }
     });
 }
@@ -153,13 +146,21 @@ fn each_listed_api_and_version_gets_a_well_formed_answer() {
         let on = subject(broker, "versions");
         let mut connection = connect(broker);
         let versions = api_versions(&mut connection);
-        if broker.is_highwater() {
-            for range in &versions.api_keys {
-                assert!(
-                    SERVED.iter().any(|(key, ..)| *key as i16 == range.api_key),
-                    "{range:?} is listed and has no test"
-                );
-            }
+        let latest = latest::questions(&on);
+        for range in &versions.api_keys {
+            let served = SERVED
+                .iter()
+                .filter(|(key, ..)| *key as i16 == range.api_key);
+            let known = served.map(|(key, _, max)| max + i16::from(BY_HAND.contains(key)));
+            let others = latest.iter().filter(|each| each.key == range.api_key);
+            let last = known.chain(others.map(|each| each.version)).max();
+            assert!(
+                last == Some(range.max_version) || !broker.is_highwater(),
+                "{range:?} is listed, and tested up to {last:?}"
+            );
+        }
+        for question in &latest {
+            question.ask(&mut connection);
         }
         let mut asked = 0;
         for (key, ..) in SERVED {
@@ -197,7 +198,7 @@ fn unknown_api_versions_version_is_answered_as_version_0_and_the_connection_goes
             assert_eq!(reply.api_keys.len(), 1, "{reply:?}");
             assert_eq!(reply.api_keys[0].api_key, 18);
             assert_eq!(reply.api_keys[0].min_version, 0);
-            assert!(reply.api_keys[0].max_version >= 4);
+            assert!(reply.api_keys[0].max_version >= 5);
         }
         assert_eq!(api_versions(&mut connection).error_code, code::NONE);
     });

@@ -11,28 +11,24 @@
 
 #[path = "../../../compat-tests/tests/raw/acls.rs"]
 mod acls;
+#[path = "../../../compat-tests/tests/raw/api_versions.rs"]
+mod api_versions;
 #[path = "../../../compat-tests/tests/cluster/support.rs"]
 mod cluster_support;
 #[path = "../../../compat-tests/tests/raw/compare.rs"]
 mod compare;
 #[path = "../../../compat-tests/tests/raw/consumer_protocol/mod.rs"]
 mod consumer_protocol;
-#[path = "../../../compat-tests/tests/raw/requests.rs"]
+#[path = "../../../compat-tests/tests/raw/requests/mod.rs"]
 mod requests;
-#[path = "../../../compat-tests/tests/raw/requests_admin/mod.rs"]
-mod requests_admin;
-#[path = "../../../compat-tests/tests/raw/requests_cluster.rs"]
-mod requests_cluster;
-#[path = "../../../compat-tests/tests/raw/requests_consumer_groups.rs"]
-mod requests_consumer_groups;
-#[path = "../../../compat-tests/tests/raw/requests_share_groups.rs"]
-mod requests_share_groups;
-#[path = "../../../compat-tests/tests/raw/requests_transactions.rs"]
-mod requests_transactions;
 #[path = "../../../compat-tests/tests/raw/rights/mod.rs"]
 mod rights;
+#[path = "../../../compat-tests/tests/raw/scripts.rs"]
+mod scripts;
 #[path = "../../../compat-tests/tests/raw/security_metadata/mod.rs"]
 mod security_metadata;
+#[path = "../../../compat-tests/tests/raw/streams_groups/mod.rs"]
+mod streams_groups;
 #[path = "../../../compat-tests/tests/raw/support.rs"]
 mod support;
 mod three_brokers;

@@ -20,9 +20,10 @@ use super::step::Step;
 use super::{GroupScript, LONG_MS, text, until};
 use crate::raw::{code, group_id, s, topic_name};
 
+const TOPIC_RESOURCE: i8 = 2;
 const GROUP_RESOURCE: i8 = 32;
-/// The source of a value that was set for a group.
-const DYNAMIC_GROUP_CONFIG: i8 = 8;
+/// The sources of a value that was set for a topic, and for a group.
+const DYNAMIC_CONFIGS: [i8; 2] = [1, 8];
 
 impl GroupScript {
     /// `topic NAME COUNT` makes the topic, or gives it more partitions, unless it has that many. Each field is a setting
@@ -71,6 +72,16 @@ impl GroupScript {
         let (id, _) = self.look_up(&name)?;
         self.topics.insert(name, id);
         Ok(String::new())
+    }
+
+    /// `describe-topic NAME` waits for the topic, and answers with its number of partitions and the settings of its own.
+    pub(super) fn describe_topic(&mut self, step: &mut Step) -> Result<String> {
+        let name = step.word()?;
+        until("the topic is there", || Ok(self.look_up(&name)?.1 > 0))?;
+        let (_, count) = self.look_up(&name)?;
+        let settings = self.settings(TOPIC_RESOURCE, &name)?;
+        let settings = settings.iter().map(|(key, value)| format!("{key}={value}"));
+        Ok(format!("partitions={count}{}", self.indented(settings)))
     }
 
     /// From then on the topic's id is called `NAME-old`.
@@ -159,7 +170,7 @@ impl GroupScript {
         }
         let mut settings = Vec::new();
         until("the broker has the settings", || {
-            settings = self.settings()?;
+            settings = self.settings(GROUP_RESOURCE, &self.group.clone())?;
             Ok(changes.iter().all(|(key, value)| {
                 let found = settings.iter().find(|(name, _)| name == key);
                 found.map_or("null", |(_, value)| value) == value
@@ -169,16 +180,16 @@ impl GroupScript {
         Ok(format!("ok{}", self.indented(settings)))
     }
 
-    fn settings(&mut self) -> Result<Vec<(String, String)>> {
+    fn settings(&mut self, resource_type: i8, name: &str) -> Result<Vec<(String, String)>> {
         let resource = DescribeConfigsResource::default()
-            .with_resource_type(GROUP_RESOURCE)
-            .with_resource_name(s(&self.group))
+            .with_resource_type(resource_type)
+            .with_resource_name(s(name))
             .with_configuration_keys(None);
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
         let results = self.connection.call(4, &request)?.results.into_iter();
         Ok(results
             .flat_map(|result| result.configs)
-            .filter(|config| config.config_source == DYNAMIC_GROUP_CONFIG)
+            .filter(|config| DYNAMIC_CONFIGS.contains(&config.config_source))
             .map(|config| {
                 (
                     config.name.to_string(),

@@ -12,7 +12,7 @@ use super::{GroupScript, LONG_MS, Member, text};
 use crate::raw::{code, s, topic_name};
 
 /// More rounds of heartbeats than any group needs to become stable.
-const MOST_ROUNDS: usize = 10;
+pub(super) const MOST_ROUNDS: usize = 10;
 
 impl GroupScript {
     /// `beat` sends only who the member is, `ack` also what it was last assigned, and `full` its time-out and topics too.
@@ -191,7 +191,7 @@ impl GroupScript {
         text::names(sizes.iter().map(String::as_str))
     }
 
-    fn count_moves(&mut self) -> usize {
+    pub(super) fn count_moves(&mut self) -> usize {
         let now = self
             .heartbeating()
             .map(|member| (member.name.clone(), member.assigned.clone()));
@@ -211,7 +211,7 @@ impl GroupScript {
     }
 }
 
-fn each(partitions: &Partitions) -> impl Iterator<Item = (&str, i32)> {
+pub(super) fn each(partitions: &Partitions) -> impl Iterator<Item = (&str, i32)> {
     let topics = partitions.iter();
     topics.flat_map(|(topic, numbers)| numbers.iter().map(|number| (topic.as_str(), *number)))
 }

@@ -12,11 +12,14 @@
 //! | `LeaveGroup`, `DescribeGroups` | nobody | `classic.rs` |
 //! | `commit`, `txn-commit`, `fetch` | a member | `offsets.rs` |
 //! | `delete-offsets` | nobody | `offsets.rs` |
-//! | `group`, `topic`, `delete-topic`, `set`, `feature`, `list`, `delete` | nobody | `admin.rs` |
+//! | `group`, `topic`, `describe-topic`, `delete-topic`, `set`, `feature`, `list`, `delete` | nobody | `admin.rs` |
 //! | `share-join`, `share-beat`, `share-leave` | a member, as ShareGroupHeartbeat | `share_members.rs` |
 //! | `queue`, `share-settle`, `share-describe`, `share-offsets`, `share-alter`, `share-delete` | nobody | `share_members.rs` |
 //! | `ShareFetch`, `fetched`, `ShareAcknowledge` | a member | `share_session.rs` |
 //! | `state-find`, `state-initialize`, `state-read`, `state-write`, `state-delete`, `state-summary` | nobody | `share_state.rs` |
+//! | `application`, `topology`, `subtopology` | nobody | `topology.rs` |
+//! | `streams-join`, `streams-beat`, `streams-ack`, `streams-leave`, `streams-description` | a member of a Streams group | `streams.rs` |
+//! | `streams-settle`, `streams-describe` | nobody | `streams.rs` |
 //! | `produce`, `end`, `delete-records`, `read`, `quota` | nobody | `records.rs` |
 //! | `disconnect` | a member, whose next step connects again | |
 //!
@@ -35,7 +38,9 @@ mod share_members;
 mod share_session;
 mod share_state;
 mod step;
+mod streams;
 mod text;
+mod topology;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -47,6 +52,7 @@ use kafka_protocol::protocol::Request;
 use uuid::Uuid;
 
 use self::step::{Partitions, Step};
+use super::messages::streams::Topology;
 use super::{Acknowledgement, Connection, ShareSession, TxnProducer, code, group_id, s};
 use crate::broker::BrokerOptions;
 use crate::process::poll;
@@ -64,7 +70,12 @@ struct Member {
     epoch: i32,
     instance: Option<String>,
     topics: Vec<String>,
+    /// Its partitions, or its active tasks.
     assigned: Partitions,
+    standby: Partitions,
+    process: Option<String>,
+    /// Of the list of endpoints that it was last told.
+    endpoint_epoch: i32,
     /// Whether it has joined by a heartbeat and not left.
     sends_heartbeats: bool,
     /// Of its share session.
@@ -88,6 +99,8 @@ pub struct GroupScript {
     settled: BTreeMap<(String, String), Partitions>,
     /// Those that are open, by name.
     transactions: BTreeMap<String, TxnProducer>,
+    /// What members of Streams groups join with.
+    topology: Topology,
 }
 
 impl GroupScript {
@@ -124,6 +137,20 @@ impl GroupScript {
             .set("group.share.max.record.lock.duration.ms", LONG_MS)
     }
 
+    /// As [`share_broker_options`](Self::share_broker_options), for Streams groups too, with no delay at their first join.
+    #[must_use]
+    pub fn streams_broker_options() -> BrokerOptions {
+        Self::share_broker_options()
+            .set("group.streams.initial.rebalance.delay.ms", 0)
+            .set("group.streams.assignment.interval.ms", 0)
+            .set("group.streams.max.assignment.interval.ms", LONG_MS)
+            .set("group.streams.heartbeat.interval.ms", 5000)
+            .set("group.streams.min.heartbeat.interval.ms", 1)
+            .set("group.streams.session.timeout.ms", LONG_MS)
+            .set("group.streams.min.session.timeout.ms", 1)
+            .set("group.streams.max.session.timeout.ms", LONG_MS)
+    }
+
     /// Connects, and waits until the groups are loaded.
     pub fn new(address: SocketAddr) -> Result<Self> {
         Ok(Self {
@@ -135,6 +162,7 @@ impl GroupScript {
             aliases: BTreeMap::new(),
             settled: BTreeMap::new(),
             transactions: BTreeMap::new(),
+            topology: Topology::default(),
         })
     }
 
@@ -203,6 +231,7 @@ impl GroupScript {
                 Ok(String::new())
             }
             "topic" => self.topic(step),
+            "describe-topic" => self.describe_topic(step),
             "delete-topic" => self.delete_topic(step),
             "set" => self.set(step),
             "feature" => self.feature(step),
@@ -225,6 +254,11 @@ impl GroupScript {
             "state-write" => self.state_write(step),
             "state-delete" => self.state_delete(step),
             "state-summary" => self.state_summary(step),
+            "application" => self.application(step),
+            "topology" => Ok(self.topology(step)),
+            "subtopology" => self.subtopology(step),
+            "streams-settle" => self.streams_settle(),
+            "streams-describe" => self.streams_describe(step),
             "produce" => self.produce(step),
             "end" => self.end_transaction(step),
             "delete-records" => self.delete_records(step),
@@ -260,6 +294,10 @@ impl GroupScript {
             "ShareFetch" => self.share_fetch(member, step),
             "fetched" => self.fetched(member, step),
             "ShareAcknowledge" => self.share_acknowledge(member, step),
+            verb @ ("streams-join" | "streams-beat" | "streams-ack" | "streams-leave") => {
+                self.streams_beat(member, verb, step)
+            }
+            "streams-description" => self.streams_description(member, step),
             "disconnect" => {
                 member.connection = None;
                 Ok(String::new())

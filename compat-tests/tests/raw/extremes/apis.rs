@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 use super::USER;
 use super::client::Client;
 use super::value::{Codec, Usual, Value};
-use crate::requests::{Subject, variants};
+use crate::requests::{Subject, latest, variants};
 use crate::rights::secured::log_in;
 use crate::security_metadata::{quotas, scram};
 use crate::support::{code, s};
@@ -62,10 +62,13 @@ impl ValidRequests {
         Self { on, others }
     }
 
-    /// In the nearest version that the codec has; none for an API that the table lacks.
+    /// In the nearest version that the codec has, or those that it lacks; none for an API that the table lacks.
     fn of(&self, key: i16, version: i16, usual: &Usual) -> Vec<Value> {
         let Some((api, min, max)) = SERVED.iter().find(|(api, ..)| *api as i16 == key) else {
-            return Vec::new();
+            let latest = latest::questions(&self.on).into_iter();
+            let own = latest.filter(|each| (each.key, each.version) == (key, version));
+            let codec = Codec::new(key, version, usual);
+            return own.map(|each| codec.parse(each.body.into())).collect();
         };
         let version = version.clamp(*min, *max);
         let others = self.others.iter().filter(|(other, _)| other == api);

@@ -41,13 +41,14 @@ pub(super) const WENT_WELL: i64 = 17;
 /// Gets a name for its group and its transactional id.
 pub(super) type Life = fn(&mut Client, &str) -> Option<i64>;
 
-pub(super) const LIVES: [Life; 6] = [
+pub(super) const LIVES: [Life; 7] = [
     classic_group,
     consumer_group,
     migrating_group,
     |client, name| transactions(client, name, 1),
     |client, name| transactions(client, name, 2),
     share_group,
+    super::streams::streams_group,
 ];
 
 /// A static member is left alone, and comes back.
@@ -306,7 +307,13 @@ pub(super) fn commit_request(group: &str, partition: i32) -> OffsetCommitRequest
         .with_topics(vec![topic])
 }
 
-fn commit(client: &mut Client, version: i16, group: &str, member_id: &StrBytes, epoch: i32) {
+pub(super) fn commit(
+    client: &mut Client,
+    version: i16,
+    group: &str,
+    member_id: &StrBytes,
+    epoch: i32,
+) {
     let request = commit_request(group, 0)
         .with_member_id(member_id.clone())
         .with_generation_id_or_member_epoch(epoch);

@@ -14,6 +14,7 @@ mod settings;
 #[path = "../../../../server/wire/src/request_shape/shapes.rs"]
 mod shapes;
 mod small_batches;
+mod streams;
 mod value;
 
 use std::net::{SocketAddr, TcpListener};
@@ -78,7 +79,10 @@ fn after_odd_values_in_every_request_the_broker_answers_restarts_and_answers_aga
         .set("delegation.token.secret.key", "a secret")
         .set("group.consumer.session.timeout.ms", 300_000)
         .set("group.consumer.max.session.timeout.ms", 300_000)
-        .set("group.consumer.assignment.interval.ms", 0);
+        .set("group.consumer.assignment.interval.ms", 0)
+        .set("group.streams.assignment.interval.ms", 0)
+        .set("group.streams.initial.rebalance.delay.ms", 0)
+        .set("group.streams.num.standby.replicas", 1);
     on_highwater(&options, |broker| {
         let random = &mut Rng::with_seed(seed);
         let on = subject(broker, "odd");

@@ -2,6 +2,7 @@
 
 mod acl;
 mod forwarding;
+mod latest;
 mod random;
 mod replies;
 mod requests;

@@ -49,7 +49,10 @@ pub(super) fn summary(reply: &str) -> String {
             && value != "-2147483648"
     });
     let fields = Vec::from_iter(BTreeSet::from_iter(fields));
-    format!("handled; {}", fields.join(", "))
+    // Only the status of a Streams group says so.
+    let creation = reply.split_once("; Unauthorized to CREATE");
+    let creation = creation.map_or("", |_| "; may not create");
+    format!("handled; {}{creation}", fields.join(", "))
 }
 
 /// Without what differs from run to run, and without texts other than those of a denied entry: that of a denial on the

@@ -17,8 +17,8 @@ use kafka_protocol::messages::*;
 use uuid::Uuid;
 
 use super::acl::{allow, describe_all};
+use crate::requests::share_groups::about;
 use crate::requests::{Subject, variants};
-use crate::requests_share_groups::about;
 use crate::support::{
     batch, code, connect, create_topic, fetch_partition, fetch_request, group_id, s, topic_name,
 };
@@ -39,6 +39,7 @@ pub(super) type Case = (i16, &'static str, RequestKind);
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 
@@ -388,8 +389,25 @@ pub(super) fn judged(key: ApiKey) -> Vec<Case> {
                     .into(),
             )]
         }
+        ApiKey::DescribeConfigs | ApiKey::IncrementalAlterConfigs => vec![about_loggers(key)],
         _ => Vec::new(),
     }
+}
+
+/// Describes the log levels of the node, or changes none of them.
+fn about_loggers(key: ApiKey) -> Case {
+    if key == ApiKey::DescribeConfigs {
+        let loggers = DescribeConfigsResource::default()
+            .with_resource_type(BROKER_LOGGER)
+            .with_resource_name(s("1"));
+        let request = DescribeConfigsRequest::default().with_resources(vec![loggers]);
+        return (4, "loggers", request.into());
+    }
+    let loggers = incremental_alter_configs_request::AlterConfigsResource::default()
+        .with_resource_type(BROKER_LOGGER)
+        .with_resource_name(s("1"));
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![loggers]);
+    (1, "loggers", request.into())
 }
 
 /// Requests for a controller's listener.
@@ -426,11 +444,12 @@ pub(super) fn to_controller(key: ApiKey, on: &Subject) -> Vec<Case> {
                     .into(),
             )
         }
+        DescribeConfigs | IncrementalAlterConfigs => {
+            return vec![usual(key, on).remove(0), about_loggers(key)];
+        }
         CreateTopics
         | CreatePartitions
-        | DescribeConfigs
         | AlterConfigs
-        | IncrementalAlterConfigs
         | ElectLeaders
         | AlterPartitionReassignments
         | ListPartitionReassignments

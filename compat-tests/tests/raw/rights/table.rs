@@ -12,16 +12,17 @@ use super::acl::{self, TYPES, allow, deny};
 use super::replies::{summary, verdict};
 use super::requests::{self, Case, SECRET};
 use super::secured::{Secured, log_in};
-use super::{compare, scenarios};
+use super::{compare, latest, scenarios};
 use crate::compare::subject_at;
+use crate::requests::latest::Question;
 use crate::support::connect;
 
 /// An operation and a type of resource.
 type Right = (&'static str, &'static str);
 
 /// The rights of Kafka's APIs, by the page that the broker's table is printed to.
-fn table() -> Vec<(ApiKey, Vec<Right>)> {
-    let mut table: Vec<(ApiKey, Vec<Right>)> = Vec::new();
+fn table() -> Vec<(&'static str, Vec<Right>)> {
+    let mut table: Vec<(&str, Vec<Right>)> = Vec::new();
     let rows = include_str!("../../../../docs/rights.md").lines();
     for row in rows.filter(|row| row.starts_with("| ")).skip(1) {
         let cells = Vec::from_iter(row.split('|').map(str::trim));
@@ -31,11 +32,8 @@ fn table() -> Vec<(ApiKey, Vec<Right>)> {
         if operation == "none" || api == "QuorumMessage" {
             continue;
         }
-        let key = ApiKey::iter()
-            .find(|key| format!("{key:?}") == api)
-            .expect(api);
-        if table.last().is_none_or(|(last, _)| *last != key) {
-            table.push((key, Vec::new()));
+        if table.last().is_none_or(|(last, _)| *last != api) {
+            table.push((api, Vec::new()));
         }
         let (_, rights) = table.last_mut().unwrap();
         for right in [(operation, resource_type), (on_cluster, "Cluster")] {
@@ -119,6 +117,24 @@ fn ask(
     replies
 }
 
+/// As [`ask`], for what kafka-protocol lacks.
+fn ask_latest(
+    address: SocketAddr,
+    questions: &[Question],
+    users: &[User],
+    reduce: fn(&str) -> String,
+) -> Replies {
+    let mut replies = Replies::new();
+    for user in users.iter().filter(|_| !questions.is_empty()) {
+        let mut connection = log_in(address, &user.name);
+        for question in questions {
+            let reply = reduce(&question.ask(&mut connection));
+            replies.entry(question.title()).or_default().push(reply);
+        }
+    }
+    replies
+}
+
 /// Each different reply once, after those who got it.
 fn grouped(users: &[User], replies: &[String]) -> String {
     let lines = BTreeSet::from_iter(replies).into_iter().map(|reply| {
@@ -131,7 +147,7 @@ fn grouped(users: &[User], replies: &[String]) -> String {
     Vec::from_iter(lines).join("\n")
 }
 
-fn assert_each_right_matters(key: ApiKey, rights: &[Right], replies: &Replies) {
+fn assert_each_right_matters(api: &str, rights: &[Right], replies: &Replies) {
     for (place, right) in rights.iter().enumerate() {
         let matters = replies.values().any(|replies| {
             let of_subsets = &replies[1..];
@@ -139,7 +155,7 @@ fn assert_each_right_matters(key: ApiKey, rights: &[Right], replies: &Replies) {
         });
         assert!(
             matters,
-            "no request shows that {key:?} needs {right:?}: {replies:#?}"
+            "no request shows that {api} needs {right:?}: {replies:#?}"
         );
     }
 }
@@ -156,6 +172,9 @@ fn answers(kind: BrokerKind) -> Answers {
         .set("log.initial.task.delay.ms", 3_600_000)
         .set("group.share.session.timeout.ms", 600_000)
         .set("group.share.max.session.timeout.ms", 600_000)
+        .set("group.streams.session.timeout.ms", 600_000)
+        .set("group.streams.max.session.timeout.ms", 600_000)
+        .set("group.streams.initial.rebalance.delay.ms", 0)
         .set("delegation.token.secret.key", "a secret");
     let node = Secured::start(kind, &Vec::from_iter(BTreeSet::from_iter(names)), options);
     let on = subject_at(&node.broker, "rights", 1_700_000_000_000);
@@ -166,41 +185,38 @@ fn answers(kind: BrokerKind) -> Answers {
         .flat_map(|user| user.acls.clone())
         .chain(secrets);
     let mut admin = connect(&node.broker);
+    latest::prepare(&mut admin, &on);
     acl::set(&mut admin, acls.collect());
 
     let mut answers = Answers::new();
-    for (key, rights) in &table {
+    for (api, rights) in &table {
         let users = users(rights);
-        let mut replies = ask(
-            node.users,
-            *key,
-            &requests::compared(*key, &on, secret_id),
-            &users,
-            summary,
-        );
-        replies.extend(ask(
-            node.users,
-            *key,
-            &requests::judged(*key),
-            &users,
-            verdict,
-        ));
-        let of_controller = ask(
-            node.operators,
-            *key,
-            &requests::to_controller(*key, &on),
-            &users,
-            verdict,
-        );
+        let (mut replies, mut of_controller) = (Replies::new(), Replies::new());
+        if let Some(key) = ApiKey::iter().find(|key| format!("{key:?}") == *api) {
+            let compared = requests::compared(key, &on, secret_id);
+            replies = ask(node.users, key, &compared, &users, summary);
+            replies.extend(ask(
+                node.users,
+                key,
+                &requests::judged(key),
+                &users,
+                verdict,
+            ));
+            let cases = requests::to_controller(key, &on);
+            of_controller = ask(node.operators, key, &cases, &users, verdict);
+        }
+        let (compared, cases) = (latest::compared(api, &on), latest::to_controller(api, &on));
+        replies.extend(ask_latest(node.users, &compared, &users, summary));
+        of_controller.extend(ask_latest(node.operators, &cases, &users, verdict));
         replies.extend(
             of_controller
                 .into_iter()
                 .map(|(question, each)| (question + ", to the controller", each)),
         );
         if kind == BrokerKind::Highwater {
-            assert_each_right_matters(*key, rights, &replies);
+            assert_each_right_matters(api, rights, &replies);
         }
-        acl::catch_up(&mut admin, &format!("after{key:?}"));
+        acl::catch_up(&mut admin, &format!("after{api}"));
         answers.extend(
             replies
                 .into_iter()

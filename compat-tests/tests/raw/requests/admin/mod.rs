@@ -35,6 +35,6 @@ pub(crate) fn variants(key: ApiKey, version: i16, on: &Subject) -> Vec<Variant> 
         ApiKey::OffsetDelete => others::offset_delete(on),
         ApiKey::DescribeProducers => others::describe_producers(on),
         ApiKey::DescribeTopicPartitions => topics::describe_topic_partitions(on),
-        _ => crate::requests_cluster::variants(key, version, on),
+        _ => super::cluster::variants(key, version, on),
     }
 }

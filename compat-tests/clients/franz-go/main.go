@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,7 +47,7 @@ func value(index, size int) []byte {
 }
 
 func newClient(bootstrap string, options ...kgo.Opt) *kgo.Client {
-	options = append(options, kgo.SeedBrokers(bootstrap), kgo.MetadataMinAge(100*time.Millisecond))
+	options = append(options, kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(100*time.Millisecond))
 	client, err := kgo.NewClient(options...)
 	check(err)
 	return client
@@ -264,6 +265,13 @@ func admin(bootstrap, topic string, _ []string) {
 	check(err)
 	if ids := brokers.NodeIDs(); len(ids) != 1 || ids[0] != 1 {
 		log.Panic(brokers)
+	}
+	versions, err := adm.ApiVersions(ctx)
+	check(err)
+	served := versions[1]
+	check(served.Err)
+	if guess := served.VersionGuess(); guess != "v4.4" {
+		log.Panic("the broker is taken for ", guess)
 	}
 	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
 	check(err)

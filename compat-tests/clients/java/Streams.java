@@ -1,23 +1,67 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
 import java.util.Properties;
+import java.util.StringJoiner;
 
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.CloseOptions.GroupMembershipOperation;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.KeyQueryMetadata;
+import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.errors.InvalidStateStoreException;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.state.QueryableStoreTypes;
 
 /**
  * Kafka Streams: counts the records of a topic by the last character of their key, in two threads, by way of a topic
  * that is partitioned anew and of a store with a changelog.
  *
  * <p>{@code Streams BOOTSTRAP APPLICATION TOPIC STATE_DIR [KEY=VALUE ...]}; on each change it prints
- * {@code {"count": [key, count]}} and writes {@code key=count} to the topic {@code counted}. It ends when its standard
- * input ends.
+ * {@code {"count": [key, count]}} and writes {@code key=count} to the topic {@code counted}. It leaves its group
+ * and ends when its standard input ends. Each line of that is a step:
+ *
+ * <ul>
+ * <li>{@code look} prints what interactive queries tell about the keys 0 to 9: {@code {"look": [[port of the active
+ * instance, [ports of the standbys], count in its own store], ...]}}, or an empty list while they fail.
+ * <li>{@code stay} ends it without leaving.
+ * <li>{@code shut-down} makes the next record that it reads shut down the application. An instance that is shut down
+ * exits with 3.
+ * </ul>
  */
 public final class Streams {
+    private static final int SHUT_DOWN = 3;
+
+    private static volatile boolean shutsDown;
+
+    private static void failIfTold(String key, Object value) {
+        if (shutsDown) {
+            throw new IllegalStateException("told to shut down");
+        }
+    }
+
+    private static String look(KafkaStreams streams) {
+        StringJoiner keys = new StringJoiner(", ", "[", "]");
+        try {
+            var query = StoreQueryParameters.fromNameAndType("counts", QueryableStoreTypes.<String, Long>keyValueStore());
+            for (String key : "0123456789".split("")) {
+                KeyQueryMetadata owners = streams.queryMetadataForKey("counts", key, Serdes.String().serializer());
+                if (owners == null) {
+                    return "[]";
+                }
+                var standbys = owners.standbyHosts().stream().map(host -> host.port()).toList();
+                Long count = streams.store(query.enableStaleStores()).get(key);
+                keys.add(String.format("[%d, %s, %s]", owners.activeHost().port(), standbys, count));
+            }
+        } catch (InvalidStateStoreException rebalancing) {
+            return "[]";
+        }
+        return keys.toString();
+    }
+
     private static void say(String key, long count) {
         System.out.printf("{\"count\": [\"%s\", %d]}%n", key, count);
         System.out.flush();
@@ -39,21 +83,42 @@ public final class Streams {
         }
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream(arguments[2])
+                .peek(Streams::failIfTold)
                 .selectKey((key, value) -> key.substring(key.length() - 1))
                 .groupByKey()
                 .count(Materialized.as("counts"))
                 .toStream()
+                .peek(Streams::failIfTold)
                 .peek(Streams::say)
                 .mapValues((key, count) -> key + "=" + count)
                 .to("counted");
         KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         streams.setUncaughtExceptionHandler(exception -> {
+            if (shutsDown) {
+                return StreamThreadExceptionResponse.SHUTDOWN_APPLICATION;
+            }
             exception.printStackTrace();
             Runtime.getRuntime().halt(1);
             return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;
         });
+        streams.setStateListener((now, before) -> {
+            if (now == KafkaStreams.State.ERROR) {
+                Runtime.getRuntime().halt(SHUT_DOWN);
+            }
+        });
         streams.start();
-        while (System.in.read() >= 0) {}
+        BufferedReader steps = new BufferedReader(new InputStreamReader(System.in));
+        for (String step = steps.readLine(); step != null; step = steps.readLine()) {
+            switch (step) {
+                case "look" -> System.out.printf("{\"look\": %s}%n", look(streams));
+                case "shut-down" -> shutsDown = true;
+                case "stay" -> {
+                    streams.close(CloseOptions.groupMembershipOperation(GroupMembershipOperation.REMAIN_IN_GROUP));
+                    return;
+                }
+                default -> throw new IllegalArgumentException(step);
+            }
+        }
         // Else the next run would wait for the session of this one.
         streams.close(CloseOptions.groupMembershipOperation(GroupMembershipOperation.LEAVE_GROUP));
     }

@@ -2,10 +2,9 @@
 
 use std::cell::RefCell;
 
-use bytes::Bytes;
 use compat_tests::broker::{Broker, BrokerKind};
 use compat_tests::each_broker::{selected_brokers, turn};
-use compat_tests::raw::{Connection, GroupScript};
+use compat_tests::raw::GroupScript;
 
 use crate::support::until_seen;
 
@@ -66,6 +65,24 @@ const IN_APACHE_KAFKA: &str = "
 
     group share-doomed
     queue 1
+
+    group streams-doomed
+    application 1
+    a streams-join
+    a commit streams-doomed:0 => ok
+    a streams-leave => ok
+
+    group streams
+    set streams.num.standby.replicas=1
+    topic streams 1
+    topic streams-counts-repartition 1
+    topic streams-counts-changelog 1
+    topology counting
+    a streams-join instance=i1 rack=r1 tags=zone:z1 endpoint=one:1 => epoch=2 status=[] active=[0:0+1:0]
+    a commit streams:0 offset=8 => streams:0 ok
+    b streams-join => epoch=3
+    # Amid the step from active to standby.
+    a streams-beat => epoch=2 status=[] active=[0:0] standby=[1:0]
 ";
 
 /// The first heartbeat after loading compares the stored hash of the topics with the broker's own.
@@ -90,7 +107,10 @@ const UNCHANGED_IN_HIGHWATER: &str = "
     n join topics=t => GroupIdNotFound
     c JoinGroup topics=t => InconsistentGroupProtocol
     group streams
-    a join topics=t => GroupIdNotFound
+    n join topics=t => GroupIdNotFound
+    b streams-beat => ok epoch=3 status=[]
+    a streams-beat => ok epoch=2 status=[]
+    streams-describe whole => instance=i1 rack=r1 client=a/127.0.0.1 topology=0 process=a endpoint=one:1 tags=zone:z1
 ";
 
 const IN_HIGHWATER: &str = "
@@ -143,6 +163,22 @@ const IN_HIGHWATER: &str = "
 
     group share-doomed
     delete => share-doomed ok
+
+    group streams-doomed
+    delete => streams-doomed ok
+
+    group streams
+    a streams-ack => ok epoch=3
+    b streams-beat => active=[1:0]
+    a commit streams:0 epoch=2 offset=9 => streams:0 ok
+    a streams-leave epoch=-2 => ok
+    a2 streams-join instance=i1 process=a rack=r1 tags=zone:z1 endpoint=one:2 => epoch=3 status=[] active=[0:0] standby=[1:0]
+
+    group streams-new
+    application 2 streams.num.standby.replicas=1
+    a streams-join tags=zone:z2 endpoint=two:2
+    b streams-join
+    a streams-beat => epoch=2 status=[] active=[0:0] standby=[0:1]
 ";
 
 const UNCHANGED_IN_APACHE_KAFKA: &str = "
@@ -162,6 +198,12 @@ const UNCHANGED_IN_APACHE_KAFKA: &str = "
     group share
     a share-beat => assigned=null
     b share-beat => assigned=null
+    group streams
+    a2 streams-beat => ok epoch=3 status=[]
+    b streams-beat => ok epoch=3 status=[]
+    group streams-new
+    b streams-beat => ok epoch=3 status=[]
+    streams-describe whole => process=a endpoint=two:2 tags=zone:z2
 ";
 
 const BACK_IN_APACHE_KAFKA: &str = "
@@ -183,31 +225,36 @@ const BACK_IN_APACHE_KAFKA: &str = "
     a ShareFetch epoch=0 => acquired=[4x3,5x2,15-16x2,18-19x1]
     a ShareFetch from=share:2 => acquired=[0-1x1]
     list types=share => share type=share state=Stable
-    list types=streams => streams type=streams
+    group streams
+    b commit streams-counts-repartition:0 epoch=2 => StaleMemberEpoch
+    group streams-new
+    a streams-ack => ok epoch=3
+    a commit streams-new:0 epoch=2 => streams-new:0 ok
+    b streams-beat => active=[0:1] standby=[0:0]
+    # The topology is the one that was stored.
+    c streams-join => ok epoch=4
 ";
 
 const GROUPS: [&str; 8] = [
     "stable", "revoking", "static", "regex", "mixed", "classic", "empty", "doomed",
 ];
 
-const SHARE_GROUPS: &str = "
+const OTHER_GROUPS: &str = "
     group share
     share-describe groups=share,share-doomed
     share-offsets groups=share,share-doomed
     set
+    group streams
+    streams-describe groups=streams,streams-new,streams-doomed
+    admin fetch all
+    set
 ";
 
-/// All that can be asked about the groups but those of Streams.
+/// All that can be asked about the groups.
 fn description(script: &mut GroupScript) -> String {
     let each = GROUPS
         .map(|group| format!("group {group}\ndescribe\nDescribeGroups\nadmin fetch all\nset\n"));
-    run(
-        script,
-        &format!(
-            "list types=consumer,classic,share\n{}{SHARE_GROUPS}",
-            each.concat()
-        ),
-    )
+    run(script, &format!("list\n{}{OTHER_GROUPS}", each.concat()))
 }
 
 #[track_caller]
@@ -215,58 +262,6 @@ fn run(script: &mut GroupScript, steps: &str) -> String {
     script
         .run(steps)
         .unwrap_or_else(|error| panic!("{error:#}"))
-}
-
-/// The codec has no requests of Streams groups. Gives the answer after its header and throttle time.
-fn call_by_hand(connection: &mut Connection, key: i16, fields: &[&[u8]]) -> Bytes {
-    let header: &[&[u8]] = &[
-        &key.to_be_bytes(),
-        b"\0\0",
-        b"\0\0\0\x01",
-        b"\0\x03raw",
-        b"\0",
-    ];
-    let frame = [header, fields].concat().concat();
-    let length = i32::try_from(frame.len()).unwrap().to_be_bytes();
-    connection.write(&[&length, &frame[..]].concat()).unwrap();
-    connection
-        .read_frame()
-        .unwrap()
-        .expect("an answer")
-        .0
-        .slice(9..)
-}
-
-fn join_streams_group(broker: &Broker) {
-    const STREAMS_GROUP_HEARTBEAT: i16 = 88;
-    let mut connection = Connection::open(broker.address()).unwrap();
-    let join: [&[u8]; 8] = [
-        b"\x08streams\x09streamer",
-        // Both epochs are 0; no instance id, no rack.
-        &[0; 10],
-        &600_000_i32.to_be_bytes(),
-        // A topology at epoch 0, whose one subtopology "0" reads "t".
-        b"\x01\0\0\0\0\x02\x020\x02\x02t\x01\x01\x01\x01\x01\0\0",
-        // No tasks.
-        b"\x01\x01\x01",
-        b"\x08process",
-        // No endpoint, tags or offsets; no shutdown.
-        b"\xff\0\0\0\0",
-        b"\0",
-    ];
-    let answer = call_by_hand(&mut connection, STREAMS_GROUP_HEARTBEAT, &join);
-    assert!(answer.starts_with(&[0, 0]), "{answer:?}");
-}
-
-fn describe_streams_group(broker: &Broker) -> String {
-    const STREAMS_GROUP_DESCRIBE: i16 = 89;
-    let mut connection = Connection::open(broker.address()).unwrap();
-    let streams = call_by_hand(
-        &mut connection,
-        STREAMS_GROUP_DESCRIBE,
-        &[b"\x02\x08streams\0\0"],
-    );
-    format!("{streams:?}")
 }
 
 #[test]
@@ -280,29 +275,17 @@ fn groups_pass_from_apache_kafka_to_highwater_and_back() {
 fn pass_through(middle: BrokerKind) {
     let _turn = turn(BrokerKind::ApacheKafka);
     let folder = tempfile::tempdir().unwrap();
-    let options = GroupScript::share_broker_options()
+    let options = GroupScript::streams_broker_options()
         .log_dir(folder.path())
         // Racks are part of the hash.
         .set("broker.rack", "rack-a");
-    let of_kafka = options
-        .clone()
-        .set("group.streams.initial.rebalance.delay.ms", 0)
-        .set("group.streams.session.timeout.ms", 600_000)
-        .set("group.streams.max.session.timeout.ms", 600_000);
 
-    let mut kafka = Broker::start(BrokerKind::ApacheKafka, of_kafka.clone()).unwrap();
+    let mut kafka = Broker::start(BrokerKind::ApacheKafka, options.clone()).unwrap();
     let mut script = GroupScript::new(kafka.address()).unwrap();
     run(&mut script, IN_APACHE_KAFKA);
-    join_streams_group(&kafka);
-    let streams = describe_streams_group(&kafka);
-    assert!(streams.contains("streamer"), "{streams}");
     let described = description(&mut script);
     kafka.stop().unwrap();
 
-    let options = match middle {
-        BrokerKind::Highwater => options,
-        BrokerKind::ApacheKafka => of_kafka,
-    };
     let mut highwater = Broker::start(middle, options).unwrap();
     go_on(&mut script, &highwater, &described, UNCHANGED_IN_HIGHWATER);
     run(&mut script, IN_HIGHWATER);
@@ -311,9 +294,6 @@ fn pass_through(middle: BrokerKind) {
 
     kafka.start_again().unwrap();
     go_on(&mut script, &kafka, &described, UNCHANGED_IN_APACHE_KAFKA);
-    // Highwater has turned off the feature that it does not serve.
-    run(&mut script, "feature streams.version 1 => ok");
-    until_seen(|| describe_streams_group(&kafka), streams);
     run(&mut script, BACK_IN_APACHE_KAFKA);
 }
 

@@ -138,86 +138,9 @@ fn versions(printed: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The APIs that Highwater serves with Apache Kafka's versions, and the newest of ours where the codec that we build
-/// on does not know Kafka's newest.
-const APIS: [(&str, &str, Option<&str>); 73] = [
-    ("Produce(0)", "0 to 13", None),
-    ("Fetch(1)", "4 to 18", None),
-    ("ListOffsets(2)", "1 to 11", Some("1 to 10")),
-    ("Metadata(3)", "0 to 13", None),
-    ("OffsetCommit(8)", "2 to 10", None),
-    ("OffsetFetch(9)", "1 to 10", None),
-    ("FindCoordinator(10)", "0 to 6", None),
-    ("JoinGroup(11)", "0 to 9", None),
-    ("Heartbeat(12)", "0 to 4", None),
-    ("LeaveGroup(13)", "0 to 5", None),
-    ("SyncGroup(14)", "0 to 5", None),
-    ("DescribeGroups(15)", "0 to 6", None),
-    ("ListGroups(16)", "0 to 5", None),
-    ("SaslHandshake(17)", "0 to 1", None),
-    ("ApiVersions(18)", "0 to 5", Some("0 to 4")),
-    ("CreateTopics(19)", "2 to 7", None),
-    ("DeleteTopics(20)", "1 to 6", None),
-    ("DeleteRecords(21)", "0 to 2", None),
-    ("InitProducerId(22)", "0 to 5", None),
-    ("OffsetForLeaderEpoch(23)", "2 to 4", None),
-    ("AddPartitionsToTxn(24)", "0 to 5", None),
-    ("AddOffsetsToTxn(25)", "0 to 4", None),
-    ("EndTxn(26)", "0 to 5", None),
-    ("WriteTxnMarkers(27)", "1 to 2", None),
-    ("TxnOffsetCommit(28)", "0 to 6", None),
-    ("DescribeAcls(29)", "1 to 3", None),
-    ("CreateAcls(30)", "1 to 3", None),
-    ("DeleteAcls(31)", "1 to 3", None),
-    ("DescribeConfigs(32)", "1 to 4", None),
-    ("AlterConfigs(33)", "0 to 2", None),
-    ("AlterReplicaLogDirs(34)", "1 to 2", None),
-    ("DescribeLogDirs(35)", "1 to 5", Some("1 to 4")),
-    ("SaslAuthenticate(36)", "0 to 2", None),
-    ("CreatePartitions(37)", "0 to 3", None),
-    ("CreateDelegationToken(38)", "1 to 3", None),
-    ("RenewDelegationToken(39)", "1 to 2", None),
-    ("ExpireDelegationToken(40)", "1 to 2", None),
-    ("DescribeDelegationToken(41)", "1 to 3", None),
-    ("DeleteGroups(42)", "0 to 3", Some("0 to 2")),
-    ("ElectLeaders(43)", "0 to 2", None),
-    ("IncrementalAlterConfigs(44)", "0 to 1", None),
-    ("AlterPartitionReassignments(45)", "0 to 1", None),
-    ("ListPartitionReassignments(46)", "0", None),
-    ("OffsetDelete(47)", "0", None),
-    ("DescribeClientQuotas(48)", "0 to 1", None),
-    ("AlterClientQuotas(49)", "0 to 1", None),
-    ("DescribeUserScramCredentials(50)", "0", None),
-    ("AlterUserScramCredentials(51)", "0", None),
-    ("DescribeQuorum(55)", "0 to 2", None),
-    ("UpdateFeatures(57)", "0 to 2", None),
-    ("DescribeCluster(60)", "0 to 2", None),
-    ("DescribeProducers(61)", "0", None),
-    ("UnregisterBroker(64)", "0", None),
-    ("DescribeTransactions(65)", "0", None),
-    ("ListTransactions(66)", "0 to 2", None),
-    ("ConsumerGroupHeartbeat(68)", "0 to 1", None),
-    ("ConsumerGroupDescribe(69)", "0 to 1", None),
-    ("ListConfigResources(74)", "0 to 1", None),
-    ("DescribeTopicPartitions(75)", "0", None),
-    ("ShareGroupHeartbeat(76)", "1", None),
-    ("ShareGroupDescribe(77)", "1", None),
-    ("ShareFetch(78)", "1 to 2", None),
-    ("ShareAcknowledge(79)", "1 to 2", None),
-    ("AddRaftVoter(80)", "0 to 1", Some("0")),
-    ("RemoveRaftVoter(81)", "0", None),
-    ("InitializeShareGroupState(83)", "0", None),
-    ("ReadShareGroupState(84)", "0", None),
-    ("WriteShareGroupState(85)", "0 to 1", None),
-    ("DeleteShareGroupState(86)", "0", None),
-    ("ReadShareGroupStateSummary(87)", "0 to 1", None),
-    ("DescribeShareGroupOffsets(90)", "0 to 1", None),
-    ("AlterShareGroupOffsets(91)", "0", None),
-    ("DeleteShareGroupOffsets(92)", "0", None),
-];
-
+/// `api_versions.rs` of the suite `raw` compares the versions themselves.
 #[test]
-fn broker_api_versions_are_kafkas() {
+fn broker_api_versions_can_use_the_newest_version_of_every_api() {
     for_each_broker(|broker| {
         let mut tool = java_tools::command("broker-api-versions").unwrap();
         let printed = succeed(tool.args(["--bootstrap-server", &broker.bootstrap()]));
@@ -227,19 +150,11 @@ fn broker_api_versions_are_kafkas() {
         );
         assert_eq!(printed.lines().next(), Some(head.as_str()));
         let mut versions = versions(&printed);
-        for (api, kafkas, ours) in APIS {
-            let range = if broker.is_highwater() {
-                ours.unwrap_or(kafkas)
-            } else {
-                kafkas
-            };
-            let newest = range.rsplit(' ').next().unwrap();
-            let expected = format!("{range} [usable: {newest}]");
-            assert_eq!(versions.remove(api), Some(expected), "{api}");
-        }
-        if broker.is_highwater() {
-            versions.retain(|_, versions| versions != "UNSUPPORTED");
-            assert_eq!(versions, BTreeMap::new(), "served but not in this table");
+        versions.retain(|_, versions| versions != "UNSUPPORTED");
+        assert_eq!(versions.len(), 77, "{printed}");
+        for (api, versions) in versions {
+            let (range, usable) = versions.split_once(" [usable: ").expect(&api);
+            assert_eq!(range.rsplit(' ').next(), usable.strip_suffix(']'), "{api}");
         }
     });
 }

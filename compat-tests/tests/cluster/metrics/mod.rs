@@ -1,6 +1,7 @@
 //! `/metrics`: its values beside real traffic, and the alerts and the dashboard of `docker/monitoring` in Prometheus.
 
 mod alerts;
+mod clients;
 mod cost;
 mod page;
 mod prometheus;

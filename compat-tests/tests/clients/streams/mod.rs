@@ -1,129 +1,65 @@
 //! Kafka Streams: topics that it makes, deletes records of and restores its stores from; exactly-once processing.
 
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader};
-use std::path::Path;
-use std::process::{Child, Stdio};
-use std::sync::{Arc, Mutex};
+mod application;
+mod streams_protocol;
 
-use compat_tests::apache_kafka;
+use std::net::SocketAddr;
+
 use compat_tests::broker::BrokerOptions;
-use compat_tests::clients::{Client, java_classes};
+use compat_tests::clients::Client;
 use compat_tests::cluster::{ClusterOptions, for_each_cluster};
 use compat_tests::each_broker::for_each_broker_with;
-use compat_tests::java_tools;
-use compat_tests::process::{eventually, poll};
-use serde_json::Value;
+use compat_tests::groups::coordinator::{self, Asker};
+use compat_tests::raw::{Connection, code, list_offsets_request};
 
-use crate::support::{Batch, LIMIT, create_topic, produce_at, tool, until_seen};
+use self::application::{Application, Counts};
+use crate::support::{Batch, create_topic, produce_at, tool, until_seen};
 use crate::transact::{COMMITTED, Program};
 
 const TOPIC: &str = "events";
 const OUTPUT: &str = "counted";
 const APPLICATION: &str = "counting";
 
-/// The last count of each key.
-type Counts = BTreeMap<String, i64>;
-
-/// A running `Streams.java`.
-struct Application {
-    child: Child,
-    counts: Arc<Mutex<Counts>>,
-    errors: tempfile::NamedTempFile,
-}
-
-impl Application {
-    fn start(bootstrap: &str, state: &Path, settings: &[&str]) -> Self {
-        let errors = tempfile::NamedTempFile::new().unwrap();
-        let mut child = apache_kafka::java(256, &[&java_classes().unwrap()])
-            .unwrap()
-            .args(["Streams", bootstrap, APPLICATION, TOPIC])
-            .arg(state)
-            .args(settings)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(File::create(errors.path()).unwrap())
-            .spawn()
-            .unwrap();
-        let counts = Arc::new(Mutex::new(Counts::new()));
-        let output = BufReader::new(child.stdout.take().unwrap());
-        let shared = Arc::clone(&counts);
-        std::thread::spawn(move || {
-            let lines = output.lines().map_while(Result::ok);
-            for line in lines.filter(|line| line.starts_with('{')) {
-                let value: Value = serde_json::from_str(&line).unwrap();
-                let [key, count] = [&value["count"][0], &value["count"][1]];
-                let (key, count) = (key.as_str().unwrap(), count.as_i64().unwrap());
-                shared.lock().unwrap().insert(key.to_owned(), count);
-            }
-        });
-        Self {
-            child,
-            counts,
-            errors,
-        }
-    }
-
-    /// Waits until the counts of the ten keys are as they should be, and gives them.
-    #[track_caller]
-    fn until_counted(&self, what: &str, holds: impl Fn(&str, i64) -> bool) -> Counts {
-        let counts = || self.counts.lock().unwrap().clone();
-        let is_done = |counts: &Counts| {
-            let mut counted = counts.iter();
-            counts.len() == 10 && counted.all(|(key, count)| holds(key, *count))
-        };
-        let done = poll(LIMIT, || Some(counts()).filter(is_done));
-        done.unwrap_or_else(|| panic!("not {what}: {:?}", counts()))
-    }
-
-    #[track_caller]
-    fn end(mut self) {
-        drop(self.child.stdin.take());
-        let status = eventually(LIMIT, "it ends", || self.child.try_wait().unwrap());
-        assert!(status.success(), "{status}");
-    }
-}
-
-impl Drop for Application {
-    fn drop(&mut self) {
-        self.child.kill().ok();
-        self.child.wait().ok();
-        if std::thread::panicking() {
-            let errors = std::fs::read_to_string(self.errors.path());
-            eprintln!("on its stderr:\n{}", errors.unwrap_or_default());
-        }
-    }
-}
+const EXACTLY_ONCE: &str = "processing.guarantee=exactly_once_v2";
+/// Without a cache every count is written.
+const NO_CACHE: &str = "statestore.cache.max.bytes=0";
 
 /// Ten more of each key in each of the three partitions, beginning with record `first`.
 fn produce_events(bootstrap: &str, first: usize) {
     for partition in 0..3 {
         let batch = Batch::new(TOPIC, first, 100);
-        produce_at(Client::Java, bootstrap, Batch { partition, ..batch });
+        produce_at(Client::FranzGo, bootstrap, Batch { partition, ..batch });
     }
+}
+
+fn addresses(bootstrap: &str) -> impl Iterator<Item = SocketAddr> {
+    bootstrap.split(',').map(|address| address.parse().unwrap())
+}
+
+/// A connection to the application's group coordinator, if a broker knows one that answers.
+fn find_coordinator(bootstrap: &str) -> Option<Connection> {
+    addresses(bootstrap).find_map(|via| coordinator::connect(via, APPLICATION).ok())
 }
 
 /// Waits until the application has committed all that there is in both topics.
 #[track_caller]
 fn until_committed(bootstrap: &str) {
-    let lags = || {
-        let args = [
-            "--bootstrap-server",
-            bootstrap,
-            "--describe",
-            "--offsets",
-            "--group",
-            APPLICATION,
-        ];
-        let printed = java_tools::run("consumer-groups", &args, b"").unwrap().out;
-        let lags = printed.lines().filter_map(|line| {
-            let columns: Vec<&str> = line.split_whitespace().collect();
-            (columns.first() == Some(&APPLICATION)).then(|| columns[5].to_owned())
-        });
-        lags.collect::<Vec<_>>()
+    let end = |topic: &str, partition| {
+        let request = list_offsets_request(topic, partition, -1);
+        addresses(bootstrap).find_map(|address| {
+            let reply = Connection::open(address).ok()?.call(7, &request).ok()?;
+            let found = &reply.topics[0].partitions[0];
+            (found.error_code == code::NONE).then_some(found.offset)
+        })
     };
-    until_seen(lags, vec!["0"; 6]);
+    let lags = || {
+        let mut connection = find_coordinator(bootstrap)?;
+        let committed = coordinator::committed(&mut connection, APPLICATION, Asker::Tool).ok()?;
+        let lags = committed.iter();
+        lags.map(|((topic, partition), offset)| Some(end(topic, *partition)? - offset))
+            .collect::<Option<Vec<_>>>()
+    };
+    until_seen(lags, Some(vec![0; 6]));
 }
 
 #[test]
@@ -160,16 +96,10 @@ fn streams_lose_nothing_by_a_kill_of_the_broker_and_restore_their_state() {
     });
 }
 
-/// Calls `kill` in each round but the last, as soon as the application is counting that round's events. In its committed
-/// output each key must count up by one, to the number of its events.
+/// Calls `kill` in each round but the last, as soon as the application is counting that round's events.
 fn counts_exactly_once(bootstrap: &str, kills: i32, mut kill: impl FnMut(i32)) {
     let state = tempfile::tempdir().unwrap();
-    let settings = [
-        "processing.guarantee=exactly_once_v2",
-        // Without a cache every count is written.
-        "statestore.cache.max.bytes=0",
-        "consumer.heartbeat.interval.ms=500",
-    ];
+    let settings = [EXACTLY_ONCE, NO_CACHE, "consumer.heartbeat.interval.ms=500"];
     let application = Application::start(bootstrap, state.path(), &settings);
     let mut events = 0;
     for round in 1..=kills + 1 {
@@ -180,6 +110,11 @@ fn counts_exactly_once(bootstrap: &str, kills: i32, mut kill: impl FnMut(i32)) {
             kill(round);
         }
     }
+    ends_with_exact_output(application, bootstrap, events);
+}
+
+/// In the committed output each key must count up by one, to `events`.
+fn ends_with_exact_output(application: Application, bootstrap: &str, events: i64) {
     let mut program = Program::of(Client::FranzGo, bootstrap);
     let reader = program.reader(OUTPUT, COMMITTED);
     let mut counts = Counts::new();

@@ -1,5 +1,6 @@
 //! kafka-share-groups.sh and kafka-console-share-consumer.sh.
 
+use std::net::TcpListener;
 use std::process::Stdio;
 
 use compat_tests::cluster::{Cluster, for_each_shared_cluster};
@@ -23,8 +24,11 @@ fn wait_for_row(cluster: &Cluster, args: &str, end: &str) {
 
 #[test]
 fn wrong_options_are_refused_alike() {
+    // It never answers.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
     let refused = |tool, args: &str| {
-        let args = format!("--bootstrap-server 127.0.0.1:1 {args}");
+        let args = format!("--bootstrap-server {address} {args}");
         both_plain(tool, &words(&args), b"")
     };
     for args in [

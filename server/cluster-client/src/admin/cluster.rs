@@ -31,7 +31,7 @@ const GROUP_KEY: i8 = 0;
 /// DescribeCluster's type of endpoint for brokers.
 const BROKERS: i8 = 1;
 /// DescribeCluster's type of endpoint for controllers.
-const CONTROLLERS: i8 = 2;
+pub(super) const CONTROLLERS: i8 = 2;
 
 /// What the bootstrap addresses are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

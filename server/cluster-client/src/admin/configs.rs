@@ -10,6 +10,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use kafka_protocol::protocol::StrBytes;
 
+use super::cluster::CONTROLLERS;
 use super::cluster::Cluster;
 use super::error::KafkaError;
 
@@ -95,7 +96,7 @@ impl Cluster {
     }
 
     /// Changes settings of resources of one type: names with changes. A broker is asked for its own, the controller
-    /// for all others together. Retried.
+    /// for all others together. Among controllers, the active one is asked for a broker's too. Retried.
     ///
     /// # Errors
     /// When one does not answer, or a resource is refused; what others were asked for is done.
@@ -106,8 +107,9 @@ impl Cluster {
     ) -> Result<(), KafkaError> {
         let call = "incrementalAlterConfigs";
         let mut responses = Vec::new();
+        let is_for_controller = kind == ResourceType::Broker && self.endpoint_type() == CONTROLLERS;
         for (node, request) in alter_requests(kind, resources) {
-            responses.push(match node {
+            responses.push(match node.filter(|_| !is_for_controller) {
                 Some(id) => self.call_node(call, id, &request).await?,
                 None => self.call_controller(call, &request).await?,
             });

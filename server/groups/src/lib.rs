@@ -21,6 +21,7 @@ pub mod replicated_log;
 pub mod runtime;
 pub mod state;
 mod topic;
+mod topology;
 
 pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;

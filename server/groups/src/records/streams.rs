@@ -14,7 +14,7 @@ use bytes::Bytes;
 pub(crate) use self::codec::decode;
 pub(super) use self::codec::{GROUP_KEY, put_key, put_value};
 use super::{ConsumerRecord, Part};
-use crate::state::{TaskId, Tasks, Topology};
+use crate::topology::{TaskId, Tasks, Topology};
 
 /// A topology epoch that is not there.
 pub(crate) const NO_EPOCH: i32 = -1;

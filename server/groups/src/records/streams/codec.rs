@@ -21,7 +21,7 @@ use crate::records::fields::{
     RecordError, put_compact_length, put_compact_nullable_string, put_compact_string,
     put_first_tag, put_string, read_array, read_first_tag, read_string,
 };
-use crate::state::{TaskId, by_subtopology};
+use crate::topology::{TaskId, by_subtopology};
 
 pub(in crate::records) const GROUP_KEY: i16 = 17;
 const MEMBER_KEY: i16 = 19;

@@ -9,7 +9,7 @@ use crate::records::consumer::read_text;
 use crate::records::fields::{
     RecordError, put_compact_length, put_compact_string, put_first_tag, read_array,
 };
-use crate::state::{CopartitionGroup, Subtopology, TopicInfo, Topology};
+use crate::topology::{CopartitionGroup, Subtopology, TopicInfo, Topology};
 
 type Written = Result<(), RecordError>;
 

@@ -10,11 +10,11 @@ use super::request::StreamsHeartbeat;
 use super::stored::StreamsParts;
 use super::target::{Delay, partition_count};
 use super::topics::{ConfiguredTopology, MISSING_SOURCE_TOPICS};
-use super::topology::{TaskId, TopicInfo, by_subtopology};
 use crate::ids::MemberId;
 use crate::records::streams::{Endpoint, TasksByRole};
 use crate::state::change::Change;
 use crate::state::consumer::{JOIN, Progress};
+use crate::topology::{TaskId, TopicInfo, by_subtopology};
 
 /// The statuses that are not about topics.
 const STALE_TOPOLOGY: i8 = 0;

@@ -6,11 +6,11 @@ use highwater_replication::cluster::ClusterImage;
 
 use super::live::ReportedOffsets;
 use super::target::configure;
-use super::topology::{TopicInfo, Topology};
 use crate::ids::{GroupType, MemberId};
 use crate::records::consumer::Subscription;
 use crate::records::streams::{StreamThread, TasksByRole};
 use crate::state::{GroupShard, Refusal};
+use crate::topology::{TopicInfo, Topology};
 
 /// A Streams group, as far as it is committed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,13 +7,13 @@ use kafka_protocol::ResponseError;
 use super::answer::StreamsReply;
 use super::request::StreamsHeartbeat;
 use super::topics::ConfiguredTopology;
-use super::topology::Topology;
 use crate::ids::{GroupType, MemberId};
 use crate::records::streams::{Role, StreamThread, StreamsFields, TasksByRole};
 use crate::records::{ConsumerRecord, Part};
 use crate::state::change::Change;
 use crate::state::consumer::{JOIN, merged};
 use crate::state::{Effects, GroupReply, GroupShard, Now, Refusal, ReplyToken};
+use crate::topology::Topology;
 
 impl GroupShard {
     /// A heartbeat that has passed [`StreamsHeartbeat::validate`]. A reply holds once the answer under `token` says so.

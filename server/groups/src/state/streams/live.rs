@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::answer::EndpointPartitions;
 use super::stored::StreamsParts;
 use super::topics::ConfiguredTopology;
-use super::topology::TaskOffsets;
 use crate::ids::MemberId;
 use crate::records::streams::StreamsFields;
 use crate::records::{ConsumerRecord, Part};
 use crate::state::Now;
+use crate::topology::TaskOffsets;
 
 /// The most task offsets and end offsets that are kept of all members of a group. They are only hints.
 const MAX_REPORTED_OFFSETS: usize = 1_000_000;

@@ -36,12 +36,12 @@ pub(super) use self::live::Live;
 pub use self::live::ReportedOffsets;
 pub use self::request::{MAX_LISTED_TASKS, StreamsHeartbeat};
 pub(super) use self::stored::StreamsParts;
-pub use self::topology::{
+use super::GroupShard;
+use super::change::Change;
+pub use crate::topology::{
     CopartitionGroup, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo, Topology,
     by_subtopology,
 };
-use super::GroupShard;
-use super::change::Change;
 
 /// What the Streams groups of all shards have in common.
 #[derive(Debug, Default)]

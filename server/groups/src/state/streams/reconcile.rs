@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
 
-use super::topology::TaskId;
 use crate::ids::MemberId;
 use crate::records::consumer::{CurrentAssignment, MemberState};
 use crate::records::streams::{CurrentTasks, Role, StreamsFields, TasksByRole};
@@ -20,6 +19,7 @@ use crate::records::{ConsumerRecord, Part};
 use crate::state::Refusal;
 use crate::state::change::Change;
 use crate::state::consumer::Progress;
+use crate::topology::TaskId;
 
 /// What decides a member's next tasks.
 struct Reconciliation<'a> {

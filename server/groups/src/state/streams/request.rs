@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
 
-use super::topology::{MAX_ID_BYTES, TaskOffsets, Topology};
+use super::topology::MAX_ID_BYTES;
 use crate::records::streams::{Endpoint, TasksByRole};
 use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
 use crate::state::{ConsumerHeartbeat, Refusal};
+use crate::topology::{TaskOffsets, Topology};
 
 /// The most entries of one list of tasks or of task offsets in a request. No group has more tasks.
 pub const MAX_LISTED_TASKS: usize = 100_000;

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::topics::ConfiguredSubtopology;
-use super::topology::{SubtopologyId, TaskId, TaskOffsets, Tasks};
+use crate::topology::{SubtopologyId, TaskId, TaskOffsets, Tasks};
 
 /// A member, for the assignor.
 pub(super) struct Candidate<'a> {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use super::topology::{SubtopologyId, Topology};
 use crate::ids::MemberId;
 use crate::records::ConsumerRecord;
 use crate::records::streams::{
     AssignmentBasis, CurrentTasks, StreamThread, StreamsFields, TasksByRole,
 };
 use crate::state::consumer::{ConsumerGroupState, StoredGroup};
+use crate::topology::{SubtopologyId, Topology};
 
 static NO_PARTS: LazyLock<StreamsParts> = LazyLock::new(StreamsParts::default);
 static NO_THREAD: LazyLock<Arc<StreamThread>> = LazyLock::new(Arc::default);

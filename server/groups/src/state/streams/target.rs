@@ -9,13 +9,13 @@ use highwater_replication::cluster::ClusterImage;
 use super::live::CheckedTopics;
 use super::sticky::{self, Candidate};
 use super::topics::{self, ConfiguredTopology};
-use super::topology::{TaskOffsets, Topology};
 use crate::ids::MemberId;
 use crate::records::consumer::GroupEpoch;
 use crate::records::streams::{AssignmentBasis, NO_EPOCH, StreamsFields, TasksByRole};
 use crate::records::{ConsumerRecord, Part};
 use crate::state::TimerKey;
 use crate::state::change::Change;
+use crate::topology::{TaskOffsets, Topology};
 
 /// Why a target assignment is held back, and for how many milliseconds.
 #[derive(Clone, Copy)]

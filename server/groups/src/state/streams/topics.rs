@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use highwater_wire::java::java_hash;
 
-use super::topology::{Subtopology, SubtopologyId, TopicInfo, Topology};
+use crate::topology::{Subtopology, SubtopologyId, TopicInfo, Topology};
 
 /// The status while a source topic is missing.
 pub(super) const MISSING_SOURCE_TOPICS: i8 = 1;

@@ -1,5 +1,5 @@
-use super::super::topology::CopartitionGroup;
 use super::*;
+use crate::topology::CopartitionGroup;
 
 /// A topology from subtopologies between semicolons, which are numbered. Their words: `a` reads a topic, `<r` or `<r:3`
 /// reads a repartition topic, `>r` writes one, `+c` is a changelog, and `join` co-partitions all sources.

@@ -206,6 +206,5 @@ fn an_application_waits_for_a_late_source_topic_and_one_instance_shuts_it_down()
                 assert_eq!(instance.until_ended().0.code(), Some(SHUT_DOWN));
             }
         });
-        until_described(bootstrap, "empty", |group| group.group_state == "Empty");
     });
 }

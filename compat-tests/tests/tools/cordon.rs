@@ -1,9 +1,9 @@
 //! `cordoned.log.dirs` (KIP-1066), set and met by the tools.
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_each_cluster, for_each_kind};
-use compat_tests::own_tools;
 use compat_tests::process::eventually;
 use compat_tests::raw::messages::latest::DescribeLogDirsRequest;
+use compat_tests::{java_tools, own_tools};
 
 use super::frame::{Both, both, both_plain, file_of, path};
 
@@ -99,8 +99,16 @@ fn a_disk_is_cordoned_emptied_and_taken_out() {
         cluster.create_topic("new", &[&[1], &[1], &[1], &[1]], &[]);
         until_dirs(cluster, "new", &[(false, 4), (true, 0)]);
         let into = plan("new", &[0], 1, &leaving);
-        tool(cluster, "reassign-partitions", &execute(&into))
-            .refused_with("InvalidReplicaAssignmentException");
+        let line = format!(
+            "--bootstrap-server {} {}",
+            cluster.bootstrap(),
+            execute(&into)
+        );
+        for tools in [java_tools::run, own_tools::run] {
+            let run = tools("reassign-partitions", &words(&line), b"").unwrap();
+            let is_refused = run.out.contains("InvalidReplicaAssignmentException");
+            assert!(run.status == 1 && is_refused, "{run:?}");
+        }
         let out = plan("old", &[0, 1], 1, &kept);
         assert!(succeeds(cluster, "reassign-partitions", &execute(&out)));
         until_dirs(cluster, "old", &[(false, 2), (true, 0)]);

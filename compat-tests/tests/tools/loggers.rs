@@ -1,8 +1,10 @@
 //! The log levels of a node, through kafka-configs.sh and the requests behind it.
 
 use compat_tests::cluster::{
-    Cluster, ClusterOptions, Shape, for_each_shared_cluster, for_highwater_cluster,
+    Cluster, ClusterOptions, Shape, for_each_cluster, for_each_shared_cluster,
+    for_highwater_cluster,
 };
+use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code, s};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{
@@ -10,7 +12,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
-use super::frame::{both, both_plain};
+use super::frame::{both, both_plain, ours};
 
 const BROKER_LOGGER: i8 = 8;
 const SET: i8 = 0;
@@ -178,5 +180,32 @@ fn levels_decide_what_is_logged_until_the_node_stops() {
         cluster.stop(1).unwrap();
         cluster.start_again(1).unwrap();
         assert!(is_logged(cluster, 1005));
+    });
+}
+
+#[test]
+fn a_broker_asks_for_alter_configs_and_a_controller_for_cluster_action() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let options = ClusterOptions::new()
+        .shape(Shape::Combined(1))
+        .set("authorizer.class.name", authorizer)
+        .set("allow.everyone.if.no.acl.found", true);
+    for_each_cluster(&options, |cluster| {
+        for acl in [
+            "--allow-principal User:* --operation All",
+            "--deny-principal User:* --operation AlterConfigs",
+        ] {
+            let line = format!("--add --cluster {acl}");
+            ours(cluster, "acls", &Vec::from_iter(line.split(' ')));
+        }
+        let request = change(1, &[("root", SET, "WARN")]);
+        let broker = &mut cluster.connect(1).unwrap();
+        eventually(Cluster::PATIENCE, "it is denied", || {
+            (send(broker, &request).0 == code::CLUSTER_AUTHORIZATION_FAILED).then_some(())
+        });
+        let controller = &mut Connection::open(cluster.controller_address(1).unwrap()).unwrap();
+        let request = change(1, &[("root", SET, "ERROR")]);
+        assert_eq!(send(controller, &request).0, code::NONE);
+        assert_eq!(level(broker, 1, "root"), "ERROR");
     });
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use highwater_replication::cluster::topic_name;
 
-use crate::topology::{Subtopology, TopicInfo, Topology};
+use crate::topology::{CopartitionGroup, Subtopology, TopicInfo, Topology};
 
 /// The most subtopologies, topics, settings and co-partition entries of one topology, all counted together.
 const MAX_ENTRIES: usize = 100_000;

@@ -1,11 +1,15 @@
 //! `cordoned.log.dirs` (KIP-1066), set and met by the tools.
 
-use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_each_cluster, for_each_kind};
+use compat_tests::cluster::{
+    Cluster, ClusterOptions, Shape, for_each_cluster, for_each_kind, for_highwater_cluster,
+};
 use compat_tests::process::eventually;
 use compat_tests::raw::messages::latest::DescribeLogDirsRequest;
+use compat_tests::raw::s;
 use compat_tests::{java_tools, own_tools};
+use kafka_protocol::messages::FindCoordinatorRequest;
 
-use super::frame::{Both, both, both_plain, file_of, path};
+use super::frame::{Both, both, both_plain, file_of, ours, path};
 
 const KEY: &str = "cordoned.log.dirs";
 
@@ -178,5 +182,33 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_replicas() {
         let away = plan("on-1", &[0], 2, "any");
         assert!(succeeds(cluster, "reassign-partitions", &execute(&away)));
         until_dirs(cluster, "on-1", &[(true, 0)]);
+    });
+}
+
+#[test]
+fn a_cordon_does_not_lower_the_replication_factor_of_an_internal_topic() {
+    let options = ClusterOptions::new().shape(Shape::Combined(3));
+    for_highwater_cluster(&options.set_on(3, KEY, "*"), |cluster| {
+        let is_coordinated = || {
+            let request = FindCoordinatorRequest::default().with_key(s("g"));
+            let found = cluster.connect(1).unwrap().call(3, &request).unwrap();
+            found.error_code == 0
+        };
+        eventually(Cluster::PATIENCE, "the creation is refused", || {
+            assert!(!is_coordinated());
+            let log = cluster.node(1).unwrap().log();
+            log.contains("only 2 broker(s)").then_some(())
+        });
+        let line = format!("--alter --broker 3 --add-config {KEY}=[]");
+        assert!(succeeds(cluster, "configs", &line));
+        eventually(Cluster::PATIENCE, "it is created", || {
+            is_coordinated().then_some(())
+        });
+        let described = ours(
+            cluster,
+            "topics",
+            &words("--describe --topic __consumer_offsets"),
+        );
+        assert!(described.contains("ReplicationFactor: 3"), "{described}");
     });
 }

@@ -13,7 +13,7 @@ pub fn is_cordoned(broker: &BrokerRegistration) -> bool {
 }
 
 /// Whether new partitions are placed on the broker, if need be while it is fenced.
-pub fn takes_replicas(broker: &BrokerRegistration) -> bool {
+pub(super) fn takes_replicas(broker: &BrokerRegistration) -> bool {
     !broker.in_controlled_shutdown && !is_cordoned(broker)
 }
 

@@ -101,7 +101,11 @@ pub fn register_broker(
     let new_epoch = BrokerEpoch(image.offset() + 1 + records.len() as i64);
     let epoch = same_run.map_or(new_epoch, |broker| broker.epoch);
     let same_run = same_run.map(|broker| &**broker);
-    records.push(registration_record(request, epoch, same_run).into());
+    let mut record = registration_record(request, epoch, same_run);
+    // Replicas are also placed on a fenced broker, so a cordon holds until the first heartbeat says otherwise.
+    let cordoned = existing.and_then(|broker| broker.cordoned_log_dirs.clone());
+    record.cordoned_log_dirs = cordoned.filter(|dirs| !dirs.is_empty());
+    records.push(record.into());
     Ok((records, epoch))
 }
 
@@ -147,7 +151,7 @@ pub(super) fn registration_record(
         fenced: same_run.is_none_or(|broker| broker.fenced),
         in_controlled_shutdown: same_run.is_some_and(|broker| broker.in_controlled_shutdown),
         log_dirs: request.log_dirs,
-        cordoned_log_dirs: same_run.and_then(|broker| broker.cordoned_log_dirs.clone()),
+        cordoned_log_dirs: None,
     }
 }
 

@@ -8,7 +8,6 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::cordon::takes_replicas;
 use highwater_replication::cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
@@ -174,10 +173,12 @@ impl ClusterSize {
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }
         let image = self.metadata.image();
+        // A broker that was stopped in order is given no replicas. A cordoned one counts: the cordon may last minutes, and
+        // a lower replication factor for ever.
         let brokers = image
             .brokers()
             .values()
-            .filter(|broker| takes_replicas(broker));
+            .filter(|broker| !broker.in_controlled_shutdown);
         brokers.count().clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
     }
 }

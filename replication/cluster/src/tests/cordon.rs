@@ -51,7 +51,15 @@ fn only_a_change_is_recorded() {
     assert_eq!(cordoned(&image), Some(vec![own]));
     assert_eq!(cordon_record(&image, id, &[own]), None);
     assert_eq!(cordoned(&report(&image, 1, &[])), Some(Vec::new()));
-    assert_eq!(cordoned(&registration::restart(&image, 1, None)), None);
+}
+
+#[test]
+fn a_cordon_holds_from_a_restart_to_the_first_heartbeat() {
+    let image = registration::restart(&cluster(), 2, None);
+    assert!(is_cordoned(&image.brokers()[&BrokerId(2)]));
+    assert!(!is_cordoned(
+        &report(&image, 2, &[]).brokers()[&BrokerId(2)]
+    ));
 }
 
 #[test]

@@ -18,6 +18,9 @@ use crate::api::metadata_change::{active_epoch, submit};
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
+/// From this version on a broker reports its cordoned directories. One that sends an earlier version cordons none.
+const CORDONS: i16 = 2;
+
 /// Handles a BrokerHeartbeat request.
 pub(super) async fn handle(
     part: &ControllerPart,
@@ -33,7 +36,10 @@ pub(super) async fn handle(
         offline_log_dirs: request.offline_log_dirs.clone(),
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
-    let cordoned = request.cordoned_log_dirs.clone();
+    let cordoned = match ctx.api_version >= CORDONS {
+        true => request.cordoned_log_dirs.clone(),
+        false => Some(Vec::new()),
+    };
 
     let controller_epoch = active_epoch(&part.controller)?;
     let reports = decode_reports(log_ends).map_err(|_| ResponseError::InvalidRequest)?;

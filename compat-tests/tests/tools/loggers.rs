@@ -171,6 +171,8 @@ fn levels_decide_what_is_logged_until_the_node_stops() {
         cluster.kill(3001).unwrap();
         set(cluster, ("highwater_broker", SET, "ERROR"));
         assert!(!is_logged(cluster, 1002));
+        let own_line = r#"logger="highwater_broker" to="ERROR" principal="User:ANONYMOUS""#;
+        assert!(cluster.node(1).unwrap().log().contains(own_line));
         set(cluster, (MODULE, SET, "WARN"));
         assert!(is_logged(cluster, 1003));
         set(cluster, (MODULE, DELETE, ""));

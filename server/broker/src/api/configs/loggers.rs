@@ -56,21 +56,33 @@ pub(super) fn alter(
             "Unexpected node id. Expected {own}, but received {id}"
         )));
     }
-    let mut levels = levels()?.write();
-    let changes = operations.iter().map(|each| checked(&levels, each));
+    let levels = levels()?;
+    let changes = operations.iter().map(|each| checked(&levels.read(), each));
     let changes = changes.collect::<Result<Vec<_>, _>>()?;
     if validate_only {
         return Ok(());
     }
+    let log = || {
+        for (logger, level) in &changes {
+            let to = level.map_or("that of its parent", |level| level.0);
+            let principal = ctx.session.principal();
+            tracing::warn!(logger, to, principal, "changing a log level");
+        }
+    };
+    // The change may itself silence these lines, or let them through.
+    let is_logged_before = tracing::enabled!(tracing::Level::WARN);
+    if is_logged_before {
+        log();
+    }
+    let mut changed = levels.write();
     for (logger, level) in &changes {
-        levels.set(logger, *level);
+        changed.set(logger, *level);
     }
     // The subscriber reads them in each of the following steps.
-    drop(levels);
+    drop(changed);
     tracing::callsite::rebuild_interest_cache();
-    for (logger, level) in changes {
-        let to = level.map_or("that of its parent", |level| level.0);
-        tracing::warn!(logger, to, "changed a log level");
+    if !is_logged_before {
+        log();
     }
     Ok(())
 }

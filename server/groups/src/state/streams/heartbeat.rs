@@ -11,7 +11,7 @@ use crate::ids::{GroupType, MemberId};
 use crate::records::streams::{Role, StreamThread, StreamsFields, TasksByRole};
 use crate::records::{ConsumerRecord, Part};
 use crate::state::change::Change;
-use crate::state::consumer::{JOIN, merged};
+use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, merged};
 use crate::state::{Effects, GroupReply, GroupShard, Now, Refusal, ReplyToken};
 use crate::topology::Topology;
 
@@ -51,7 +51,7 @@ impl Change<'_> {
                 ..StreamsReply::default()
             });
         }
-        let was_empty = self.group.is_empty();
+        let (was_empty, is_shutdown_over) = (self.group.is_empty(), self.is_shutdown_over());
         let member_id = self.admit(&request.member, |stored, member_id| {
             let assigned = &stored.streams().current(member_id).assigned;
             let is_assigned = |(task, role)| assigned.of(role).contains(task);
@@ -68,8 +68,10 @@ impl Change<'_> {
 
         let settings = self.streams_settings();
         self.update_epoch(calls_for_assignment, topology.epoch, &topics, &settings);
-        if was_empty {
+        if is_shutdown_over {
             self.group.live.shutdown_by = None;
+        }
+        if was_empty {
             self.begin_initial_delay(&settings);
         }
         let delay = self.update_task_target(&settings);
@@ -188,6 +190,14 @@ impl Change<'_> {
             return Err(Refusal::new(ResponseError::InvalidRequest, flaw));
         }
         Ok(())
+    }
+
+    /// Static members stay in the group when they have stopped. If they counted, an application that is restarted within
+    /// its session timeout would be shut down again each time.
+    fn is_shutdown_over(&self) -> bool {
+        let stored = &self.group.stored;
+        let has_stopped = |id: &MemberId| stored.current(id).epoch == LEAVE_FOR_A_WHILE;
+        self.group.live.shutdown_by.is_some() && stored.members.keys().all(has_stopped)
     }
 
     fn follow_shutdown(&mut self, request: &StreamsHeartbeat) {

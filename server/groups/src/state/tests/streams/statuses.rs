@@ -143,6 +143,28 @@ fn a_shutdown_is_told_to_all_until_the_group_is_empty() {
 }
 
 #[test]
+fn a_shutdown_is_over_when_every_static_member_has_stopped() {
+    let mut app = App::new();
+    let join = |app: &mut App, member_id, instance_id| {
+        let statuses = paced(app, of_instance(joining(member_id, "p"), instance_id)).0;
+        statuses.contains(&4)
+    };
+    let stop = |app: &mut App, member_id, instance_id, shutdown_application| {
+        let request = StreamsHeartbeat {
+            shutdown_application,
+            ..of_instance(beat(member_id, -2), instance_id)
+        };
+        app.send(request).unwrap();
+    };
+    assert!(!join(&mut app, "a", "one") && !join(&mut app, "b", "two"));
+    stop(&mut app, "a", "one", true);
+    assert!(join(&mut app, "c", "one"));
+    stop(&mut app, "b", "two", false);
+    stop(&mut app, "c", "one", false);
+    assert!(!join(&mut app, "d", "one") && !join(&mut app, "e", "two"));
+}
+
+#[test]
 fn endpoints_are_told_when_they_or_their_tasks_change() {
     let mut app = App::two_members(1);
     let mut known_epoch = 0;

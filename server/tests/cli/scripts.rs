@@ -199,7 +199,10 @@ fn a_new_cluster_has_the_feature_levels_that_it_was_formatted_with() {
     for (options, levels) in [
         ("", ["1", "2", "1", "2"]),
         ("-f transaction.version=0", ["1", "2", "1", "0"]),
-        ("-f group.version=0 -f share.version=1", ["0", "1", "1", "2"]),
+        (
+            "-f group.version=0 -f share.version=1",
+            ["0", "1", "1", "2"],
+        ),
         ("-f streams.version=0", ["1", "2", "0", "2"]),
         ("-r 3.9", ["0", "0", "0", "0"]),
         ("-r 3.9 -f transaction.version=1", ["0", "0", "0", "1"]),

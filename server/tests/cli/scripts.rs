@@ -337,7 +337,9 @@ fn features_and_endpoints_are_described_and_changed() {
     let served = kafka.exits(0, "bin/kafka-cluster.sh api-versions -C $CONTROLLER");
     assert!(served.contains("\tEnvelope(58): 0 [usable: 0]"), "{served}");
     assert!(cluster(1, "unregister -i 7").contains("BrokerIdNotRegisteredException"));
-    assert!(cluster(0, "unregister-controller -i 7").contains("does not support"));
+    assert!(
+        cluster(1, "unregister-controller -i 7").contains("ControllerIdNotRegisteredException")
+    );
     assert_eq!(
         cluster(0, "unregister -i 1"),
         "Broker 1 is no longer registered.\n"

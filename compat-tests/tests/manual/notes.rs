@@ -120,6 +120,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/share-groups.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create --topic jobs", After("highwater")),
 
+    ("docs/streams-groups.md", "highwater configs ", After("highwater")),
+
     ("docs/tools.md", "highwater topics --bootstrap-server 127.0.0.1:9092 --create ", After("highwater")),
     ("docs/tools.md", "highwater link-tools bin", After("^C")),
     ("docs/tools.md", "highwater link-tools bin", After(SERVER_PROPERTIES)),

@@ -84,6 +84,7 @@ fn report(ctx: &RequestContext, failure: Option<Failure>) -> (i16, Option<StrByt
 }
 
 /// Puts partitions, in ascending order, into the response of either API, with the leaders that their errors point to.
+/// `NodeEndpoint` is the one that the caller has imported.
 macro_rules! put_partitions {
     ($part:expr, $ctx:expr, $partitions:expr => $response:ident, $topic:ident) => {
         let mut redirections = super::Redirections::new($part, $ctx);
@@ -99,11 +100,13 @@ macro_rules! put_partitions {
                 }),
             }
         }
-        for node in redirections.into_nodes() {
-            let endpoint = $response.node_endpoints.push_mut(Default::default());
-            (endpoint.node_id, endpoint.rack) = (node.id.0, node.rack);
-            (endpoint.host, endpoint.port) = (node.host, node.port);
-        }
+        let nodes = redirections.into_nodes().map(|node| NodeEndpoint {
+            node_id: node.id.0,
+            host: node.host,
+            port: node.port,
+            rack: node.rack,
+        });
+        $response.node_endpoints = nodes.collect();
     };
 }
 use put_partitions;

@@ -6,7 +6,7 @@ use highwater_network::RequestContext;
 use highwater_share::{FINAL_EPOCH, Failure, TopicIdPartition};
 use highwater_wire::Reply;
 use highwater_wire::messages::share_acknowledge_response::{
-    PartitionData, ShareAcknowledgeTopicResponse,
+    NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
 };
 use highwater_wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 

@@ -14,7 +14,7 @@ use highwater_share::{
     Demand, FINAL_EPOCH, Failure, INITIAL_EPOCH, Member, SessionPartition, TopicIdPartition,
 };
 use highwater_wire::messages::share_fetch_response::{
-    AcquiredRecords, PartitionData, ShareFetchableTopicResponse,
+    AcquiredRecords, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
 };
 use highwater_wire::messages::{ShareFetchRequest, ShareFetchResponse};
 use highwater_wire::{Reply, ResponseBody};

@@ -11,7 +11,7 @@ use super::nemesis;
 use super::plan::{Kind, Plan};
 use super::replicas::{compare, ends, wait_until_in_sync};
 use super::upgrade::Upgrade;
-use super::workload::{Clients, Workload};
+use super::workload::{Clients, Workload, producer_log};
 use crate::broker::BrokerKind;
 use crate::cluster::{Cluster, ClusterOptions};
 
@@ -129,7 +129,8 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs it on a cluster of its own. A finding is no error: it is in the report.
+/// Runs it on a cluster of its own. A finding is no error: it is in the report, and the logs of the producers and of the
+/// nodes are printed.
 ///
 /// # Errors
 /// When the cluster does not start or recover, the clients do not get on, or replicas differ at the end; the text holds
@@ -204,6 +205,13 @@ fn run_on(cluster: &mut Cluster, settings: &Settings) -> Result<Report> {
     let lasted = begun.elapsed();
     let batches_compared = compare(cluster, TOPIC, &ends)?;
     let verdict = check(&workload.history()?);
+    if !verdict.findings.is_empty() {
+        for number in 1..=settings.clients.producers {
+            let log = std::fs::read_to_string(producer_log(folder.path(), number))?;
+            eprintln!("---- producer {number}:\n{log}");
+        }
+        eprintln!("{}", cluster.ends_of_logs(200));
+    }
     Ok(Report {
         kind: cluster.kind(),
         lasted,

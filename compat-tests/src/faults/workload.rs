@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -76,10 +76,10 @@ impl Workload {
         folder: &Path,
     ) -> Result<Self> {
         let heard = Arc::default();
-        let spawn = |name: String, args: &[&str], number| {
+        let spawn = |log: PathBuf, args: &[&str], number| {
             let mut command = Client::Rdkafka.command()?;
             command.args(args);
-            Running::start(command, &folder.join(name), number, &heard)
+            Running::start(command, &log, number, &heard)
         };
         let partitions = partitions.to_string();
         let mut consumers = Vec::new();
@@ -94,7 +94,11 @@ impl Workload {
             ];
             let is_member = number >= clients.consumers;
             let args = if is_member { &args[..] } else { &args[..4] };
-            consumers.push(spawn(format!("consumer-{number}.log"), args, number)?);
+            consumers.push(spawn(
+                folder.join(format!("consumer-{number}.log")),
+                args,
+                number,
+            )?);
         }
         let mut producers = Vec::new();
         for number in 1..=clients.producers {
@@ -107,7 +111,7 @@ impl Workload {
                 &number_text,
                 &per_second,
             ];
-            producers.push(spawn(format!("producer-{number}.log"), &args, number)?);
+            producers.push(spawn(producer_log(folder, number), &args, number)?);
         }
         Ok(Self {
             producers,
@@ -194,6 +198,11 @@ impl Workload {
         ensure!(heard.unreadable.is_empty(), "{:?}", heard.unreadable);
         Ok(heard.events.clone())
     }
+}
+
+/// What the producer with this number has written to standard error.
+pub(super) fn producer_log(folder: &Path, number: u32) -> PathBuf {
+    folder.join(format!("producer-{number}.log"))
 }
 
 /// A line of a client.
@@ -302,7 +311,7 @@ impl Heard {
 struct Running {
     child: Child,
     reader: Option<JoinHandle<()>>,
-    log: std::path::PathBuf,
+    log: PathBuf,
 }
 
 impl Running {

@@ -4,9 +4,10 @@
 use std::io::{Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use rdkafka::client::ClientContext;
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message};
@@ -38,7 +39,12 @@ fn end_of_input() -> Arc<AtomicBool> {
 /// Prints the fate of each value, with the number of its producer.
 struct Fates(u32);
 
-impl ClientContext for Fates {}
+impl ClientContext for Fates {
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, text: &str) {
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        eprintln!("{:.3} {facility} {text}", now.as_secs_f64());
+    }
+}
 
 impl ProducerContext for Fates {
     type DeliveryOpaque = Box<u64>;
@@ -68,6 +74,9 @@ fn producer(bootstrap: &str, number: u32) -> BaseProducer<Fates> {
         .set("request.timeout.ms", "10000")
         .set("socket.timeout.ms", "15000")
         .set("reconnect.backoff.max.ms", "1000")
+        // Says why the producer takes a new epoch, after which it can store a value twice.
+        .set("debug", "eos")
+        .set_log_level(RDKafkaLogLevel::Debug)
         .create_with_context(Fates(number))
         .expect("good settings")
 }

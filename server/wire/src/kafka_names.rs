@@ -46,7 +46,8 @@ pub fn error_name(code: i16) -> Option<String> {
     }
 }
 
-/// Kafka's sentence for an error code; of 0, which has none, the number.
+/// An error code for a message: kafka-protocol's name for it, Kafka's sentence if it is too new for that crate, or else the
+/// number.
 pub fn error_text(code: i16) -> String {
     if let Some((_, text)) = newer_error(code) {
         return text.to_owned();

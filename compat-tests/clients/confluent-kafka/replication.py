@@ -52,6 +52,15 @@ def burst(bootstrap, topic, count, patience_ms):
     deliveries.report()
 
 
+def in_flight(bootstrap, topic, *sizes):
+    """Sends records of these sizes without waiting between them, each as a batch of its own that begins with its number."""
+    deliveries = Deliveries(bootstrap, **{"delivery.timeout.ms": 120000, "batch.num.messages": 1})
+    for i, size in enumerate(sizes):
+        deliveries.send(topic, f"{i}".ljust(int(size), "."), partition=0)
+    deliveries.producer.flush(150)
+    deliveries.report()
+
+
 def background(bootstrap, topic, partition, size, per_second):
     """Sends records at a steady pace until its input ends, and says how many arrived and how many did not."""
     deliveries = Deliveries(bootstrap, **{"delivery.timeout.ms": 120000, "linger.ms": 5})

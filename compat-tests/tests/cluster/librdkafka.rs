@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
 
 use compat_tests::cache::client_sources;
 use compat_tests::clients::Client;
@@ -79,11 +80,19 @@ pub(crate) fn burst(cluster: &Cluster, topic: &str, count: u32, patience_ms: u32
     Deliveries::of(&output(program(cluster, "burst", &args)))
 }
 
+/// Sends a batch of each size to partition 0, with acks=all and idempotence, all of them in flight at once. Each value
+/// begins with its number.
+pub(crate) fn in_flight(cluster: &Cluster, topic: &str, sizes: &[usize]) -> JoinHandle<Deliveries> {
+    let mut program = program(cluster, "in_flight", &[topic]);
+    program.args(sizes.iter().map(usize::to_string));
+    std::thread::spawn(move || Deliveries::of(&output(program)))
+}
+
 /// A producer with acks=all and idempotence at a steady pace, killed when dropped.
 pub(crate) struct Background {
     child: Child,
     deliveries: Arc<Mutex<Deliveries>>,
-    reader: Option<std::thread::JoinHandle<()>>,
+    reader: Option<JoinHandle<()>>,
     errors: tempfile::NamedTempFile,
 }
 

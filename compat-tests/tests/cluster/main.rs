@@ -16,6 +16,7 @@ mod following;
 mod group_coordinator;
 mod harness;
 mod holes;
+mod in_flight;
 mod isr_proposals;
 mod librdkafka;
 mod markers;

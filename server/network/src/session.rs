@@ -1,5 +1,7 @@
 //! Who is at the other end of a connection.
 
+use std::any::Any;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
@@ -42,6 +44,7 @@ pub struct Session {
     parked_bytes: AtomicUsize,
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
+    produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 impl Session {
@@ -54,6 +57,7 @@ impl Session {
             muted_until: Mutex::new(None),
             parked_bytes: AtomicUsize::new(0),
             is_follower: AtomicBool::new(false),
+            produce_state: OnceLock::new(),
         }
     }
 
@@ -122,6 +126,13 @@ impl Session {
 
     pub(crate) fn is_follower(&self) -> bool {
         self.is_follower.load(Relaxed)
+    }
+
+    /// Where the handler of Produce keeps what one request of the connection means for the next.
+    #[doc(hidden)]
+    #[inline]
+    pub fn produce_state(&self) -> &OnceLock<Box<dyn Any + Send + Sync>> {
+        &self.produce_state
     }
 
     /// Whether the client has logged in with a delegation token, here or at the broker that forwards.

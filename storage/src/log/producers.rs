@@ -151,6 +151,13 @@ impl Log {
         producers.begin_verification(producer_id, producer_epoch, sequence, now_ms)
     }
 
+    /// The sequence of the last record that the log has of this producer in this epoch.
+    #[doc(hidden)]
+    pub fn last_sequence(&self, producer_id: i64, producer_epoch: i16) -> Option<i32> {
+        let producers = &aside::lock(&self.writer).producers;
+        producers.last_sequence(producer_id, producer_epoch)
+    }
+
     /// How many producers are known.
     pub fn producer_count(&self) -> usize {
         aside::lock(&self.writer).producers.len()

@@ -129,6 +129,12 @@ impl ProducerStateManager {
         Ok(SequenceCheck::Append)
     }
 
+    pub(crate) fn last_sequence(&self, producer_id: i64, epoch: i16) -> Option<i32> {
+        let entry = self.producers.get(&producer_id)?;
+        let batch = entry.last_batch().filter(|_| entry.producer_epoch == epoch);
+        batch.map(|batch| batch.last_sequence)
+    }
+
     pub(crate) fn begin_verification(
         &mut self,
         producer_id: i64,

@@ -9,6 +9,7 @@ mod admission;
 mod appending;
 mod authorization;
 mod refusal;
+mod retries;
 mod together;
 mod transactional;
 

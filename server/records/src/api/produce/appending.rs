@@ -9,7 +9,9 @@ use highwater_network::RequestContext;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::partition::{Appended, Partition};
 use highwater_replication::state::commit::Acks;
-use highwater_storage::record_batch::{EXPENSIVE_COST, ValidatedBatch, inflating_cost};
+use highwater_storage::record_batch::{
+    BatchHeader, EXPENSIVE_COST, ValidatedBatch, inflating_cost,
+};
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ProduceRequest;
@@ -22,6 +24,7 @@ use smallvec::SmallVec;
 
 use super::admission::admit;
 use super::refusal::{Checks, Refusal};
+use super::retries::{Retries, Sequenced, leaves_gap};
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
@@ -165,7 +168,10 @@ impl Appending {
                         };
                         self.validated.push(Validated(entry, batch));
                     }
-                    Err(refusal) => self.settle(ctx, index, Err(refusal)),
+                    Err(refusal) => {
+                        let records = data.records.as_deref().unwrap_or_default();
+                        self.refuse(ctx, index, BatchHeader::parse(records).ok(), refusal);
+                    }
                 }
             }
         }
@@ -195,6 +201,49 @@ impl Appending {
             },
             records,
         ))
+    }
+
+    fn sequenced(&self, index: EntryIndex, header: &BatchHeader) -> Option<Sequenced> {
+        let topic = &self.responses[index.topic];
+        let partition = topic.partition_responses[index.partition].index;
+        Sequenced::new(topic, partition, header)
+    }
+
+    /// Refuses a batch that has to wait for an earlier one, which the connection was told to send again.
+    fn check_turn(
+        &self,
+        ctx: &RequestContext,
+        index: EntryIndex,
+        partition: &Partition,
+        batch: &ValidatedBatch,
+    ) -> Result<(), Refusal> {
+        let earlier = Retries::of(&ctx.session).and_then(|retries| {
+            let sequenced = self.sequenced(index, &batch.header())?;
+            retries.lock().take_earlier(sequenced)
+        });
+        let Some(error) = earlier else {
+            return Ok(());
+        };
+        let (log, header) = (partition.log(), batch.header());
+        let last_in_log = log.last_sequence(header.producer_id, header.producer_epoch);
+        match leaves_gap(last_in_log, header.base_sequence) {
+            true => Err(Refusal::behind(partition, error)),
+            false => Ok(()),
+        }
+    }
+
+    /// Completes the response of an entry whose batch is not appended.
+    fn refuse(
+        &mut self,
+        ctx: &RequestContext,
+        index: EntryIndex,
+        header: Option<BatchHeader>,
+        refusal: Refusal,
+    ) {
+        if let Some(batch) = header.and_then(|header| self.sequenced(index, &header)) {
+            Retries::on_refused(&ctx.session, batch, refusal.error);
+        }
+        self.settle(ctx, index, Err(refusal));
     }
 
     /// Completes the response of an entry.
@@ -273,23 +322,26 @@ pub(super) fn append_together(
     let (mut places, mut batches) = (Few::new(), Few::new());
     let mut entries = entries.into_iter().peekable();
     while let Some((place, Validated(first, batch))) = entries.next() {
-        let mut append = |places: &[(usize, EntryIndex)], batches: Result<&[_], _>| {
+        let mut append = |places: &[(usize, EntryIndex)], batches: Result<&[ValidatedBatch], _>| {
             let (partition, mut taken) = (&first.partition, 0);
-            let mut settle = |outcome| {
+            let (place, index) = places[0];
+            let batch = batches.as_ref().ok().map(|&batches| &batches[0]);
+            let turn = batch.map_or(Ok(()), |batch| {
+                requests[place].check_turn(ctx, index, partition, batch)
+            });
+            let mut on_appended = |appended| {
                 let (place, index) = places[taken];
-                requests[place].settle(ctx, index, outcome);
+                requests[place].settle(ctx, index, Ok(appended));
                 taken += 1;
             };
-            let mut on_appended = |appended| settle(Ok(appended));
-            let appended = partition.append_validated(
-                batches,
-                first.acks,
-                first.check,
-                now_ms,
-                &mut on_appended,
-            );
-            if let Err(error) = appended {
-                settle(Err(Refusal::of_append(part, partition, error)));
+            let appended = turn.and_then(|()| {
+                partition
+                    .append_validated(batches, first.acks, first.check, now_ms, &mut on_appended)
+                    .map_err(|error| Refusal::of_append(part, partition, error))
+            });
+            if let Err(refusal) = appended {
+                requests[place].refuse(ctx, index, batch.map(ValidatedBatch::header), refusal);
+                return 1;
             }
             taken
         };

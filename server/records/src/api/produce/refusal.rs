@@ -16,8 +16,8 @@ use crate::part::RecordsPart;
 /// What to append an entry of a request with, or why not to. Entries that are left out need no check.
 pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
 
-/// Why one partition's records are refused, with what the client is sent. As in Apache Kafka there is a text only beside
-/// single records that are at fault, and after a failed verification.
+/// Why one partition's records are refused, with what the client is sent. Of the refusals that Apache Kafka has too,
+/// there is a text only beside single records that are at fault, and after a failed verification.
 pub(super) struct Refusal {
     pub(super) error: ResponseError,
     pub(super) message: Option<String>,
@@ -48,11 +48,7 @@ impl Refusal {
         part.refusals
             .on_partition_error(&error, topic_partition, &"a producer", clock::now_ms());
         let code = error.error_code();
-        // A client that is sent to the next leader has not failed.
-        if !means_another_leader(code.code()) {
-            partition.traffic().produces.add(1);
-            partition.traffic().failed_produces.add(1);
-        }
+        count_failure(partition, code);
         let log_start_offset = if reports_log_start(&error) {
             partition.log().log_start_offset()
         } else {
@@ -77,6 +73,25 @@ impl Refusal {
             record_errors,
             log_start_offset,
         }
+    }
+
+    /// Of a batch that was in flight behind one that was refused with `error`.
+    pub(super) fn behind(partition: &Partition, error: ResponseError) -> Self {
+        count_failure(partition, error);
+        let message =
+            "an earlier batch of this producer was refused, and has to be sent again first";
+        Self {
+            message: Some(message.to_owned()),
+            ..error.into()
+        }
+    }
+}
+
+fn count_failure(partition: &Partition, error: ResponseError) {
+    // A client that is sent to the next leader has not failed.
+    if !means_another_leader(error.code()) {
+        partition.traffic().produces.add(1);
+        partition.traffic().failed_produces.add(1);
     }
 }
 

@@ -10,7 +10,8 @@ use kafka_protocol::records::RecordBatchDecoder;
 
 use crate::librdkafka::in_flight;
 use crate::support::{
-    LATEST, LONG, fetch, new_producer, offset_at, produce, produce_all, reassign,
+    LATEST, LONG, elect_preferred, fetch, new_producer, offset_at, produce, produce_all, reassign,
+    sizes_on_disk,
 };
 
 /// Fits into the page at the end of a log, and so onto a full disk.
@@ -27,7 +28,10 @@ fn librdkafka_stores_each_once_and_in_order(sizes: &[usize]) {
     }
     let options = ClusterOptions::new()
         .with_controller_apart()
-        .with_small_disks(64);
+        .with_small_disks(64)
+        // The paused follower stays in the ISR, however long the producer takes to start.
+        .set("replica.lag.time.max.ms", 60_000)
+        .set("broker.session.timeout.ms", 60_000);
     // Apache Kafka takes a full directory for a failed one, and ends.
     for_highwater_cluster(&options, |cluster| {
         cluster.create_topic(TOPIC, &[&[1, 2, 3]], &[]);
@@ -39,6 +43,7 @@ fn librdkafka_stores_each_once_and_in_order(sizes: &[usize]) {
         cluster.pause(3).unwrap();
         let producer = in_flight(cluster, TOPIC, sizes);
         cluster.wait_for_partition(TOPIC, 0, "broker 2 leads", |view| view.leader == 2);
+        cluster.disk(1).unwrap().make_space().unwrap();
         cluster.resume(3).unwrap();
         let deliveries = producer.join().unwrap();
         assert_eq!(deliveries.ok, sizes.len() as u64, "{deliveries:?}");
@@ -132,6 +137,83 @@ fn a_first_batch_that_came_before_its_topic_is_not_overtaken() {
         };
         assert_eq!(
             errors(&mut connection, TOPIC, producer, [1, 0, 1]),
+            expected
+        );
+    });
+}
+
+#[test]
+fn a_first_batch_that_is_too_large_or_corrupt_is_not_overtaken() {
+    const TOPIC: &str = "split";
+    for_each_shared_cluster(|cluster| {
+        cluster.create_topic(TOPIC, &[&[1]], &[("max.message.bytes", "5000")]);
+        let mut connection = cluster.connect(1).unwrap();
+        for error in [code::MESSAGE_TOO_LARGE, code::CORRUPT_MESSAGE] {
+            let producer @ (id, epoch) = new_producer(&mut connection);
+            let size = if error == code::CORRUPT_MESSAGE {
+                500
+            } else {
+                6000
+            };
+            let mut batch = Batch::of_size(size)
+                .from_producer(id, epoch, 0)
+                .encode()
+                .to_vec();
+            if error == code::CORRUPT_MESSAGE {
+                batch[400] ^= 1;
+            }
+            let reply = produce(&mut connection, TOPIC, -1, LONG, batch.into());
+            assert_eq!(reply.error_code, error);
+            let expected = match cluster.is_highwater() {
+                true => [code::NOT_ENOUGH_REPLICAS, code::NONE, code::NONE],
+                false => [code::NONE, code::OUT_OF_ORDER_SEQUENCE_NUMBER, code::NONE],
+            };
+            assert_eq!(
+                errors(&mut connection, TOPIC, producer, [1, 0, 1]),
+                expected
+            );
+        }
+    });
+}
+
+#[test]
+fn a_batch_that_was_appended_and_then_truncated_is_not_overtaken() {
+    const TOPIC: &str = "truncated";
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("auto.leader.rebalance.enable", "false")
+        .set("replica.lag.time.max.ms", 60_000)
+        .with_network();
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic(TOPIC, &[&[1, 2]], &[]);
+        let mut connection = cluster.connect(1).unwrap();
+        let producer = new_producer(&mut connection);
+        assert_eq!(errors(&mut connection, TOPIC, producer, [0]), [code::NONE]);
+        let size = sizes_on_disk(cluster, 1, TOPIC);
+        cluster.network().unwrap().cut(1, 2);
+        let lead = |replicas: [i32; 2]| {
+            reassign(cluster, TOPIC, &replicas);
+            assert_eq!(elect_preferred(cluster, TOPIC), code::NONE);
+            cluster.wait_for_leader_and_isr(TOPIC, 0, replicas[0], &[1, 2]);
+        };
+        let refused = std::thread::scope(|scope| {
+            let waiting = scope.spawn(|| errors(&mut connection, TOPIC, producer, [1]));
+            eventually(Cluster::PATIENCE, "the batch is appended", || {
+                (sizes_on_disk(cluster, 1, TOPIC) > size).then_some(())
+            });
+            lead([2, 1]);
+            waiting.join().unwrap()
+        });
+        assert_eq!(refused, [code::NOT_LEADER_OR_FOLLOWER]);
+        cluster.network().unwrap().heal();
+        assert_eq!(
+            produce_all(&mut cluster.connect(2).unwrap(), TOPIC, "other"),
+            1
+        );
+        lead([1, 2]);
+        let expected = [code::NOT_LEADER_OR_FOLLOWER, code::NONE, code::NONE];
+        assert_eq!(
+            errors(&mut connection, TOPIC, producer, [2, 1, 2]),
             expected
         );
     });

@@ -269,6 +269,10 @@ fn judge_one_by_one(topic: &str, value_bytes: usize) {
         let at = |sequence| batch(2).from_producer(81_000, 0, sequence).encode();
         let mut corrupt = at(6).to_vec();
         *corrupt.last_mut().unwrap() ^= 1;
+        let behind_corrupt = match broker.is_highwater() {
+            true => code::NOT_ENOUGH_REPLICAS,
+            false => code::OUT_OF_ORDER_SEQUENCE_NUMBER,
+        };
         let requests = [
             (0, at(0), (code::NONE, 0)),
             (0, at(2), (code::NONE, 2)),
@@ -276,6 +280,8 @@ fn judge_one_by_one(topic: &str, value_bytes: usize) {
             (0, at(4), (code::NONE, 4)),
             (0, at(2), (code::NONE, 2)),
             (0, corrupt.into(), (code::CORRUPT_MESSAGE, -1)),
+            (0, at(8), (behind_corrupt, -1)),
+            (0, at(10), (behind_corrupt, -1)),
             (0, at(8), (code::OUT_OF_ORDER_SEQUENCE_NUMBER, -1)),
             (0, at(10), (code::OUT_OF_ORDER_SEQUENCE_NUMBER, -1)),
             (9, at(0), (code::UNKNOWN_TOPIC_OR_PARTITION, -1)),

@@ -22,7 +22,6 @@ use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::TopicId;
 use highwater_wire::{CloseReason, DecodeError, Dispatched, Reply, ResponseBody, decode};
@@ -32,7 +31,7 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 
-use self::appending::{Appending, Expensive};
+use self::appending::{Appending, Expensive, Wait};
 use self::authorization::{denials, names_forbidden_topic};
 #[doc(hidden)]
 pub use self::together::Together;
@@ -253,24 +252,27 @@ async fn answer_when_committed(
     part: Arc<RecordsPart>,
     ctx: RequestContext,
     mut response: ProduceResponse,
-    waits: Vec<(EntryIndex, CommitWait)>,
+    waits: Vec<(EntryIndex, Wait)>,
     deadline: Instant,
 ) -> ResponseBody {
-    let committed = |wait: CommitWait| async move {
+    let committed = |(wait, sequenced): Wait| async move {
         let committed = wait.committed().await;
-        (wait, committed)
+        (wait, sequenced, committed)
     };
     settle_each(waits, deadline, committed, |entry_index, outcome| {
         let error = match outcome {
-            Some((_, Ok(()))) => return,
-            Some((wait, Err(error))) => {
+            Some((.., Ok(()))) => return,
+            Some((wait, sequenced, Err(error))) => {
                 part.refusals.on_partition_error(
                     &error,
                     wait.topic_partition(),
                     &"a producer, after the append",
                     clock::now_ms(),
                 );
-                error.error_code()
+                // The batch may be truncated, and this broker lead again, before the next one is read.
+                let (topics, error) = (&response.responses, error.error_code());
+                retries::on_refused(&ctx.session, topics, entry_index, sequenced, error);
+                error
             }
             None => ResponseError::RequestTimedOut,
         };

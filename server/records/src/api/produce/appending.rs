@@ -9,9 +9,7 @@ use highwater_network::RequestContext;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::partition::{Appended, Partition};
 use highwater_replication::state::commit::Acks;
-use highwater_storage::record_batch::{
-    BatchHeader, EXPENSIVE_COST, ValidatedBatch, inflating_cost,
-};
+use highwater_storage::record_batch::{EXPENSIVE_COST, ValidatedBatch, inflating_cost};
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ProduceRequest;
@@ -24,7 +22,7 @@ use smallvec::SmallVec;
 
 use super::admission::admit;
 use super::refusal::{Checks, Refusal};
-use super::retries::{Retries, Sequenced, leaves_gap};
+use super::retries::{self, Sequenced};
 use crate::api::pending::EntryIndex;
 use crate::part::RecordsPart;
 
@@ -43,9 +41,16 @@ const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 /// A list that seldom allocates.
 type Few<T> = SmallVec<[T; 8]>;
 
+/// A batch of a request.
+#[derive(Clone, Copy)]
+struct Entry {
+    index: EntryIndex,
+    sequenced: Option<Sequenced>,
+}
+
 /// An entry that may be appended if its batch is valid.
 struct Admitted {
-    index: EntryIndex,
+    entry: Entry,
     partition: Arc<Partition>,
     acks: Acks,
     check: TxnCheck,
@@ -84,12 +89,15 @@ impl Expensive {
     }
 }
 
+/// An appended batch that is not committed or flushed yet.
+pub(super) type Wait = (CommitWait, Option<Sequenced>);
+
 /// How far a request has come.
 pub(super) struct Appending {
     pub(super) acks: Option<Acks>,
     /// Of the entries that were checked. Those in `validated` have only their partition's number yet.
     pub(super) responses: Vec<TopicProduceResponse>,
-    pub(super) waits: Vec<(EntryIndex, CommitWait)>,
+    pub(super) waits: Vec<(EntryIndex, Wait)>,
     checks: Checks,
     /// The entries that have passed their checks and are still to be appended.
     validated: Vec<Validated>,
@@ -156,7 +164,9 @@ impl Appending {
                 };
                 let response = PartitionProduceResponse::default().with_index(data.index);
                 self.responses[place].partition_responses.push(response);
-                match self.admit(part, ctx, topic, data, index) {
+                let sequenced = data.records.as_deref().and_then(Sequenced::of);
+                let entry = Entry { index, sequenced };
+                match self.admit(part, ctx, topic, data, entry) {
                     Ok((entry, records)) if entry.partition.is_held_up() => {
                         return Some(Expensive(entry, records.clone()));
                     }
@@ -168,10 +178,7 @@ impl Appending {
                         };
                         self.validated.push(Validated(entry, batch));
                     }
-                    Err(refusal) => {
-                        let records = data.records.as_deref().unwrap_or_default();
-                        self.refuse(ctx, index, BatchHeader::parse(records).ok(), refusal);
-                    }
+                    Err(refusal) => self.settle(ctx, entry, Err(refusal)),
                 }
             }
         }
@@ -184,9 +191,13 @@ impl Appending {
         ctx: &RequestContext,
         topic: &TopicProduceData,
         data: &'a PartitionProduceData,
-        index: EntryIndex,
+        entry: Entry,
     ) -> Result<(Admitted, &'a Bytes), Refusal> {
-        let check = self.checks.remove(&index).transpose()?.unwrap_or_default();
+        let check = self
+            .checks
+            .remove(&entry.index)
+            .transpose()?
+            .unwrap_or_default();
         let acks = self.acks.ok_or(ResponseError::InvalidRequiredAcks)?;
         let (partition, records) = admit(part, ctx, topic, data)?;
         // Only the leader spends work on a batch.
@@ -194,7 +205,7 @@ impl Appending {
         leads.map_err(|error| Refusal::of_append(part, &partition, error))?;
         Ok((
             Admitted {
-                index,
+                entry,
                 partition,
                 acks,
                 check,
@@ -203,65 +214,47 @@ impl Appending {
         ))
     }
 
-    fn sequenced(&self, index: EntryIndex, header: &BatchHeader) -> Option<Sequenced> {
-        let topic = &self.responses[index.topic];
-        let partition = topic.partition_responses[index.partition].index;
-        Sequenced::new(topic, partition, header)
-    }
-
     /// Refuses a batch that has to wait for an earlier one, which the connection was told to send again.
     fn check_turn(
         &self,
         ctx: &RequestContext,
-        index: EntryIndex,
+        Entry { index, sequenced }: Entry,
         partition: &Partition,
-        batch: &ValidatedBatch,
     ) -> Result<(), Refusal> {
-        let earlier = Retries::of(&ctx.session).and_then(|retries| {
-            let sequenced = self.sequenced(index, &batch.header())?;
-            retries.lock().take_earlier(sequenced)
-        });
-        let Some(error) = earlier else {
-            return Ok(());
-        };
-        let (log, header) = (partition.log(), batch.header());
-        let last_in_log = log.last_sequence(header.producer_id, header.producer_epoch);
-        match leaves_gap(last_in_log, header.base_sequence) {
-            true => Err(Refusal::behind(partition, error)),
-            false => Ok(()),
+        let log = partition.log();
+        if let Some(batch) = sequenced
+            && let Some(error) = retries::take_earlier(&ctx.session, &self.responses, index, batch)
+            && batch.leaves_gap(log.last_sequence(batch.producer_id, batch.epoch))
+        {
+            return Err(Refusal::behind(partition, error));
         }
-    }
-
-    /// Completes the response of an entry whose batch is not appended.
-    fn refuse(
-        &mut self,
-        ctx: &RequestContext,
-        index: EntryIndex,
-        header: Option<BatchHeader>,
-        refusal: Refusal,
-    ) {
-        if let Some(batch) = header.and_then(|header| self.sequenced(index, &header)) {
-            Retries::on_refused(&ctx.session, batch, refusal.error);
-        }
-        self.settle(ctx, index, Err(refusal));
+        Ok(())
     }
 
     /// Completes the response of an entry.
     fn settle(
         &mut self,
         ctx: &RequestContext,
-        index: EntryIndex,
+        Entry { index, sequenced }: Entry,
         outcome: Result<Appended, Refusal>,
     ) {
         let (response, log_start_offset) = match outcome {
             Ok(Appended { info, commit }) => {
-                self.waits.extend(commit.map(|wait| (index, wait)));
+                self.waits
+                    .extend(commit.map(|wait| (index, (wait, sequenced))));
                 let response = PartitionProduceResponse::default()
                     .with_base_offset(info.base_offset)
                     .with_log_append_time_ms(info.log_append_time_ms);
                 (response, info.log_start_offset)
             }
             Err(refusal) => {
+                retries::on_refused(
+                    &ctx.session,
+                    &self.responses,
+                    index,
+                    sequenced,
+                    refusal.error,
+                );
                 let log_start_offset = refusal.log_start_offset;
                 (self.refused(ctx, refusal), log_start_offset)
             }
@@ -322,44 +315,42 @@ pub(super) fn append_together(
     let (mut places, mut batches) = (Few::new(), Few::new());
     let mut entries = entries.into_iter().peekable();
     while let Some((place, Validated(first, batch))) = entries.next() {
-        let mut append = |places: &[(usize, EntryIndex)], batches: Result<&[ValidatedBatch], _>| {
+        let mut append = |places: &[(usize, Entry)], batches: Result<&[_], _>| {
             let (partition, mut taken) = (&first.partition, 0);
-            let (place, index) = places[0];
-            let batch = batches.as_ref().ok().map(|&batches| &batches[0]);
-            let turn = batch.map_or(Ok(()), |batch| {
-                requests[place].check_turn(ctx, index, partition, batch)
-            });
-            let mut on_appended = |appended| {
-                let (place, index) = places[taken];
-                requests[place].settle(ctx, index, Ok(appended));
+            // Those that the log writes together with the first batch follow it without a gap.
+            let (place, entry) = places[0];
+            let turn = requests[place].check_turn(ctx, entry, partition);
+            let mut settle = |outcome| {
+                let (place, entry) = places[taken];
+                requests[place].settle(ctx, entry, outcome);
                 taken += 1;
             };
+            let mut on_appended = |appended| settle(Ok(appended));
             let appended = turn.and_then(|()| {
                 partition
                     .append_validated(batches, first.acks, first.check, now_ms, &mut on_appended)
                     .map_err(|error| Refusal::of_append(part, partition, error))
             });
             if let Err(refusal) = appended {
-                requests[place].refuse(ctx, index, batch.map(ValidatedBatch::header), refusal);
-                return 1;
+                settle(Err(refusal));
             }
             taken
         };
         match batch {
             Ok(batch) => batches.push(batch),
             Err(error) => {
-                append(&[(place, first.index)], Err(error));
+                append(&[(place, first.entry)], Err(error));
                 continue;
             }
         }
-        places.push((place, first.index));
+        places.push((place, first.entry));
         let is_alike = |(_, Validated(next, batch)): &(usize, Validated)| {
             Arc::ptr_eq(&next.partition, &first.partition)
                 && (next.acks, next.check) == (first.acks, first.check)
                 && batch.is_ok()
         };
         while let Some((place, Validated(next, Ok(batch)))) = entries.next_if(is_alike) {
-            places.push((place, next.index));
+            places.push((place, next.entry));
             batches.push(batch);
         }
         let mut done = 0;

@@ -75,7 +75,7 @@ impl Refusal {
         }
     }
 
-    /// Of a batch that was in flight behind one that was refused with `error`.
+    /// Of a batch that was in flight behind a refused one.
     pub(super) fn behind(partition: &Partition, error: ResponseError) -> Self {
         count_failure(partition, error);
         let message =

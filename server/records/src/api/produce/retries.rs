@@ -6,10 +6,9 @@
 //!
 //! - If it knows the producer, it answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then takes a new epoch and numbers all
 //!   unacknowledged batches anew, so that one which was stored without an acknowledgement is stored twice.
-//! - If it does not, it takes any sequence. The refused batch can then never be stored, and librdkafka reports it as
-//!   delivered because a later one was.
+//! - If it does not, it takes any sequence. The refused batch is then out of order for good, and is never stored.
 //!
-//! So a batch that would leave a gap behind a refused one gets the same error, and the producer retries both in order.
+//! So a batch that would leave a gap behind a refused one is sent back too, and the producer retries both in order.
 //! This happens once to each batch: a producer that has given up the refused one hears the log's answer when it retries.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -22,42 +21,102 @@ use kafka_protocol::messages::produce_response::TopicProduceResponse;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::api::pending::EntryIndex;
+
 /// How many refusals each connection may remember, whatever the others do.
 const OWN_ROOM: usize = 64;
 /// How many more all connections of the process may remember together.
 static SHARED_ROOM: Semaphore = Semaphore::const_new(100_000);
+/// How many of those one connection may take.
+const MAX_BORROWED: usize = 10_000;
 
-/// A producer's batch for one partition.
+/// Where a batch stands among those of its producer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sequenced {
-    /// A hash of the partition and the producer id. The topic need not exist, and its name may be long.
-    key: u64,
-    epoch: i16,
+    pub(super) producer_id: i64,
+    pub(super) epoch: i16,
     sequence: i32,
 }
 
 impl Sequenced {
-    /// `None` for a batch that has no producer.
-    pub(super) fn new(
-        topic: &TopicProduceResponse,
-        partition: i32,
-        header: &BatchHeader,
-    ) -> Option<Self> {
-        header.has_producer_id().then(|| {
-            let mut hasher = DefaultHasher::new();
-            (&topic.name, topic.topic_id, partition, header.producer_id).hash(&mut hasher);
-            Self {
-                key: hasher.finish(),
-                epoch: header.producer_epoch,
-                sequence: header.base_sequence,
-            }
+    /// `None` for records without a header or without a producer.
+    pub(super) fn of(records: &[u8]) -> Option<Self> {
+        let header = BatchHeader::parse(records).ok()?;
+        header.has_producer_id().then_some(Self {
+            producer_id: header.producer_id,
+            epoch: header.producer_epoch,
+            sequence: header.base_sequence,
         })
+    }
+
+    /// Whether records are missing between the last one that a log has of the producer and this batch, which is not the
+    /// producer's first.
+    pub(super) fn leaves_gap(self, last_in_log: Option<i32>) -> bool {
+        last_in_log.is_none_or(|last| distance(last, self.sequence) > 1)
+    }
+
+    /// A hash of the producer id and of an entry's partition. The topic need not exist, and its name may be long.
+    fn key(self, topics: &[TopicProduceResponse], index: EntryIndex) -> u64 {
+        let topic = &topics[index.topic];
+        let partition = topic.partition_responses[index.partition].index;
+        let mut hasher = DefaultHasher::new();
+        (&topic.name, topic.topic_id, partition, self.producer_id).hash(&mut hasher);
+        hasher.finish()
     }
 }
 
-/// The last batch for each partition that a connection was told to send again, and with which error.
+/// Takes note that the batch of the entry at `index` is answered with `error`.
+pub(super) fn on_refused(
+    session: &Session,
+    topics: &[TopicProduceResponse],
+    index: EntryIndex,
+    batch: Option<Sequenced>,
+    error: ResponseError,
+) {
+    let (Some(batch), Some(error)) = (batch, error_for_later_batch(error)) else {
+        return;
+    };
+    let state = session.produce_state();
+    state.get_or_init(|| Box::new(Mutex::new(Retries::default())));
+    if let Some(retries) = Retries::of(session) {
+        let key = batch.key(topics, index);
+        retries.lock().insert(key, batch, error, &SHARED_ROOM);
+    }
+}
+
+/// Forgets the refusal that preceded the batch of the entry at `index`. If it was that of an earlier batch, returns the
+/// error that this one gets if it [leaves a gap](Sequenced::leaves_gap).
+pub(super) fn take_earlier(
+    session: &Session,
+    topics: &[TopicProduceResponse],
+    index: EntryIndex,
+    batch: Sequenced,
+) -> Option<ResponseError> {
+    let retries = Retries::of(session)?;
+    let key = batch.key(topics, index);
+    retries.lock().take_earlier(key, batch)
+}
+
+/// What sends back a batch behind one that got `error`; `None` if no client sends that one's records again.
+fn error_for_later_batch(error: ResponseError) -> Option<ResponseError> {
+    use ResponseError::*;
+    match error {
+        // Java splits a batch that is too large. Every client retries NOT_ENOUGH_REPLICAS, but only some these two.
+        MessageTooLarge | CorruptMessage => Some(NotEnoughReplicas),
+        // Only clients that retry it are told so.
+        ConcurrentTransactions => Some(error),
+        _ => error.is_retriable().then_some(error),
+    }
+}
+
+/// How many records `to` is after `from`; negative if it is before. Sequences have 31 bits, and wrap.
+fn distance(from: i32, to: i32) -> i32 {
+    (to.wrapping_sub(from) << 1) >> 1
+}
+
+/// For each partition and producer, the last batch that a connection was told to send again.
 #[derive(Debug, Default)]
-pub(super) struct Retries {
+struct Retries {
     refused: IndexMap<u64, (Sequenced, ResponseError)>,
     /// The shared room that `refused` has grown into. It is held until the map is dropped, since a map does not shrink.
     borrowed: Option<SemaphorePermit<'static>>,
@@ -67,41 +126,36 @@ pub(super) struct Retries {
 
 impl Retries {
     /// Those of a connection, if it has ever had any.
-    pub(super) fn of(session: &Session) -> Option<&Mutex<Self>> {
+    fn of(session: &Session) -> Option<&Mutex<Self>> {
         session.produce_state().get()?.downcast_ref()
     }
 
-    /// Takes note of a refusal on a connection, if it is one after which clients retry.
-    pub(super) fn on_refused(session: &Session, batch: Sequenced, error: ResponseError) {
-        if !error.is_retriable() {
-            return;
-        }
-        let state = session.produce_state();
-        state.get_or_init(|| Box::new(Mutex::new(Self::default())));
-        if let Some(retries) = Self::of(session) {
-            retries.lock().insert(batch, error, &SHARED_ROOM);
-        }
-    }
-
-    fn insert(&mut self, batch: Sequenced, error: ResponseError, shared: &'static Semaphore) {
-        let borrowed = self.borrowed.as_ref();
-        let room = OWN_ROOM + borrowed.map_or(0, SemaphorePermit::num_permits);
-        if self.refused.len() == room && !self.refused.contains_key(&batch.key) {
-            match (shared.try_acquire(), &mut self.borrowed) {
-                (Ok(more), Some(borrowed)) => borrowed.merge(more),
-                (Ok(more), None) => self.borrowed = Some(more),
-                (Err(_), _) => {
+    fn insert(
+        &mut self,
+        key: u64,
+        batch: Sequenced,
+        error: ResponseError,
+        shared: &'static Semaphore,
+    ) {
+        let borrowed = (self.borrowed.as_ref()).map_or(0, SemaphorePermit::num_permits);
+        let room = OWN_ROOM + borrowed;
+        if self.refused.len() == room && !self.refused.contains_key(&key) {
+            let more = shared.try_acquire().ok();
+            match (more.filter(|_| borrowed < MAX_BORROWED), &mut self.borrowed) {
+                (Some(more), Some(borrowed)) => borrowed.merge(more),
+                (Some(more), None) => self.borrowed = Some(more),
+                (None, _) => {
+                    // The last entry is the newest, and takes the place of the one that gives way.
                     self.refused.swap_remove_index(self.next_evicted);
-                    self.next_evicted = (self.next_evicted + 1) % room;
+                    self.next_evicted = (self.next_evicted + 1) % (room - 1);
                 }
             }
         }
-        self.refused.insert(batch.key, (batch, error));
+        self.refused.insert(key, (batch, error));
     }
 
-    /// Forgets the refusal that preceded `batch`, and returns its error if it was that of an earlier batch.
-    pub(super) fn take_earlier(&mut self, batch: Sequenced) -> Option<ResponseError> {
-        let (refused, error) = self.refused.swap_remove(&batch.key)?;
+    fn take_earlier(&mut self, key: u64, batch: Sequenced) -> Option<ResponseError> {
+        let (refused, error) = self.refused.swap_remove(&key)?;
         if self.refused.is_empty() {
             *self = Self::default();
         }
@@ -110,26 +164,15 @@ impl Retries {
     }
 }
 
-/// Whether records are missing between the last one that a log has of a producer and the batch that begins with `sequence`,
-/// which is not the producer's first.
-pub(super) fn leaves_gap(last_in_log: Option<i32>, sequence: i32) -> bool {
-    last_in_log.is_none_or(|last| distance(last, sequence) > 1)
-}
-
-/// How many records `to` is after `from`; negative if it is before. Sequences have 31 bits, and wrap.
-fn distance(from: i32, to: i32) -> i32 {
-    (to.wrapping_sub(from) << 1) >> 1
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const FULL: ResponseError = ResponseError::KafkaStorageError;
 
-    fn batch(key: u64, epoch: i16, sequence: i32) -> Sequenced {
+    fn batch(epoch: i16, sequence: i32) -> Sequenced {
         Sequenced {
-            key,
+            producer_id: 1,
             epoch,
             sequence,
         }
@@ -138,51 +181,65 @@ mod tests {
     #[test]
     fn only_the_next_later_batch_of_the_same_epoch_gets_the_error() {
         for (refused, next, expected) in [
-            (7, batch(1, 0, 8), Some(FULL)),
-            (i32::MAX - 1, batch(1, 0, 3), Some(FULL)),
-            (7, batch(1, 0, 7), None),
-            (7, batch(1, 0, 6), None),
-            (3, batch(1, 0, i32::MAX - 1), None),
-            (7, batch(1, 1, 8), None),
-            (7, batch(2, 0, 8), None),
+            (7, batch(0, 8), Some(FULL)),
+            (i32::MAX - 1, batch(0, 3), Some(FULL)),
+            (7, batch(0, 7), None),
+            (7, batch(0, 6), None),
+            (3, batch(0, i32::MAX - 1), None),
+            (7, batch(1, 8), None),
         ] {
             let mut retries = Retries::default();
-            retries.insert(batch(1, 0, refused), FULL, &SHARED_ROOM);
-            assert_eq!(retries.take_earlier(next), expected, "{refused} {next:?}");
-            assert_eq!(retries.take_earlier(next), None);
+            retries.insert(1, batch(0, refused), FULL, &SHARED_ROOM);
+            assert_eq!(retries.take_earlier(2, next), None);
+            assert_eq!(
+                retries.take_earlier(1, next),
+                expected,
+                "{refused} {next:?}"
+            );
+            assert_eq!(retries.take_earlier(1, next), None);
         }
     }
 
     #[test]
     fn the_next_sequence_and_a_repetition_leave_no_gap() {
-        assert!(leaves_gap(None, 1) && leaves_gap(Some(4), 6) && leaves_gap(Some(i32::MAX), 1));
-        assert!(!leaves_gap(Some(4), 5) && !leaves_gap(Some(4), 2));
-        assert!(!leaves_gap(Some(i32::MAX), 0) && !leaves_gap(Some(2), i32::MAX));
+        for (last, sequence, expected) in [
+            (None, 1, true),
+            (Some(4), 6, true),
+            (Some(i32::MAX), 1, true),
+            (Some(4), 5, false),
+            (Some(4), 2, false),
+            (Some(i32::MAX), 0, false),
+            (Some(2), i32::MAX, false),
+        ] {
+            assert_eq!(batch(0, sequence).leaves_gap(last), expected, "{sequence}");
+        }
     }
 
     #[test]
-    fn a_refusal_that_is_final_is_not_remembered() {
-        let session = Session::anonymous();
-        Retries::on_refused(&session, batch(1, 0, 0), ResponseError::MessageTooLarge);
-        assert!(Retries::of(&session).is_none());
+    fn a_later_batch_gets_an_error_that_its_client_retries() {
+        let errors = [6, 56, 51, 2, 10, 87, 45].map(|code| {
+            let error = ResponseError::try_from_code(code).unwrap();
+            error_for_later_batch(error).map_or(0, |error| error.code())
+        });
+        assert_eq!(errors, [6, 56, 51, 19, 19, 0, 0]);
     }
 
     #[test]
     fn connections_share_their_room_and_keep_the_newest_refusals() {
-        static SHARED: Semaphore = Semaphore::const_new(10);
-        let mut connections = [Retries::default(), Retries::default()];
+        static SHARED: Semaphore = Semaphore::const_new(MAX_BORROWED + 10);
+        const KEYS: u64 = 3 * MAX_BORROWED as u64;
+        let mut connections = [(); 3].map(|()| Retries::default());
         for retries in &mut connections {
-            for key in 0..1000 {
-                retries.insert(batch(key, 0, 0), FULL, &SHARED);
+            for key in 0..KEYS {
+                retries.insert(key, batch(0, 0), FULL, &SHARED);
             }
         }
         let sizes = connections.each_ref().map(|retries| retries.refused.len());
-        assert_eq!(sizes, [OWN_ROOM + 10, OWN_ROOM]);
-        for retries in &mut connections {
-            let kept = |key: &u64| retries.take_earlier(batch(*key, 0, 1)).is_some();
-            let kept: Vec<u64> = (0..1000).filter(kept).collect();
-            assert!(kept[0] > 900 && kept.ends_with(&Vec::from_iter(950..1000)));
+        assert_eq!(sizes, [MAX_BORROWED, 10, 0].map(|more| OWN_ROOM + more));
+        for (retries, size) in connections.iter_mut().zip(sizes) {
+            let kept = (0..KEYS).filter(|&key| retries.take_earlier(key, batch(0, 1)).is_some());
+            assert!(kept.eq(KEYS - size as u64..KEYS));
         }
-        assert_eq!(SHARED.available_permits(), 10);
+        assert_eq!(SHARED.available_permits(), MAX_BORROWED + 10);
     }
 }

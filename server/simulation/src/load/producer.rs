@@ -1,6 +1,6 @@
 //! A producer. Idempotent batches are retried until they are acknowledged; all others are sent once.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -16,6 +16,7 @@ use super::context::{Context, enforce};
 use super::topics::{Partition, PartitionId, Topic};
 use crate::history::{Answer, Record, RecordId, Sequence};
 use crate::plan::{Weights, one_of};
+use crate::story;
 
 const ACKS_ALL: i16 = -1;
 /// As many batches as a broker remembers of a producer.
@@ -190,9 +191,28 @@ impl Producer {
             }
             Err(error) => vec![Err(error.into()); requests.len()],
         };
+        let mut sent_back = BTreeSet::new();
         for (round, response) in rounds.iter().zip(&responses) {
             for (partition, batch) in round {
                 let outcome = self.judge(partition, batch, ACKS_ALL, response);
+                match outcome {
+                    Err(Failure::Error(ResponseError::OutOfOrderSequenceNumber))
+                        if sent_back.contains(&partition.id())
+                            && !partition.topic.cleanup.is_compacted() =>
+                    {
+                        story::fail(
+                            "no false sequence error",
+                            format_args!(
+                                "{}: the batch before it is still to be retried",
+                                describe(partition, batch, ACKS_ALL)
+                            ),
+                        );
+                    }
+                    Err(Failure::Error(error)) if error.is_retriable() => {
+                        sent_back.insert(partition.id());
+                    }
+                    _ => {}
+                }
                 if let (Ok((_, answer)), false) = (response, loses_answer) {
                     self.advance_queue(partition, batch, &outcome, *answer);
                 }
@@ -203,8 +223,6 @@ impl Producer {
     fn fill_queue(&mut self, partition: &Partition, producer_id: i64, batches: usize) -> &Queue {
         let mut queue = self.queues.remove(&partition.id()).unwrap_or_default();
         if queue.pending.is_empty() {
-            // A broker takes any sequence from a producer it does not know, so the first goes alone.
-            let batches = if queue.next_sequence == 0 { 1 } else { batches };
             for _ in 0..batches {
                 let sequence = Sequence {
                     producer_id,

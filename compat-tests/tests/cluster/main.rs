@@ -6,6 +6,7 @@ mod acks_table;
 mod authorizer;
 mod auto_topics;
 mod changing_voters;
+mod compaction;
 mod controller_quorum;
 mod controller_requests;
 mod disks;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::errors::{ReadError, StorageError};
-use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
+use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache, first_epoch_start};
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
@@ -36,6 +36,9 @@ impl EpochCheck<'_> {
             }
         }
         entries.sort_by_key(|entry| entry.start_offset);
+        if let Some(first) = entries.first_mut() {
+            first.start_offset = first_epoch_start(self.start_offset, first.start_offset);
+        }
         epochs.clear();
         for entry in entries {
             epochs.assign(LeaderEpoch(entry.epoch), entry.start_offset);

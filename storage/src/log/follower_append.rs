@@ -8,6 +8,7 @@ use highwater_host::aside;
 
 use super::{AppendInfo, Log, Writer};
 use crate::errors::AppendError;
+use crate::leader_epoch_cache::first_epoch_start;
 use crate::log_config::LogConfig;
 use crate::record_batch::{BatchHeader, Batches, verify_crc};
 use crate::segment::Segment;
@@ -85,7 +86,12 @@ impl Log {
             }
             check_replicated(&header, bytes, next_offset)?;
             let epoch = LeaderEpoch(header.partition_leader_epoch);
-            self.write_epoch_before_append(epoch, header.base_offset)?;
+            let epoch_start =
+                match header.base_offset > next_offset && self.latest_epoch().is_none() {
+                    true => first_epoch_start(self.log_start_offset(), header.base_offset),
+                    false => header.base_offset,
+                };
+            self.write_epoch_before_append(epoch, epoch_start)?;
             let size = active.size() + run.size_bytes;
             if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
                 self.append_run(writer, &active, &mut run, config, now_ms)?;

@@ -1,5 +1,6 @@
 //! The leader epoch checkpoint agrees with the batches.
 
+use super::compaction::{compacted, keyed, pass, table};
 use super::*;
 
 const RIGHT: &str = "0\n3\n0 0\n1 20\n4 50\n";
@@ -92,6 +93,49 @@ fn a_repair_keeps_epochs_whose_batches_were_compacted_away() {
         entries(&fixture.open_with(true, 23)),
         [(0, 0), (1, 5), (2, 10), (3, 21)]
     );
+}
+
+#[test]
+fn a_copy_of_a_compacted_log_knows_where_each_epoch_begins() {
+    for (first_epoch, kept) in [
+        (0, vec![(1, 20), (4, 40)]),
+        (2, vec![(2, 0), (3, 20), (6, 40)]),
+    ] {
+        let fixture = Fixture::new(compacted());
+        let log = fixture.open();
+        for epoch in [0, 1, 4].map(|later| LeaderEpoch(first_epoch + later)) {
+            for value in 0..20 {
+                let records = keyed(&[(0, Some(value))]);
+                log.append_as_leader(&records, epoch, AppendOrigin::Client, NOW_MS)
+                    .expect("appended");
+            }
+            log.set_high_watermark(log.log_end_offset());
+            assert!(pass(&log, NOW_MS));
+        }
+        assert!(table(&log).1 < 20, "the earlier epochs have no record left");
+        let other = Fixture::new(compacted());
+        let copy = other.open();
+        while copy.log_end_offset() < log.log_end_offset() {
+            let read = log.read(copy.log_end_offset(), 1 << 20, i64::MAX, true);
+            copy.append_as_follower(&read.expect("read").records, LeaderEpoch(9), NOW_MS)
+                .expect("appended");
+        }
+        assert_eq!(entries(&copy), kept);
+    }
+}
+
+#[test]
+fn the_first_epoch_reaches_back_over_a_gap_to_the_deleted_records() {
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    log.truncate_fully_and_start_at(10).expect("truncated");
+    let batches = [replicated(15, 3), replicated(20, 4)].concat();
+    log.append_as_follower(&batches.into(), LeaderEpoch(4), NOW_MS)
+        .expect("appended");
+    assert_eq!(entries(&log), [(3, 10), (4, 20)]);
+    log.close().expect("closed");
+    std::fs::remove_file(fixture.dir().join("leader-epoch-checkpoint")).expect("removed");
+    assert_eq!(entries(&fixture.open_with(true, 21)), [(3, 10), (4, 20)]);
 }
 
 #[test]

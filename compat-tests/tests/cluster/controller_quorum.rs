@@ -9,7 +9,9 @@ use compat_tests::cluster::{
     Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
 };
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, code, create_topic_request, topic_name};
+use compat_tests::raw::{
+    Batch, Connection, code, create_topic_request, fetch_partition, fetch_request, topic_name,
+};
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 
@@ -153,6 +155,34 @@ fn an_active_controller_whose_log_directory_hangs_lets_another_take_over() {
             (reply.error_code == code::NONE).then_some(())
         });
         cluster.kill(active).unwrap();
+    });
+}
+
+#[test]
+fn an_active_controller_that_is_slow_to_stop_fences_no_other_broker() {
+    for_each_cluster(&ClusterOptions::new(), |cluster| {
+        let active = cluster.quorum(1).unwrap().leader;
+        let others = Vec::from_iter([1, 2, 3].into_iter().filter(|id| *id != active));
+        cluster.create_topic("elsewhere", &[&others], &[]);
+        cluster.create_topic("large", &[&[active]], &[]);
+        let mut stalled = cluster.connect(active).unwrap();
+        let large = Batch::of_size(1_000_000).encode();
+        assert_eq!(
+            produce(&mut stalled, "large", -1, LONG, large).error_code,
+            code::NONE
+        );
+        // The node waits for a consumer that does not read its answers, with the listeners closed.
+        let request = fetch_request("large", vec![fetch_partition(0, 0)]);
+        for _ in 0..50 {
+            stalled.send(12, &request).unwrap();
+        }
+        stalled.stream().peek(&mut [0]).unwrap();
+        let before = cluster.partition(others[0], "elsewhere", 0).unwrap();
+        cluster.stop(active).unwrap();
+        // Whoever shows this topic has heard of every earlier election.
+        cluster.create_topic("after", &[&others], &[]);
+        let after = cluster.partition(others[0], "elsewhere", 0).unwrap();
+        assert_eq!(after.leader_epoch, before.leader_epoch, "{after:?}");
     });
 }
 

@@ -153,6 +153,11 @@ impl MetadataSource {
         self
     }
 
+    /// Ends what a controller does by itself. Once its listeners are closed it hears of no broker, and would fence them all.
+    pub(super) fn end_background(&mut self) {
+        self.background = None;
+    }
+
     /// Waits until the metadata can be followed no more, and says why.
     pub(super) fn until_failed(&self) -> BoxFuture<'static, Arc<str>> {
         let mut failure = self.failure.subscribe();

@@ -73,7 +73,7 @@ impl RunningBroker {
         let RunningBroker {
             broker,
             server,
-            metadata,
+            mut metadata,
             membership,
             background,
             is_catching_up,
@@ -84,6 +84,7 @@ impl RunningBroker {
         broker.transactions.shutdown();
         broker.groups.shutdown();
         broker.share_coordinator.shutdown();
+        metadata.end_background();
         server.stop(CONNECTION_GRACE).await;
         if let Some(background) = background {
             background.stop().await;

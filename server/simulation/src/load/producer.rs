@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use highwater_storage::TopicId;
 use highwater_storage::record_batch::Compression;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse};
@@ -253,8 +254,14 @@ impl Producer {
         match outcome {
             Ok(_) => drop(queue.pending.pop_front()),
             Err(Failure::Error(ResponseError::OutOfOrderSequenceNumber)) => {
-                // Compaction keeps only a producer's last batch for recognising retries.
-                if queue.pending.len() == 1 || !partition.topic.cleanup.is_compacted() {
+                // Of the batches that are no longer in the log, only a producer's last is recognised as a retry.
+                // The history judges a deletion by the batch before, which the first of an epoch does not have.
+                let exposure = &self.client.context.exposure;
+                let log_start =
+                    exposure.highest_log_start(TopicId(partition.topic_id), partition.index);
+                let may_be_gone = partition.topic.cleanup.is_compacted()
+                    || (sequence.number == 0 && log_start > 0);
+                if queue.pending.len() == 1 || !may_be_gone {
                     let answer = answer.in_epoch(partition.leader_epoch);
                     self.client.context.judge(partition, |history, lost| {
                         history.on_out_of_order(sequence, answer, lost)

@@ -60,6 +60,14 @@ impl PartitionHistory {
             || self.may_be_compacted(entry, answer, lost)
     }
 
+    /// Whether some replica may by now have compacted the record at `offset` away.
+    pub(crate) fn is_compactable(&self, offset: i64, lost: MayHaveLost<'_>) -> bool {
+        let is_outdated = |entry: &Committed| {
+            entry.record.is_tombstone || self.successors(entry, lost).next().is_some()
+        };
+        self.cleanup.is_compacted() && self.committed.get(&offset).is_some_and(is_outdated)
+    }
+
     /// The records that may have overwritten the key of `entry`.
     fn successors(&self, entry: &Committed, lost: MayHaveLost<'_>) -> impl Iterator<Item = &Sent> {
         let newest_first = self.sent.values().rev();

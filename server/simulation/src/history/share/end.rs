@@ -22,7 +22,13 @@ impl ShareHistory {
     }
 
     /// Unless the group is known to have begun at the log's start, it is owed what follows its lowest delivery.
-    pub(crate) fn check_end(&self, log: &[StableRecord], began_at_start: bool) -> Verdict {
+    /// An earlier leader may have compacted the offsets of `compactable` away, although `log` has them.
+    pub(crate) fn check_end(
+        &self,
+        log: &[StableRecord],
+        compactable: &BTreeSet<i64>,
+        began_at_start: bool,
+    ) -> Verdict {
         let lowest = self.deliveries.keys().next();
         for &StableRecord {
             offset,
@@ -32,10 +38,11 @@ impl ShareHistory {
         {
             let deliveries = self.deliveries_of(offset);
             let is_hidden = is_aborted && self.rules.is_read_committed;
+            let may_be_gone = compactable.contains(&offset);
             for delivery in deliveries {
                 let record = delivery.acquired.record;
                 ensure!(
-                    record == (!is_hidden).then_some(id),
+                    record == (!is_hidden).then_some(id) || (may_be_gone && record.is_none()),
                     SAME_RECORD,
                     "{delivery} had {record:?}, but the log has {id}, aborted: {is_aborted}"
                 );
@@ -43,7 +50,7 @@ impl ShareHistory {
             let is_owed = !is_hidden && (began_at_start || lowest.is_some_and(|at| *at <= offset));
             let is_settled = deliveries.iter().any(|it| it.is_one_of(&[Accept, Reject]));
             ensure!(
-                !is_owed || is_settled || self.may_be_over_limit(offset),
+                !is_owed || is_settled || may_be_gone || self.may_be_over_limit(offset),
                 NONE_SKIPPED,
                 "{id} at offset {offset} is left behind; deliveries: {:?}",
                 Vec::from_iter(deliveries.iter().map(ToString::to_string))

@@ -161,13 +161,15 @@ fn an_owner_is_not_refused() {
 #[test]
 fn a_record_is_left_only_for_a_reason() {
     let end = |history: &ShareHistory, log: [_; 1], began_at_start| {
-        broken(history.check_end(&log, began_at_start))
+        broken(history.check_end(&log, &BTreeSet::new(), began_at_start))
     };
     let own = log(OFFSET, 7, false);
     assert_eq!(end(&after(Accept, 1).0, own, true), None);
     assert_eq!(end(&after(Release, 3).0, own, true), None);
     let (mut released, id) = after(Release, 2);
     assert_eq!(end(&released, own, true), Some(NONE_SKIPPED));
+    let compacted = released.check_end(&own, &BTreeSet::from([OFFSET]), true);
+    assert_eq!(broken(compacted), None);
     released.on_acknowledgement_sent(id, Accept);
     released.on_refused(&[id], by(2, 500), &|_| false).unwrap();
     assert_eq!(end(&released, own, true), Some(NONE_SKIPPED));

@@ -121,8 +121,13 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outc
         .highest_log_start(TopicId(id.0), id.1);
     log.retain(|record| record.offset >= highest_start);
     let began_at_start = group.began_at_start(&partition);
+    let lost = |since_ms| group.context.may_have_lost(&partition, since_ms);
+    let mut compactable = BTreeSet::from_iter(log.iter().map(|record| record.offset));
+    group.context.history(&partition, |history| {
+        compactable.retain(|offset| history.is_compactable(*offset, &lost));
+    });
     group.judge(&partition, |history, _| {
-        history.check_end(&log, began_at_start)
+        history.check_end(&log, &compactable, began_at_start)
     });
     // A letter names its topic, and so not the incarnation.
     if group.has_dead_letters

@@ -371,7 +371,9 @@ impl Session {
                     });
                 }
                 Err(failure) => {
-                    if !group.may_have_lost_state(*id, 0) {
+                    if !group.may_have_lost_state(*id, 0)
+                        && !is_without_state(group, partition, &failure)
+                    {
                         expect_retriable(&failure, format_args!("share acknowledge {details}"));
                     }
                     result = Err(failure);
@@ -398,9 +400,7 @@ impl Session {
             check(data.error_code).map(|()| format!("[{}]", Vec::from_iter(ranges).join(", ")));
         client.report("share fetch", format_args!("{partition} by {by}"), &outcome);
         if let Err(failure) = outcome {
-            // A share partition without state has no better error.
-            let is_excused = matches!(failure, Failure::Error(UnknownServerError))
-                && (partition.topic.is_transient || group.may_have_lost_state(id, 0));
+            let is_excused = is_without_state(group, partition, &failure);
             if !is_excused && !SURVIVED_ERRORS.contains(&data.error_code) {
                 story::fail(
                     "faults cause only retriable errors",
@@ -453,4 +453,10 @@ fn batches(offsets: &BTreeMap<i64, (DeliveryId, Acknowledge)>) -> Vec<Acknowledg
     all.chunk_by(|one, next| one.0 + 1 == next.0)
         .map(batch)
         .collect()
+}
+
+/// A share partition whose state is deleted with its topic, or lost, has no better error. So it is in Kafka.
+fn is_without_state(group: &ShareGroup, partition: &Partition, failure: &Failure) -> bool {
+    matches!(failure, Failure::Error(UnknownServerError))
+        && (partition.topic.is_transient || group.may_have_lost_state(partition.id(), 0))
 }

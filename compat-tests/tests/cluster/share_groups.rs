@@ -51,8 +51,8 @@ struct Load {
     end_offset: AtomicI64,
     /// It strikes the next consumer that gets records.
     consumer_fault: Mutex<Option<Fault>>,
-    /// Numbers the members, and gives the brokers their turns.
-    turns: AtomicUsize,
+    /// Numbers the members.
+    joins: AtomicUsize,
     is_producing: AtomicBool,
     is_consuming: AtomicBool,
 }
@@ -94,8 +94,9 @@ fn open(address: SocketAddr) -> Result<Connection> {
 }
 
 impl Load {
+    /// At random: if the brokers took turns, the same step of every attempt could meet the one that is away.
     fn any_broker(&self) -> SocketAddr {
-        self.brokers[self.turns.fetch_add(1, Relaxed) % BROKERS.len()]
+        self.brokers[fastrand::usize(..BROKERS.len())]
     }
 
     fn leader_of(&self, topic: &str) -> Result<Leader> {
@@ -132,7 +133,7 @@ impl Load {
 
     /// A new member that has been assigned the partition.
     fn join(&self) -> Result<ShareMember> {
-        let id = format!("member-{}", self.turns.fetch_add(1, Relaxed));
+        let id = format!("member-{}", self.joins.fetch_add(1, Relaxed));
         let mut member = ShareMember::new(GROUP, &id, &[TOPIC]);
         let mut coordinator = self.group_coordinator()?;
         while member.assigned != [self.partition] {
@@ -342,7 +343,7 @@ fn prepare(cluster: &Cluster) -> Load {
         deliveries: Mutex::default(),
         end_offset: AtomicI64::new(0),
         consumer_fault: Mutex::default(),
-        turns: AtomicUsize::new(0),
+        joins: AtomicUsize::new(0),
         is_producing: AtomicBool::new(true),
         is_consuming: AtomicBool::new(true),
     }

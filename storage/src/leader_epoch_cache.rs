@@ -23,17 +23,6 @@ pub(crate) struct EpochEntry {
     pub(crate) start_offset: i64,
 }
 
-/// Where the first epoch of a log is taken to begin, if only its first batch tells.
-///
-/// Compaction keeps the batch that begins an epoch, but retention may have deleted that one. So after a deletion the
-/// epoch reaches back over any gap to the log start: a follower then truncates too much rather than too little.
-pub(crate) fn first_epoch_start(log_start_offset: i64, first_batch_offset: i64) -> i64 {
-    match log_start_offset {
-        0 => first_batch_offset,
-        _ => first_batch_offset.min(log_start_offset),
-    }
-}
-
 /// The epochs of one log.
 #[derive(Debug, Clone)]
 pub(crate) struct LeaderEpochCache {

@@ -6,6 +6,7 @@
 
 pub mod alter_partition;
 pub mod commit;
+pub(crate) mod epoch_gaps;
 #[cfg(test)]
 mod epochs;
 pub mod fencing;

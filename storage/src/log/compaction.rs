@@ -4,10 +4,6 @@
 //! log's start to where the notes end, anew without what is outdated. A new segment is written beside the old
 //! ones as `.cleaned`, forced to disk, renamed to `.swap`, and takes the place of the first segment of its group.
 //! The active segment and everything from the last stable offset on is never touched.
-//!
-//! The first batch of each leader epoch stays, without its records if need be. A replica that copies the log learns from
-//! the batches where the epochs begin. If it took an epoch to begin later than it did, it would as a leader let a deposed
-//! leader keep uncommitted records at the offsets in between.
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -168,7 +164,6 @@ impl Log {
             rules,
             transactions: TransactionFilter::new(aborted),
             map,
-            leader_epoch: 0,
             throttle,
         };
         let before = self.size_in_bytes();
@@ -265,8 +260,6 @@ struct Pass<'a> {
     rules: CompactionRules,
     transactions: TransactionFilter,
     map: OffsetMap,
-    /// Of the batches so far. The start of epoch 0 needs no batch to mark it: no epoch ends there.
-    leader_epoch: i32,
     throttle: &'a Throttle,
 }
 
@@ -320,13 +313,12 @@ impl Pass<'_> {
                 output.pay_for(bytes)?;
                 // A rewritten batch gets a new checksum, which would hide the damage.
                 verify_crc(bytes).map_err(|error| error.to_string())?;
-                let begins_epoch = header.partition_leader_epoch > self.leader_epoch;
-                self.leader_epoch = self.leader_epoch.max(header.partition_leader_epoch);
-                // If no batch follows, only this one takes followers and consumers to the end of the log.
-                let is_last = header.last_offset() >= map.latest_offset();
                 let compacted = compact_batch(header, bytes, rules, &mut self.transactions, map)
                     .and_then(|compacted| match compacted {
-                        CompactedBatch::Dropped => emptied(header, begins_epoch || is_last),
+                        // If no batch follows, only this one takes followers and consumers to the end of the log.
+                        CompactedBatch::Dropped => {
+                            emptied(header, header.last_offset() >= map.latest_offset())
+                        }
                         stays => Ok(stays),
                     })
                     .map_err(|error| error.to_string())?;

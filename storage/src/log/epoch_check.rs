@@ -3,10 +3,11 @@
 //! Epochs never decrease along a log. So the checkpoint is right if it is right for the first and the last batch of
 //! each entry, and the start of an epoch can be found by bisection. Neither reads a whole segment.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use crate::errors::{ReadError, StorageError};
-use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache, first_epoch_start};
+use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
@@ -18,6 +19,7 @@ pub(super) struct EpochCheck<'a> {
     pub(super) segments: &'a SegmentList,
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
+    pub(super) is_compacted: bool,
 }
 
 impl EpochCheck<'_> {
@@ -28,17 +30,20 @@ impl EpochCheck<'_> {
             return Ok(());
         }
         let found = epochs.entries().to_vec();
-        let mut entries = self.epochs_of_batches()?;
+        let mut entries = Vec::new();
         // Only the checkpoint knows where an epoch began whose first batches were compacted away.
         for entry in &found {
             if self.is_possible(entry)? {
                 entries.push(*entry);
             }
         }
-        entries.sort_by_key(|entry| entry.start_offset);
-        if let Some(first) = entries.first_mut() {
-            first.start_offset = first_epoch_start(self.start_offset, first.start_offset);
+        for mut entry in self.epochs_of_batches()? {
+            if self.is_compacted && entries.iter().all(|known| known.epoch != entry.epoch) {
+                entry.start_offset = self.earliest_start(entry, &entries)?;
+            }
+            entries.push(entry);
         }
+        entries.sort_by_key(|entry| entry.start_offset);
         epochs.clear();
         for entry in entries {
             epochs.assign(LeaderEpoch(entry.epoch), entry.start_offset);
@@ -101,14 +106,43 @@ impl EpochCheck<'_> {
             && self.batch_from(entry.start_offset)?.is_none_or(can_follow))
     }
 
+    /// The lowest offset at which an epoch can have begun, given its first batch that is left and the `known` starts.
+    ///
+    /// If a leader takes an epoch to begin too early, a follower truncates records that have later values anyway. If it
+    /// takes it to begin too late, a follower keeps records that were never committed.
+    fn earliest_start(&self, first: EpochEntry, known: &[EpochEntry]) -> Result<i64, StorageError> {
+        let offset = first.start_offset;
+        if offset <= self.start_offset {
+            return Ok(offset);
+        }
+        let is_damaged = Cell::new(false);
+        let before = self.search(self.backwards_from(offset), |segment| {
+            (segment.last_before(offset)).inspect_err(|_| is_damaged.set(true))
+        })?;
+        if is_damaged.get() {
+            // What looks like a gap may be records of an earlier epoch.
+            return Ok(offset);
+        }
+        let earlier = known.iter().filter(|known| known.epoch < first.epoch);
+        let bounds = earlier.map(|known| known.start_offset + 1);
+        let bounds = bounds.chain(before.map(|batch| batch.next_offset()));
+        Ok(bounds.fold(self.start_offset, i64::max).min(offset))
+    }
+
     /// The last batch that begins before `offset`.
     fn batch_before(&self, offset: i64) -> Result<Option<BatchHeader>, StorageError> {
         if offset <= self.start_offset {
             return Ok(None);
         }
-        let earlier = &self.segments.as_slice()[..=self.segments.floor(offset - 1)];
-        let batch = self.search(earlier.iter().rev(), |segment| segment.last_before(offset))?;
+        let earlier = self.backwards_from(offset);
+        let batch = self.search(earlier, |segment| segment.last_before(offset))?;
         Ok(batch.filter(|batch| batch.last_offset() >= self.start_offset))
+    }
+
+    /// The segments that begin before `offset`, the latest first.
+    fn backwards_from(&self, offset: i64) -> impl Iterator<Item = &Arc<Segment>> {
+        let earlier = &self.segments.as_slice()[..=self.segments.floor(offset - 1)];
+        earlier.iter().rev()
     }
 
     /// The first batch that reaches `offset`.

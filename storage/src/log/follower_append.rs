@@ -8,7 +8,6 @@ use highwater_host::aside;
 
 use super::{AppendInfo, Log, Writer};
 use crate::errors::AppendError;
-use crate::leader_epoch_cache::first_epoch_start;
 use crate::log_config::LogConfig;
 use crate::record_batch::{BatchHeader, Batches, verify_crc};
 use crate::segment::Segment;
@@ -27,7 +26,7 @@ impl Log {
         leader_epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        let info = self.append_unflushed_as_follower(records, leader_epoch, now_ms)?;
+        let info = self.append_unflushed_as_follower(records, &[], leader_epoch, now_ms)?;
         if self.is_flush_owed() {
             self.flush()?;
         }
@@ -35,7 +34,8 @@ impl Log {
     }
 
     /// As [`append_as_follower`](Self::append_as_follower), but the caller sees to a flush that
-    /// [is owed](Self::is_flush_owed).
+    /// [is owed](Self::is_flush_owed). `starts_in_gaps` has, in ascending order, the epochs that begin at offsets which
+    /// no batch has.
     ///
     /// # Errors
     /// As there.
@@ -43,16 +43,18 @@ impl Log {
     pub fn append_unflushed_as_follower(
         &self,
         records: &Bytes,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
         leader_epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_replicated(records, leader_epoch, now_ms)
+        self.append_replicated(records, starts_in_gaps, leader_epoch, now_ms)
             .inspect_err(|error| self.on_append_error(error))
     }
 
     fn append_replicated(
         &self,
         records: &Bytes,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
         leader_epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
@@ -61,15 +63,23 @@ impl Log {
         self.check_open()?;
         // Another leader may have ended the transactions.
         writer.producers.verifications.clear();
-        self.append_batches(&mut writer, records, leader_epoch, &config, now_ms)
-            // Epochs are noted before their batches are written.
-            .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
+        self.append_batches(
+            &mut writer,
+            records,
+            starts_in_gaps,
+            leader_epoch,
+            &config,
+            now_ms,
+        )
+        // Epochs are noted before their batches are written.
+        .inspect_err(|_| self.epochs.write().truncate_from_end(self.log_end_offset()))
     }
 
     fn append_batches(
         &self,
         writer: &mut Writer,
         records: &Bytes,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
         leader_epoch: LeaderEpoch,
         config: &LogConfig,
         now_ms: i64,
@@ -78,6 +88,7 @@ impl Log {
         let mut run = Run::new(records);
         let mut next_offset = self.log_end_offset();
         let mut active = self.active_segment()?;
+        let mut starts = starts_in_gaps.iter().peekable();
         for batch in Batches::new(records) {
             let (header, bytes) =
                 batch.map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
@@ -85,13 +96,11 @@ impl Log {
                 break;
             }
             check_replicated(&header, bytes, next_offset)?;
+            while let Some((epoch, start)) = starts.next_if(|(_, at)| *at <= header.base_offset) {
+                aside::run(|| self.epochs.write().assign(*epoch, *start));
+            }
             let epoch = LeaderEpoch(header.partition_leader_epoch);
-            let epoch_start =
-                match header.base_offset > next_offset && self.latest_epoch().is_none() {
-                    true => first_epoch_start(self.log_start_offset(), header.base_offset),
-                    false => header.base_offset,
-                };
-            self.write_epoch_before_append(epoch, epoch_start)?;
+            self.write_epoch_before_append(epoch, header.base_offset)?;
             let size = active.size() + run.size_bytes;
             if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
                 self.append_run(writer, &active, &mut run, config, now_ms)?;

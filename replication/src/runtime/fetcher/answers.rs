@@ -13,10 +13,11 @@ use crate::runtime::leader_endpoint::{
     FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset, TopicIdPartition,
 };
 use crate::runtime::partition::{FollowError, Partition};
+use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
     FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, LogEndStep, LogStartStep,
 };
-use crate::state::truncation::truncation;
+use crate::state::truncation::{EpochEnd, truncation};
 
 /// After so many bytes others get their turn on this thread.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
@@ -98,7 +99,10 @@ impl Fetcher {
             FollowerStep::Drop => {}
             FollowerStep::Append { .. } => match answer {
                 Ok(fetched) if log.hole.is_some() => self.resolve_hole(answered, fetched).await,
-                Ok(fetched) => return self.append(answered, &fetched),
+                Ok(fetched) => match self.starts_in_gaps(answered, &fetched).await {
+                    Ok(starts) => return self.append(answered, &fetched, &starts),
+                    Err(error) => self.on_look_up_error(answered, &error),
+                },
                 Err(_) => {}
             },
             FollowerStep::Truncate(cut) => self.truncate(answered, cut.offset).await,
@@ -116,10 +120,37 @@ impl Fetcher {
         0
     }
 
-    fn append(&self, answered: &Answered, fetched: &FetchedRecords) -> usize {
+    /// Asks for the starts of the epochs whose first batches are compacted away; gives them in ascending order.
+    async fn starts_in_gaps(
+        &self,
+        answered: &Answered,
+        fetched: &FetchedRecords,
+    ) -> Result<Vec<(LeaderEpoch, i64)>, LookUpError> {
+        let (mut gaps, mut starts) = (epoch_gaps(answered.sent, &fetched.records), Vec::new());
+        while let Some(gap) = gaps.pop() {
+            let answer = match gap.question() {
+                Some(epoch) => self.epoch_end(answered, epoch).await?,
+                None => None,
+            };
+            if let Some((start, rest)) = gap.on_answer(answer) {
+                starts.push(start);
+                gaps.extend(rest);
+            }
+        }
+        starts.reverse();
+        Ok(starts)
+    }
+
+    fn append(
+        &self,
+        answered: &Answered,
+        fetched: &FetchedRecords,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
+    ) -> usize {
         let appended = answered.partition.append_fetched(
             answered.sent,
             &fetched.records,
+            starts_in_gaps,
             fetched.high_watermark,
             fetched.log_start_offset,
             clock::now_ms(),
@@ -213,13 +244,7 @@ impl Fetcher {
                 }
             }
             LogStartStep::FindEpochEnd(epoch) => {
-                let asked = self.endpoint.end_offset_for_epoch(
-                    topic_id_partition(partition),
-                    leader_epoch,
-                    epoch,
-                );
-                let end = asked.await??;
-                let cut = truncation(end, &log);
+                let cut = truncation(self.epoch_end(answered, epoch).await?, &log);
                 self.truncate(answered, cut.offset).await;
             }
             LogStartStep::FetchAgain => self.back_off(answered),
@@ -235,6 +260,17 @@ impl Fetcher {
         let partition = topic_id_partition(&answered.partition);
         let leader_epoch = answered.sent.leader_epoch;
         let asked = self.endpoint.list_offset(partition, leader_epoch, which);
+        Ok(asked.await??)
+    }
+
+    async fn epoch_end(
+        &self,
+        answered: &Answered,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<EpochEnd>, LookUpError> {
+        let partition = topic_id_partition(&answered.partition);
+        let leader_epoch = answered.sent.leader_epoch;
+        let asked = (self.endpoint).end_offset_for_epoch(partition, leader_epoch, epoch);
         Ok(asked.await??)
     }
 

@@ -148,6 +148,7 @@ impl Partition {
         let appended = self.append_fetched(
             sent,
             records,
+            &[],
             leader_high_watermark,
             leader_log_start_offset,
             now_ms,
@@ -159,10 +160,12 @@ impl Partition {
     }
 
     /// As [`append_as_follower`](Self::append_as_follower), but without the flush that `flush.messages` may ask for.
+    /// `starts_in_gaps` has, in ascending order, the epochs that begin at offsets which no batch has.
     pub(in crate::runtime) fn append_fetched(
         &self,
         sent: FetchPosition,
         records: &Bytes,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
         leader_high_watermark: i64,
         leader_log_start_offset: i64,
         now_ms: i64,
@@ -184,7 +187,8 @@ impl Partition {
             };
             // Also first: after an unclean election, what lies below the leader's start may differ from what it had.
             follow_log_start()?;
-            let appended = self.append_records(sent.leader_epoch, records, now_ms)?;
+            let appended =
+                self.append_records(sent.leader_epoch, records, starts_in_gaps, now_ms)?;
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
             if next != self.log.high_watermark() {
                 self.log.set_high_watermark(next);
@@ -213,6 +217,7 @@ impl Partition {
         &self,
         leader_epoch: LeaderEpoch,
         records: &Bytes,
+        starts_in_gaps: &[(LeaderEpoch, i64)],
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
         if records.is_empty() {
@@ -222,9 +227,9 @@ impl Partition {
                 size_bytes: 0,
             });
         }
-        let info = self
-            .log
-            .append_unflushed_as_follower(records, leader_epoch, now_ms)?;
+        let info =
+            self.log
+                .append_unflushed_as_follower(records, starts_in_gaps, leader_epoch, now_ms)?;
         let last_epoch = (info.size_bytes > 0)
             .then(|| self.log.latest_epoch())
             .flatten();

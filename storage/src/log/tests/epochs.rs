@@ -1,6 +1,6 @@
 //! The leader epoch checkpoint agrees with the batches.
 
-use super::compaction::{compacted, keyed, pass, table};
+use super::compaction::compacted;
 use super::*;
 
 const RIGHT: &str = "0\n3\n0 0\n1 20\n4 50\n";
@@ -96,46 +96,45 @@ fn a_repair_keeps_epochs_whose_batches_were_compacted_away() {
 }
 
 #[test]
-fn a_copy_of_a_compacted_log_knows_where_each_epoch_begins() {
-    for (first_epoch, kept) in [
-        (0, vec![(1, 20), (4, 40)]),
-        (2, vec![(2, 0), (3, 20), (6, 40)]),
-    ] {
-        let fixture = Fixture::new(compacted());
-        let log = fixture.open();
-        for epoch in [0, 1, 4].map(|later| LeaderEpoch(first_epoch + later)) {
-            for value in 0..20 {
-                let records = keyed(&[(0, Some(value))]);
-                log.append_as_leader(&records, epoch, AppendOrigin::Client, NOW_MS)
-                    .expect("appended");
-            }
-            log.set_high_watermark(log.log_end_offset());
-            assert!(pass(&log, NOW_MS));
-        }
-        assert!(table(&log).1 < 20, "the earlier epochs have no record left");
-        let other = Fixture::new(compacted());
-        let copy = other.open();
-        while copy.log_end_offset() < log.log_end_offset() {
-            let read = log.read(copy.log_end_offset(), 1 << 20, i64::MAX, true);
-            copy.append_as_follower(&read.expect("read").records, LeaderEpoch(9), NOW_MS)
-                .expect("appended");
-        }
-        assert_eq!(entries(&copy), kept);
-    }
+fn epochs_that_begin_in_gaps_are_stored_with_the_batches_that_follow_them() {
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    let batches = [(0, 0), (20, 2), (30, 4), (40, 6)].map(|(at, epoch)| replicated(at, epoch));
+    let starts = [(1, 5), (2, 10), (3, 25), (4, 30), (6, 35)];
+    let starts = starts.map(|(epoch, at)| (LeaderEpoch(epoch), at));
+    // The last batch is of a later epoch than the follower's, and is left out.
+    log.append_unflushed_as_follower(&batches.concat().into(), &starts, LeaderEpoch(5), NOW_MS)
+        .expect("appended");
+    let stored = [(0, 0), (1, 5), (2, 10), (3, 25), (4, 30)];
+    assert_eq!(entries(&log), stored);
+    drop(log);
+    assert_eq!(entries(&fixture.open_after_crash(0)), stored);
 }
 
 #[test]
-fn the_first_epoch_reaches_back_over_a_gap_to_the_deleted_records() {
-    let fixture = Fixture::new(compacted());
-    let log = fixture.open();
-    log.truncate_fully_and_start_at(10).expect("truncated");
-    let batches = [replicated(15, 3), replicated(20, 4)].concat();
-    log.append_as_follower(&batches.into(), LeaderEpoch(4), NOW_MS)
-        .expect("appended");
-    assert_eq!(entries(&log), [(3, 10), (4, 20)]);
-    log.close().expect("closed");
-    std::fs::remove_file(fixture.dir().join("leader-epoch-checkpoint")).expect("removed");
-    assert_eq!(entries(&fixture.open_with(true, 21)), [(3, 10), (4, 20)]);
+fn a_repair_takes_an_epoch_of_a_compacted_log_to_begin_as_early_as_it_can_have() {
+    for (config, checkpoint, repaired) in [
+        (compacted(), "0", vec![(1, 0), (3, 6), (4, 21)]),
+        (compacted(), "1\n1 2", vec![(1, 2), (3, 6), (4, 21)]),
+        (compacted(), "2\n1 2\n3 9", vec![(1, 2), (3, 9), (4, 21)]),
+        (
+            compacted(),
+            "2\n1 2\n2 9",
+            vec![(1, 2), (2, 9), (3, 10), (4, 21)],
+        ),
+        // There a gap is a hole, whose records other replicas may still have.
+        (small_segments(), "0", vec![(1, 5), (3, 20), (4, 30)]),
+    ] {
+        let fixture = Fixture::new(config);
+        let log = fixture.open();
+        let batches = [(5, 1), (20, 3), (30, 4)].map(|(at, epoch)| replicated(at, epoch));
+        log.append_as_follower(&batches.concat().into(), LeaderEpoch(4), NOW_MS)
+            .expect("appended");
+        log.close().expect("closed");
+        let path = fixture.dir().join("leader-epoch-checkpoint");
+        std::fs::write(path, format!("0\n{checkpoint}\n")).expect("written");
+        assert_eq!(entries(&fixture.open_with(true, 31)), repaired);
+    }
 }
 
 #[test]

@@ -168,3 +168,33 @@ async fn what_the_leader_has_deleted_goes_before_its_records_are_appended() {
     assert!(appended.is_err());
     assert_eq!(partition.log().log_start_offset(), 8);
 }
+
+#[tokio::test(start_paused = true)]
+async fn batches_behind_a_gap_wait_until_the_leader_has_told_where_their_epochs_begin() {
+    let pair = Pair::new();
+    write(
+        &pair.leading,
+        &[(0, 0, 5), (5, 2, 5), (10, 3, 2), (12, 3, 3)],
+    );
+    let compacted = || {
+        pair.answer_next(Ok(FetchedRecords {
+            high_watermark: 15,
+            log_start_offset: 0,
+            diverging_epoch: None,
+            records: batch(12, 3, 3),
+        }));
+    };
+    // The leader does not know yet that it leads, so it tells no epoch's end.
+    pair.following.become_as(leadership(Some(B2), 4, 4, ALL));
+    compacted();
+    pair.follow(4);
+    pair.until(|| pair.requests() > 1).await;
+    assert_eq!(pair.following.log_end_offset(), 0);
+
+    compacted();
+    pair.leading.become_as(leadership(Some(B2), 4, 4, ALL));
+    pair.catch_up().await;
+    let copied = pair.following.partition.log().read(0, 1 << 20, 15, true);
+    assert_eq!(copied.expect("read").records, batch(12, 3, 3));
+    assert_eq!(epochs(&pair.following), [(0, 5), (2, 10), (3, 15)]);
+}

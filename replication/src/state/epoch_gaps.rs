@@ -1,0 +1,152 @@
+//! Where leader epochs begin whose first batches compaction has removed.
+//!
+//! A follower notes an epoch's start at the first batch that it copies of it. Behind a gap, that batch may be later than
+//! the start, and whole epochs may lie in the gap. As a leader, this replica would then tell a deposed leader that the epoch
+//! before ended too late, and that one would keep records that were never committed. So the follower asks its own leader.
+
+use std::ops::RangeInclusive;
+
+use highwater_storage::LeaderEpoch;
+use highwater_storage::record_batch::Batches;
+
+use super::follower::FetchPosition;
+use super::truncation::EpochEnd;
+
+/// An epoch that begins at an unknown offset.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct EpochGap {
+    epoch: LeaderEpoch,
+    /// Where it may begin.
+    offsets: RangeInclusive<i64>,
+    /// The epoch of the record before those.
+    previous: Option<LeaderEpoch>,
+}
+
+/// The gaps in the answer to a fetch at `sent` that have another epoch behind them than before them, in ascending order.
+pub(crate) fn epoch_gaps(sent: FetchPosition, records: &[u8]) -> Vec<EpochGap> {
+    let (mut previous, mut next_offset) = (sent.last_fetched_epoch, sent.fetch_offset);
+    let mut gaps = Vec::new();
+    // The append reports a batch that cannot be read.
+    for (batch, _) in Batches::new(records).map_while(Result::ok) {
+        let epoch = LeaderEpoch(batch.partition_leader_epoch);
+        if previous == Some(sent.leader_epoch) || epoch > sent.leader_epoch {
+            break;
+        }
+        if batch.base_offset > next_offset && epoch.0 >= 0 && Some(epoch) > previous {
+            gaps.push(EpochGap {
+                epoch,
+                offsets: next_offset..=batch.base_offset,
+                previous,
+            });
+        }
+        (previous, next_offset) = (Some(epoch), batch.next_offset());
+    }
+    gaps
+}
+
+impl EpochGap {
+    /// The epoch whose end the leader is to be asked for; `None` if there is no earlier one.
+    pub(crate) fn question(&self) -> Option<LeaderEpoch> {
+        (self.epoch.0 > 0).then(|| LeaderEpoch(self.epoch.0 - 1))
+    }
+
+    /// Takes the leader's answer. Gives the epoch with its start, and the part of the gap that is left before it.
+    pub(crate) fn on_answer(
+        self,
+        answer: Option<EpochEnd>,
+    ) -> Option<((LeaderEpoch, i64), Option<Self>)> {
+        let (first, last) = self.offsets.into_inner();
+        let Some(end) = answer.filter(|end| end.end_offset > first) else {
+            return Some(((self.epoch, first), None));
+        };
+        // The leader knows no epoch at these offsets: it has deleted them meanwhile, or never knew one.
+        if end.end_offset > last {
+            return None;
+        }
+        let rest = (Some(end.epoch) > self.previous && end.epoch < self.epoch).then(|| Self {
+            epoch: end.epoch,
+            offsets: first..=end.end_offset - 1,
+            previous: self.previous,
+        });
+        Some(((self.epoch, end.end_offset), rest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_storage::record_batch::RecordBatchBuilder;
+
+    use super::super::epochs::Epochs;
+    use super::super::truncation::FollowerLog;
+    use super::*;
+
+    /// The starts that a follower in epoch 8 learns from batches of one record, and how many questions that takes.
+    fn learnt(
+        leader: &[(i32, i64)],
+        (last_epoch, fetch_offset): (Option<i32>, i64),
+        batches: &[(i32, i64)],
+    ) -> (Vec<(i32, i64)>, usize) {
+        let leader = Epochs(leader.to_vec(), 100, 100);
+        let sent = FetchPosition {
+            fetch_offset,
+            leader_epoch: LeaderEpoch(8),
+            last_fetched_epoch: last_epoch.map(LeaderEpoch),
+        };
+        let records = Vec::from_iter(batches.iter().flat_map(|(epoch, offset)| {
+            let mut builder = RecordBatchBuilder::new()
+                .base_offset(*offset)
+                .leader_epoch(*epoch);
+            builder.append(0, None, None);
+            builder.build().expect("a batch")
+        }));
+        let (mut gaps, mut starts, mut questions) = (epoch_gaps(sent, &records), Vec::new(), 0);
+        while let Some(gap) = gaps.pop() {
+            let answer = gap.question().and_then(|epoch| {
+                questions += 1;
+                let (epoch, end_offset) = leader.end_offset_for_epoch(epoch)?;
+                Some(EpochEnd { epoch, end_offset })
+            });
+            if let Some(((epoch, start), rest)) = gap.on_answer(answer) {
+                starts.insert(0, (epoch.0, start));
+                gaps.extend(rest);
+            }
+        }
+        (starts, questions)
+    }
+
+    const LEADER: &[(i32, i64)] = &[(0, 0), (2, 10), (3, 20), (6, 30), (8, 40), (9, 50)];
+
+    #[test]
+    fn a_follower_learns_each_start_in_a_gap() {
+        let all = LEADER[..4].to_vec();
+        assert_eq!(learnt(LEADER, (None, 0), &[(6, 35)]), (all, 3));
+        let later = LEADER[1..5].to_vec();
+        let batches = [(0, 4), (3, 20), (3, 25), (8, 41)];
+        assert_eq!(learnt(LEADER, (Some(0), 2), &batches), (later, 4));
+        let one = vec![(2, 10)];
+        assert_eq!(learnt(LEADER, (Some(0), 10), &[(2, 15)]), (one, 1));
+    }
+
+    #[test]
+    fn nothing_is_asked_without_a_gap_between_epochs_that_are_appended() {
+        for (position, batches) in [
+            ((Some(0), 9), vec![(0, 9), (2, 10), (2, 19), (3, 20)]),
+            ((Some(6), 31), vec![(6, 35), (9, 55)]),
+            ((None, 0), vec![(-1, 5)]),
+        ] {
+            assert_eq!(learnt(LEADER, position, &batches), (Vec::new(), 0));
+        }
+    }
+
+    #[test]
+    fn no_epoch_begins_before_the_followers_log() {
+        let starts = vec![(2, 13), (3, 20)];
+        assert_eq!(learnt(LEADER, (None, 13), &[(3, 25)]).0, starts);
+    }
+
+    #[test]
+    fn no_epoch_is_made_up_where_the_leader_knows_none() {
+        assert_eq!(learnt(&[(5, 20)], (None, 0), &[(5, 25)]).0, [(5, 20)]);
+        assert_eq!(learnt(&[(5, 30)], (None, 0), &[(5, 25)]).0, []);
+    }
+}

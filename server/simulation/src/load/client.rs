@@ -189,7 +189,7 @@ impl Client {
             started_ms: self.context.exposure.started_ms(broker),
             asked_ms,
             answered_ms: now_ms(),
-            max_wall_ms: highwater_host::clock::now_ms() + MAX_CLOCK_SKEW_MS,
+            max_wall_ms: max_wall_ms(),
         }
     }
 
@@ -327,4 +327,9 @@ impl Client {
                 .values()
                 .any(|partition| partition.leader < 0);
     }
+}
+
+/// The latest time of day that any broker can have seen by now.
+pub(super) fn max_wall_ms() -> i64 {
+    highwater_host::clock::now_ms() + MAX_CLOCK_SKEW_MS
 }

@@ -53,6 +53,8 @@ struct Queue {
     epoch: i16,
     next_sequence: i32,
     pending: VecDeque<Batch>,
+    /// Whether the pending batches have been sent before.
+    is_retried: bool,
 }
 
 pub(super) struct Producer {
@@ -223,7 +225,8 @@ impl Producer {
 
     fn fill_queue(&mut self, partition: &Partition, producer_id: i64, batches: usize) -> &Queue {
         let mut queue = self.queues.remove(&partition.id()).unwrap_or_default();
-        if queue.pending.is_empty() {
+        queue.is_retried = !queue.pending.is_empty();
+        if !queue.is_retried {
             for _ in 0..batches {
                 let sequence = Sequence {
                     producer_id,
@@ -259,14 +262,16 @@ impl Producer {
                 let exposure = &self.client.context.exposure;
                 let log_start =
                     exposure.highest_log_start(TopicId(partition.topic_id), partition.index);
-                let may_be_gone = partition.topic.cleanup.is_compacted()
-                    || (sequence.number == 0 && log_start > 0);
-                if queue.pending.len() == 1 || !may_be_gone {
-                    let answer = answer.in_epoch(partition.leader_epoch);
-                    self.client.context.judge(partition, |history, lost| {
-                        history.on_out_of_order(sequence, answer, lost)
-                    });
-                }
+                let answer = answer.in_epoch(partition.leader_epoch);
+                self.client.context.judge(partition, |history, lost| {
+                    let is_first_again = queue.is_retried && sequence.number == 0;
+                    let may_be_gone = partition.topic.cleanup.is_compacted()
+                        || (is_first_again && history.may_lie_below(sequence, log_start, lost));
+                    match queue.pending.len() > 1 && may_be_gone {
+                        true => Ok(()),
+                        false => history.on_out_of_order(sequence, answer, lost),
+                    }
+                });
                 // KIP-360: go on in a new epoch.
                 *queue = Queue {
                     epoch: queue.epoch + 1,

@@ -18,7 +18,7 @@ impl PartitionHistory {
             self.committed.get(&offset).is_none_or(|entry| {
                 // Once it is compacted away, a record does not keep its segment young.
                 answer.max_wall_ms - entry.record.timestamp > retention_ms
-                    || self.may_be_compacted(entry, answer, lost)
+                    || self.may_be_compacted(entry, answer.max_wall_ms, lost)
             })
         };
         let is_excess = |retention_bytes| {
@@ -41,11 +41,11 @@ impl PartitionHistory {
     pub(super) fn may_be_compacted(
         &self,
         entry: &Committed,
-        answer: &Answer,
+        max_wall_ms: i64,
         lost: MayHaveLost<'_>,
     ) -> bool {
         self.cleanup.delete_retention_ms.is_some_and(|keep_ms| {
-            (entry.record.is_tombstone && answer.max_wall_ms - entry.record.timestamp >= keep_ms)
+            (entry.record.is_tombstone && max_wall_ms - entry.record.timestamp >= keep_ms)
                 || self.successors(entry, lost).next().is_some()
         })
     }
@@ -57,15 +57,17 @@ impl PartitionHistory {
         lost: MayHaveLost<'_>,
     ) -> bool {
         self.may_be_deleted(entry.offset, answer, lost)
-            || self.may_be_compacted(entry, answer, lost)
+            || self.may_be_compacted(entry, answer.max_wall_ms, lost)
     }
 
-    /// Whether some replica may by now have compacted the record at `offset` away.
-    pub(crate) fn is_compactable(&self, offset: i64, lost: MayHaveLost<'_>) -> bool {
-        let is_outdated = |entry: &Committed| {
-            entry.record.is_tombstone || self.successors(entry, lost).next().is_some()
-        };
-        self.cleanup.is_compacted() && self.committed.get(&offset).is_some_and(is_outdated)
+    /// Whether some replica may have compacted the record at `offset` away by `max_wall_ms`.
+    pub(crate) fn is_compactable(
+        &self,
+        offset: i64,
+        max_wall_ms: i64,
+        lost: MayHaveLost<'_>,
+    ) -> bool {
+        (self.committed.get(&offset)).is_some_and(|it| self.may_be_compacted(it, max_wall_ms, lost))
     }
 
     /// The records that may have overwritten the key of `entry`.

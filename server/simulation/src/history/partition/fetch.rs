@@ -140,7 +140,7 @@ impl PartitionHistory {
             .filter(|entry| self.must_agree(&answer, entry, lost))
         {
             ensure!(
-                entry.skipped.is_some() || self.may_be_compacted(entry, &answer, lost),
+                entry.skipped.is_some() || self.may_be_compacted(entry, answer.max_wall_ms, lost),
                 LAST_VALUE_STAYS,
                 "{answer} skipped {entry}"
             );

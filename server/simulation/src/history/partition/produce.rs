@@ -81,6 +81,18 @@ impl PartitionHistory {
             .try_for_each(|(offset, record)| self.commit(offset, record, answer, lost))
     }
 
+    /// Whether the record with this sequence, if the log took it, may lie below `log_start`.
+    pub(crate) fn may_lie_below(
+        &self,
+        sequence: Sequence,
+        log_start: i64,
+        lost: MayHaveLost<'_>,
+    ) -> bool {
+        let sent = &self.sent[&self.sequences[&sequence]];
+        let offset = sent.placed.filter(|_| !lost(sent.sent_ms));
+        offset.map_or(0, |(offset, _)| offset) < log_start
+    }
+
     /// OUT_OF_ORDER_SEQUENCE for a batch whose predecessors were all acknowledged. The answer's epoch
     /// is the one in which the producer believed the broker to lead.
     pub(crate) fn on_out_of_order(

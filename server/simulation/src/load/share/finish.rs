@@ -16,7 +16,7 @@ use super::consumer::ShareConsumer;
 use super::group::{DEAD_LETTER_TOPIC, GROUP, ShareGroup};
 use super::records;
 use crate::history::StableRecord;
-use crate::load::client::{Client, Failure, Outcome, check};
+use crate::load::client::{Client, Failure, Outcome, check, max_wall_ms};
 use crate::load::deadline::{AVAILABLE, Deadline};
 use crate::load::offsets::{self, Query};
 use crate::load::topics::{Partition, PartitionId};
@@ -124,7 +124,10 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outc
     let lost = |since_ms| group.context.may_have_lost(&partition, since_ms);
     let mut compactable = BTreeSet::from_iter(log.iter().map(|record| record.offset));
     group.context.history(&partition, |history| {
-        compactable.retain(|offset| history.is_compactable(*offset, &lost));
+        // The only leader that a partition has had cannot have got a record back.
+        compactable.retain(|offset| {
+            partition.leader_epoch > 0 && history.is_compactable(*offset, max_wall_ms(), &lost)
+        });
     });
     group.judge(&partition, |history, _| {
         history.check_end(&log, &compactable, began_at_start)

@@ -455,8 +455,13 @@ fn batches(offsets: &BTreeMap<i64, (DeliveryId, Acknowledge)>) -> Vec<Acknowledg
         .collect()
 }
 
-/// A share partition whose state is deleted with its topic, or lost, has no better error. So it is in Kafka.
+/// A share partition whose state is deleted with its topic, or lost, has no better error.
 fn is_without_state(group: &ShareGroup, partition: &Partition, failure: &Failure) -> bool {
     matches!(failure, Failure::Error(UnknownServerError))
-        && (partition.topic.is_transient || group.may_have_lost_state(partition.id(), 0))
+        && (group
+            .context
+            .cluster
+            .lock()
+            .is_deletion_sent(partition.topic_id)
+            || group.may_have_lost_state(partition.id(), 0))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub use highwater_share::TopicIdPartition;
 use uuid::Uuid;
 
 /// The internal topic that holds groups and committed offsets.
@@ -13,9 +14,6 @@ pub type GroupId = Arc<str>;
 
 /// A member's id, made by the coordinator, or in a consumer group by the client.
 pub type MemberId = Arc<str>;
-
-/// A partition, named by its topic's id.
-pub type TopicIdPartition = (Uuid, i32);
 
 /// Partitions in the order of topic id and index.
 pub type Partitions = BTreeSet<TopicIdPartition>;

@@ -135,7 +135,11 @@ impl<'a> Reset<'a> {
     ) -> Result<()> {
         match self.options.export {
             true => writeln!(out, "{}", csv::write(plans, self.options.group.len() == 1))?,
-            false => write!(out, "{}", tables::new_offsets(plans))?,
+            false => write!(
+                out,
+                "{}",
+                tables::new_offsets(plans, tables::Padding::Fitted)
+            )?,
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use highwater_cluster_client::admin::{NodeInfo, TopicPartition, by_topic};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 
+use super::Offsets;
 use crate::lists::joined;
 use crate::table::{Table, widest};
 
@@ -43,8 +44,16 @@ pub(crate) fn listing(groups: &[ListedGroup]) -> String {
     table.text("", "\n")
 }
 
+/// How one of Kafka's tools pads the new offsets.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Padding {
+    Fitted,
+    /// As the tool for Streams groups does.
+    Fixed,
+}
+
 /// New offsets, as `--reset-offsets` prints them.
-pub(super) fn new_offsets(plans: &BTreeMap<String, BTreeMap<TopicPartition, i64>>) -> String {
+pub(crate) fn new_offsets(plans: &BTreeMap<String, Offsets>, padding: Padding) -> String {
     if plans.is_empty() {
         return "\n".to_owned();
     }
@@ -52,11 +61,16 @@ pub(super) fn new_offsets(plans: &BTreeMap<String, BTreeMap<TopicPartition, i64>
     for (group, offsets) in plans {
         rows.extend(offsets.iter().map(|(partition, to)| (group, partition, to)));
     }
+    let topics = rows.iter().map(|(_, partition, _)| &partition.topic);
+    let [group, topic, offset] = match padding {
+        Padding::Fitted => [widest(15, plans.keys()), widest(15, topics), 0],
+        Padding::Fixed => [30, 30, 15],
+    };
     let mut table = Table::new(&rows);
-    table.fixed("GROUP", widest(15, plans.keys()), |(group, ..)| group);
-    table.fitted("TOPIC", 15, |(_, partition, _)| &partition.topic);
+    table.fixed("GROUP", group, |(group, ..)| group);
+    table.fixed("TOPIC", topic, |(_, partition, _)| &partition.topic);
     table.fixed("PARTITION", 10, |(_, partition, _)| partition.partition);
-    table.fixed("NEW-OFFSET", 0, |(.., offset)| offset);
+    table.fixed("NEW-OFFSET", offset, |(.., offset)| offset);
     table.text("\n", "") + "\n"
 }
 

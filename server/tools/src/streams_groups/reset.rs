@@ -9,8 +9,9 @@ use kafka_protocol::ResponseError;
 
 use super::arguments::StreamsGroupsArguments;
 use super::group::Group;
-use super::{internal_topics, tables, wanted};
+use super::{internal_topics, wanted};
 use crate::group_admin::reset::Reset;
+use crate::group_admin::tables::{Padding, new_offsets};
 use crate::group_admin::{NOT_FOUND, Offsets, committed, print_error, wrapped};
 use crate::printable::cell;
 use crate::topics::delete_named;
@@ -55,7 +56,7 @@ pub(super) async fn run(
     }
     match options.export {
         true => reset.print(&plans, out),
-        false => Ok(write!(out, "{}", tables::new_offsets(&plans))?),
+        false => Ok(write!(out, "{}", new_offsets(&plans, Padding::Fixed))?),
     }
 }
 

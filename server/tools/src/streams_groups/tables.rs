@@ -1,13 +1,11 @@
 //! The tables of `streams-groups`, column by column as Kafka's tool pads them.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use highwater_cluster_client::admin::{Committed, NodeInfo, TopicPartition};
 use highwater_wire::messages::streams_group_describe_response::Assignment;
 
 use super::group::Group;
-use crate::group_admin::Offsets;
 use crate::group_admin::tables::or_missing;
 use crate::lists::joined;
 use crate::table::{Table, widest};
@@ -113,21 +111,4 @@ pub(super) fn state(group: &Group, is_verbose: bool) -> String {
     }
     table.fixed("#MEMBERS", 0, |it| it.members.len());
     table.text("", "\n")
-}
-
-/// New offsets, as `--reset-offsets` prints them.
-pub(super) fn new_offsets(plans: &BTreeMap<String, Offsets>) -> String {
-    if plans.is_empty() {
-        return "\n".to_owned();
-    }
-    let mut rows = Vec::new();
-    for (group, offsets) in plans {
-        rows.extend(offsets.iter().map(|(partition, to)| (group, partition, to)));
-    }
-    let mut table = Table::new(&rows);
-    table.fixed("GROUP", 30, |(group, ..)| group);
-    table.fixed("TOPIC", 30, |(_, partition, _)| &partition.topic);
-    table.fixed("PARTITION", 10, |(_, partition, _)| partition.partition);
-    table.fixed("NEW-OFFSET", 15, |(.., offset)| offset);
-    table.text("\n", "") + "\n"
 }

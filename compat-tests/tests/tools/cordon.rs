@@ -1,13 +1,15 @@
 //! `cordoned.log.dirs` (KIP-1066), set and met by the tools.
 
 use compat_tests::cluster::{
-    Cluster, ClusterOptions, Shape, for_each_cluster, for_each_kind, for_highwater_cluster,
+    Cluster, ClusterOptions, HandMadeBroker, Shape, for_each_cluster, for_each_kind,
+    for_highwater_cluster,
 };
 use compat_tests::process::eventually;
 use compat_tests::raw::messages::latest::DescribeLogDirsRequest;
-use compat_tests::raw::s;
+use compat_tests::raw::{Connection, code, create_topic_request, s};
 use compat_tests::{java_tools, own_tools};
 use kafka_protocol::messages::FindCoordinatorRequest;
+use kafka_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 
 use super::frame::{Both, both, both_plain, file_of, ours, path};
 
@@ -182,6 +184,35 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_replicas() {
         let away = plan("on-1", &[0], 2, "any");
         assert!(succeeds(cluster, "reassign-partitions", &execute(&away)));
         until_dirs(cluster, "on-1", &[(true, 0)]);
+    });
+}
+
+/// Version 1 of BrokerHeartbeat cannot name directories, so its sender could never lift the cordon.
+#[test]
+fn a_broker_that_goes_back_to_a_release_without_cordons_gets_replicas_again() {
+    const CORDONED_LOG_DIRS: i32 = 1;
+    for_highwater_cluster(&options(), |cluster| {
+        let mut broker = HandMadeBroker::new(cluster, 7).unwrap();
+        assert_eq!(broker.register().unwrap(), code::NONE);
+        let one_directory = [&[2], &broker.directory.as_bytes()[..]].concat();
+        let cordoning =
+            (broker.heartbeat()).with_unknown_tagged_field(CORDONED_LOG_DIRS, one_directory.into());
+        let controller = cluster.controller_address(cluster.quorum(1).unwrap().leader);
+        let mut controller = Connection::open(controller.unwrap()).unwrap();
+        let (reply, _) = controller.call_newer(2, &cordoning, &[]).unwrap();
+        assert_eq!(reply.error_code, code::NONE);
+        let create = || {
+            let mut request = create_topic_request("t", -1, -1);
+            let replicas =
+                CreatableReplicaAssignment::default().with_broker_ids(vec![1.into(), 7.into()]);
+            request.topics[0].assignments.push(replicas);
+            let created = cluster.connect(1).unwrap().call(7, &request).unwrap();
+            created.topics[0].error_code
+        };
+        assert_eq!(create(), code::INVALID_REPLICA_ASSIGNMENT);
+
+        broker.unfence().unwrap();
+        assert_eq!(create(), code::NONE);
     });
 }
 

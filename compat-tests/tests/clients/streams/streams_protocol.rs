@@ -8,6 +8,7 @@ use compat_tests::broker::BrokerOptions;
 use compat_tests::clients::Client;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_each_cluster};
 use compat_tests::each_broker::for_each_broker_with;
+use compat_tests::own_tools;
 use compat_tests::process::{eventually, poll};
 use compat_tests::raw::messages::streams::{DescribedGroup, DescribedMember};
 use compat_tests::raw::{Connection, StreamsMember, code, create_topic_request};
@@ -15,7 +16,7 @@ use compat_tests::raw::{Connection, StreamsMember, code, create_topic_request};
 use super::application::{Application, Counts, until_counted_by};
 use super::{
     APPLICATION, EXACTLY_ONCE, NO_CACHE, OUTPUT, TOPIC, ends_with_exact_output, find_coordinator,
-    produce_events,
+    produce_events, until_committed,
 };
 use crate::support::{Batch, LIMIT, create_topic, produce_at};
 
@@ -176,6 +177,45 @@ fn offsets_last_from_the_classic_protocol_over_a_restart_of_static_members_and_b
         until_described(bootstrap, "a classic group", |group| {
             group.error_code == code::GROUP_ID_NOT_FOUND
         });
+    });
+}
+
+/// The steps of "Changing an application" in `docs/streams-groups.md`.
+#[test]
+fn a_changed_application_is_refused_until_its_offsets_are_carried_over_to_a_new_group() {
+    for_each_broker_with(&BrokerOptions::new(), |broker| {
+        create_topic(broker, TOPIC, 3, &[]);
+        create_topic(broker, OUTPUT, 1, &[]);
+        let (bootstrap, state) = (&broker.bootstrap(), tempfile::tempdir().unwrap());
+        let count_to = |total: i64, settings: &[&str]| {
+            produce_events(bootstrap, 0);
+            let application = Application::start(bootstrap, state.path(), settings);
+            application.until_counted("counting", |_, count| count >= total);
+            until_committed(bootstrap);
+            assert_eq!(Vec::from_iter(application.end().into_values()), [total; 10]);
+        };
+        let tool = |name: &str, line: &str| {
+            let line = format!("--bootstrap-server {bootstrap} --group {APPLICATION} {line}");
+            let run = own_tools::run(name, &Vec::from_iter(line.split(' ')), b"").unwrap();
+            assert_eq!(run.status, 0, "{run:?}");
+            run.out
+        };
+        count_to(30, &[STREAMS_PROTOCOL]);
+
+        // The settings of internal topics are part of a topology.
+        let changed = [STREAMS_PROTOCOL, "replication.factor=1"];
+        let (status, counts) = Application::start(bootstrap, state.path(), &changed).until_ended();
+        assert_eq!((status.code(), counts.len()), (Some(1), 0));
+
+        until_described(bootstrap, "empty", |group| group.group_state == "Empty");
+        let offsets = tempfile::NamedTempFile::new().unwrap();
+        let export = "--reset-offsets --all-topics --to-current --dry-run --export";
+        std::fs::write(&offsets, tool("consumer-groups", export)).unwrap();
+        tool("streams-groups", "--delete");
+        let file = offsets.path().display();
+        let import = format!("--reset-offsets --from-file {file} --execute");
+        tool("consumer-groups", &import);
+        count_to(60, &changed);
     });
 }
 

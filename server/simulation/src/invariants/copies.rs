@@ -240,19 +240,21 @@ impl Copies {
         let setting = |key| image.topic_configs(&topic.name)?.get(key);
         self.is_flushed = setting("flush.messages").is_some_and(|value| &**value == "1");
         self.is_compacted |= setting("cleanup.policy").is_some_and(|is| is.contains("compact"));
-        if let Some(BrokerId(winner)) = state.leader
-            && state.leader_epoch != before.leader_epoch
-            && self.may_lose(winner, before, state)
+        let unseen = unseen_election(before, state);
+        let elected = unseen.as_ref().unwrap_or(state);
+        if let Some(BrokerId(winner)) = elected.leader
+            && elected.leader_epoch != before.leader_epoch
+            && self.may_lose(winner, before, elected)
         {
             let is_requested = self.exposure.is_unclean_requested(&self.name);
             let is_allowed = rules.unclean_leader_election || is_requested;
             let election = Election {
-                leader_epoch: state.leader_epoch.0,
+                leader_epoch: elected.leader_epoch.0,
                 winner,
-                candidates: self.candidates(image, before, state, is_requested),
+                candidates: self.candidates(image, before, elected, is_requested),
                 damages: self.damages.clone(),
                 promised_copies: self.promised_copies,
-                is_unclean_allowed: is_allowed && !is_clean(winner, before, state),
+                is_unclean_allowed: is_allowed && !is_clean(winner, before, elected),
                 is_compacted: self.is_compacted,
             };
             self.on_election(election, committed);
@@ -397,6 +399,21 @@ fn is_clean(winner: i32, before: &PartitionImage, state: &PartitionImage) -> boo
     state.leader_epoch.0 == before.leader_epoch.0 + 1
         && (before.isr.contains(&winner) || before.eligible_leader_replicas.contains(&winner))
         && (before.recovering || !state.recovering)
+}
+
+/// The state after an election whose winner has lost the leadership again within the same image. Only an election makes
+/// another replica eligible in a partition without a leader.
+fn unseen_election(before: &PartitionImage, state: &PartitionImage) -> Option<PartitionImage> {
+    let is_new =
+        |id: &&BrokerId| !before.eligible_leader_replicas.contains(id) && !before.isr.contains(id);
+    let winner = *state.eligible_leader_replicas.iter().find(is_new)?;
+    let is_unseen = before.leader.or(state.leader).is_none()
+        && state.leader_epoch.0 > before.leader_epoch.0 + 1;
+    is_unseen.then(|| {
+        let mut elected = state.clone();
+        (elected.leader, elected.leader_epoch.0) = (Some(winner), state.leader_epoch.0 - 1);
+        elected
+    })
 }
 
 impl Contents {

@@ -88,9 +88,9 @@ impl PartitionHistory {
         log_start: i64,
         lost: MayHaveLost<'_>,
     ) -> bool {
-        let sent = &self.sent[&self.sequences[&sequence]];
-        let offset = sent.placed.filter(|_| !lost(sent.sent_ms));
-        offset.map_or(0, |(offset, _)| offset) < log_start
+        let sent = self.sent.values().rfind(|it| it.sequence == Some(sequence));
+        let placed = sent.and_then(|sent| sent.placed.filter(|_| !lost(sent.sent_ms)));
+        placed.map_or(0, |(offset, _)| offset) < log_start
     }
 
     /// OUT_OF_ORDER_SEQUENCE for a batch whose predecessors were all acknowledged. The answer's epoch

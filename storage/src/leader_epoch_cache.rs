@@ -5,6 +5,9 @@
 //! of later records in the batches. An epoch that has no records yet begins at the log's end, and a start drops
 //! such epochs anyway, so it is not written for its own sake.
 //!
+//! No batch tells the start of an epoch that begins in a gap, as compaction leaves them. Once a log may have such an
+//! epoch, every version of the file is therefore forced to disk before it replaces the last one.
+//!
 //! The file begins with the last deleted record, not at the log start. A log without records then still knows the
 //! epoch in which it ends, by which an election compares it with others.
 
@@ -36,6 +39,8 @@ pub(crate) struct LeaderEpochCache {
     file_starts_early: bool,
     /// Whether the file may be lost in a power cut.
     file_is_unsynced: bool,
+    /// Whether an epoch may begin at an offset that no batch has.
+    pub(crate) has_starts_in_gaps: bool,
 }
 
 impl LeaderEpochCache {
@@ -49,6 +54,7 @@ impl LeaderEpochCache {
             file_is_stale: false,
             file_starts_early: false,
             file_is_unsynced: false,
+            has_starts_in_gaps: false,
         };
         match read_leader_epochs(partition_dir) {
             Ok(entries) => {

@@ -21,8 +21,8 @@ fn value_at(connection: &mut Connection, offset: i64) -> Option<String> {
     Some(String::from_utf8(record.value.as_ref()?.to_vec()).unwrap())
 }
 
-/// Broker 3 copies a log whose second epoch has lost its first batches, and leads after `before_leading`.
-fn a_deposed_leader_truncates(before_leading: impl Fn(&mut Cluster)) {
+#[test]
+fn a_leader_that_copied_a_compacted_log_makes_a_deposed_leader_truncate() {
     let options = ClusterOptions::new()
         .with_controller_apart()
         .set("log.cleaner.backoff.ms", 100);
@@ -68,7 +68,6 @@ fn a_deposed_leader_truncates(before_leading: impl Fn(&mut Cluster)) {
 
         cluster.start_again(3).unwrap();
         cluster.wait_for_partition(TOPIC, 0, "3 is in sync", |view| view.isr.contains(&3));
-        before_leading(cluster);
         reassign(cluster, TOPIC, &[3, 2, 1]);
         assert_eq!(elect_preferred(cluster, TOPIC), code::NONE);
         cluster.wait_for_partition(TOPIC, 0, "3 leads", |view| view.leader == 3);
@@ -76,21 +75,5 @@ fn a_deposed_leader_truncates(before_leading: impl Fn(&mut Cluster)) {
         cluster.wait_for_partition(TOPIC, 0, "1 is in sync", |view| view.isr.contains(&1));
         epochs_of_batches(cluster, 1, TOPIC, end);
         assert_eq!(value_at(&mut cluster.connect(1).unwrap(), 1), None);
-    });
-}
-
-#[test]
-fn a_leader_that_copied_a_compacted_log_makes_a_deposed_leader_truncate() {
-    a_deposed_leader_truncates(|_| {});
-}
-
-#[test]
-fn a_leader_of_a_compacted_log_that_lost_its_epochs_makes_a_deposed_leader_truncate() {
-    a_deposed_leader_truncates(|cluster| {
-        cluster.stop(3).unwrap();
-        let folder = cluster.data(3).unwrap().join(format!("{TOPIC}-0"));
-        std::fs::write(folder.join("leader-epoch-checkpoint"), "").unwrap();
-        cluster.start_again(3).unwrap();
-        cluster.wait_for_partition(TOPIC, 0, "3 is back", |view| view.isr.contains(&3));
     });
 }

@@ -16,6 +16,7 @@ use super::swap::groups;
 use super::throttle::Throttle;
 use crate::errors::{ReadError, StorageError};
 use crate::index::AbortedTxn;
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::record_batch::compaction::{
     CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, emptied,
@@ -142,8 +143,11 @@ impl Log {
         let noted = notes
             .take(&segments, &mut map)
             .inspect_err(|_| self.fail_if_unreadable());
-        drop(self.lock_unless_truncated(dirty.truncations)?);
+        let rewriting = self.lock_unless_truncated(dirty.truncations)?;
         noted?;
+        self.epochs.write().has_starts_in_gaps = true;
+        LeaderEpochCache::flush_shared(&self.epochs)?;
+        drop(rewriting);
         let end_offset = map.latest_offset() + 1;
         if end_offset <= dirty.first_dirty_offset && map.is_empty() {
             return Err(CompactionError::Damaged(

@@ -3,7 +3,6 @@
 //! Epochs never decrease along a log. So the checkpoint is right if it is right for the first and the last batch of
 //! each entry, and the start of an epoch can be found by bisection. Neither reads a whole segment.
 
-use std::cell::Cell;
 use std::sync::Arc;
 
 use crate::errors::{ReadError, StorageError};
@@ -19,7 +18,6 @@ pub(super) struct EpochCheck<'a> {
     pub(super) segments: &'a SegmentList,
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
-    pub(super) is_compacted: bool,
 }
 
 impl EpochCheck<'_> {
@@ -29,19 +27,15 @@ impl EpochCheck<'_> {
         if self.agrees(epochs)? {
             return Ok(());
         }
+        // The check has ended early, so it may have missed some.
+        epochs.has_starts_in_gaps = true;
         let found = epochs.entries().to_vec();
-        let mut entries = Vec::new();
+        let mut entries = self.epochs_of_batches()?;
         // Only the checkpoint knows where an epoch began whose first batches were compacted away.
         for entry in &found {
             if self.is_possible(entry)? {
                 entries.push(*entry);
             }
-        }
-        for mut entry in self.epochs_of_batches()? {
-            if self.is_compacted && entries.iter().all(|known| known.epoch != entry.epoch) {
-                entry.start_offset = self.earliest_start(entry, &entries)?;
-            }
-            entries.push(entry);
         }
         entries.sort_by_key(|entry| entry.start_offset);
         epochs.clear();
@@ -69,7 +63,8 @@ impl EpochCheck<'_> {
         }
     }
 
-    fn agrees(&self, epochs: &LeaderEpochCache) -> Result<bool, StorageError> {
+    /// Also notes whether an epoch begins in a gap.
+    fn agrees(&self, epochs: &mut LeaderEpochCache) -> Result<bool, StorageError> {
         let is_right = |batch: BatchHeader| {
             let epoch = Some(LeaderEpoch(batch.partition_leader_epoch));
             let ends = [
@@ -83,13 +78,15 @@ impl EpochCheck<'_> {
         };
         let starts = epochs.entries().iter().map(|entry| entry.start_offset);
         let inner = starts.filter(|start| *start > self.start_offset);
+        let mut has_starts_in_gaps = false;
         for offset in inner.chain([self.start_offset, self.end_offset]) {
-            if !(self.batch_before(offset)?.is_none_or(is_right)
-                && self.batch_from(offset)?.is_none_or(is_right))
-            {
+            let (before, from) = (self.batch_before(offset)?, self.batch_from(offset)?);
+            if !before.into_iter().chain(from).all(is_right) {
                 return Ok(false);
             }
+            has_starts_in_gaps |= from.is_some_and(|batch| batch.base_offset > offset);
         }
+        epochs.has_starts_in_gaps = has_starts_in_gaps;
         Ok(true)
     }
 
@@ -106,43 +103,14 @@ impl EpochCheck<'_> {
             && self.batch_from(entry.start_offset)?.is_none_or(can_follow))
     }
 
-    /// The lowest offset at which an epoch can have begun, given its first batch that is left and the `known` starts.
-    ///
-    /// If a leader takes an epoch to begin too early, a follower truncates records that have later values anyway. If it
-    /// takes it to begin too late, a follower keeps records that were never committed.
-    fn earliest_start(&self, first: EpochEntry, known: &[EpochEntry]) -> Result<i64, StorageError> {
-        let offset = first.start_offset;
-        if offset <= self.start_offset {
-            return Ok(offset);
-        }
-        let is_damaged = Cell::new(false);
-        let before = self.search(self.backwards_from(offset), |segment| {
-            (segment.last_before(offset)).inspect_err(|_| is_damaged.set(true))
-        })?;
-        if is_damaged.get() {
-            // What looks like a gap may be records of an earlier epoch.
-            return Ok(offset);
-        }
-        let earlier = known.iter().filter(|known| known.epoch < first.epoch);
-        let bounds = earlier.map(|known| known.start_offset + 1);
-        let bounds = bounds.chain(before.map(|batch| batch.next_offset()));
-        Ok(bounds.fold(self.start_offset, i64::max).min(offset))
-    }
-
     /// The last batch that begins before `offset`.
     fn batch_before(&self, offset: i64) -> Result<Option<BatchHeader>, StorageError> {
         if offset <= self.start_offset {
             return Ok(None);
         }
-        let earlier = self.backwards_from(offset);
-        let batch = self.search(earlier, |segment| segment.last_before(offset))?;
-        Ok(batch.filter(|batch| batch.last_offset() >= self.start_offset))
-    }
-
-    /// The segments that begin before `offset`, the latest first.
-    fn backwards_from(&self, offset: i64) -> impl Iterator<Item = &Arc<Segment>> {
         let earlier = &self.segments.as_slice()[..=self.segments.floor(offset - 1)];
-        earlier.iter().rev()
+        let batch = self.search(earlier.iter().rev(), |segment| segment.last_before(offset))?;
+        Ok(batch.filter(|batch| batch.last_offset() >= self.start_offset))
     }
 
     /// The first batch that reaches `offset`.

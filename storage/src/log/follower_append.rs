@@ -97,7 +97,11 @@ impl Log {
             }
             check_replicated(&header, bytes, next_offset)?;
             while let Some((epoch, start)) = starts.next_if(|(_, at)| *at <= header.base_offset) {
-                aside::run(|| self.epochs.write().assign(*epoch, *start));
+                aside::run(|| {
+                    let mut epochs = self.epochs.write();
+                    epochs.assign(*epoch, *start);
+                    epochs.has_starts_in_gaps = true;
+                });
             }
             let epoch = LeaderEpoch(header.partition_leader_epoch);
             self.write_epoch_before_append(epoch, header.base_offset)?;

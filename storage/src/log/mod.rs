@@ -320,7 +320,15 @@ impl Log {
         if epoch.0 < 0 || !self.epochs.read().is_write_due(epoch, offset) {
             return Ok(());
         }
-        aside::run(|| self.epochs.write().before_append(epoch, offset))
+        aside::run(|| {
+            let mut epochs = self.epochs.write();
+            if !epochs.has_starts_in_gaps {
+                return epochs.before_append(epoch, offset);
+            }
+            epochs.assign(epoch, offset);
+            drop(epochs);
+            LeaderEpochCache::flush_shared(&self.epochs)
+        })
     }
 
     /// The largest epoch not above `epoch`, and where it ends; None when that is not known here. An epoch before

@@ -346,7 +346,6 @@ impl OpenLog {
             segments: &segments,
             start_offset: log_start_offset,
             end_offset: log_end_offset,
-            is_compacted: self.config.cleanup_policy.compact,
         };
         check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());

@@ -1,6 +1,6 @@
 //! The leader epoch checkpoint agrees with the batches.
 
-use super::compaction::compacted;
+use super::compaction::{compacted, keyed, pass};
 use super::*;
 
 const RIGHT: &str = "0\n3\n0 0\n1 20\n4 50\n";
@@ -112,29 +112,36 @@ fn epochs_that_begin_in_gaps_are_stored_with_the_batches_that_follow_them() {
 }
 
 #[test]
-fn a_repair_takes_an_epoch_of_a_compacted_log_to_begin_as_early_as_it_can_have() {
-    for (config, checkpoint, repaired) in [
-        (compacted(), "0", vec![(1, 0), (3, 6), (4, 21)]),
-        (compacted(), "1\n1 2", vec![(1, 2), (3, 6), (4, 21)]),
-        (compacted(), "2\n1 2\n3 9", vec![(1, 2), (3, 9), (4, 21)]),
-        (
-            compacted(),
-            "2\n1 2\n2 9",
-            vec![(1, 2), (2, 9), (3, 10), (4, 21)],
-        ),
-        // There a gap is a hole, whose records other replicas may still have.
-        (small_segments(), "0", vec![(1, 5), (3, 20), (4, 30)]),
-    ] {
-        let fixture = Fixture::new(config);
-        let log = fixture.open();
-        let batches = [(5, 1), (20, 3), (30, 4)].map(|(at, epoch)| replicated(at, epoch));
-        log.append_as_follower(&batches.concat().into(), LeaderEpoch(4), NOW_MS)
-            .expect("appended");
+fn the_checkpoint_is_forced_to_disk_with_each_epoch_once_one_may_begin_in_a_gap() {
+    let is_on_disk = |log: &Log| !log.epochs.read().is_flush_due();
+    let is_synced_in = |log: &Log, epoch| {
+        for value in 0..20 {
+            let records = keyed(&[(0, Some(value))]);
+            log.append_as_leader(&records, LeaderEpoch(epoch), AppendOrigin::Client, NOW_MS)
+                .expect("appended");
+        }
+        is_on_disk(log)
+    };
+    let reopened = |fixture: &Fixture, log: Log| {
         log.close().expect("closed");
-        let path = fixture.dir().join("leader-epoch-checkpoint");
-        std::fs::write(path, format!("0\n{checkpoint}\n")).expect("written");
-        assert_eq!(entries(&fixture.open_with(true, 31)), repaired);
-    }
+        fixture.open_with(true, log.log_end_offset())
+    };
+    let fixture = Fixture::new(compacted());
+    let log = fixture.open();
+    assert!(!is_synced_in(&log, 0));
+    let log = reopened(&fixture, log);
+    assert!(!is_synced_in(&log, 1));
+    log.set_high_watermark(log.log_end_offset());
+    assert!(pass(&log, NOW_MS) && is_on_disk(&log));
+    assert!(is_synced_in(&log, 2));
+    assert!(is_synced_in(&reopened(&fixture, log), 3));
+
+    let other = Fixture::new(compacted());
+    let copy = other.open();
+    let (batch, epoch) = (replicated(5, 1).into(), LeaderEpoch(1));
+    copy.append_unflushed_as_follower(&batch, &[(epoch, 0)], epoch, NOW_MS)
+        .expect("appended");
+    assert!(is_on_disk(&copy) && is_synced_in(&copy, 2));
 }
 
 #[test]

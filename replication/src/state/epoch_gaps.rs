@@ -12,6 +12,9 @@ use highwater_storage::record_batch::Batches;
 use super::follower::FetchPosition;
 use super::truncation::EpochEnd;
 
+/// How many questions about one gap are in flight together. One at a time, a gap of many epochs would take as many round trips.
+const MAX_QUESTIONS: usize = 32;
+
 /// An epoch that begins at an unknown offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EpochGap {
@@ -45,30 +48,41 @@ pub(crate) fn epoch_gaps(sent: FetchPosition, records: &[u8]) -> Vec<EpochGap> {
 }
 
 impl EpochGap {
-    /// The epoch whose end the leader is to be asked for; `None` if there is no earlier one.
-    pub(crate) fn question(&self) -> Option<LeaderEpoch> {
-        (self.epoch.0 > 0).then(|| LeaderEpoch(self.epoch.0 - 1))
+    /// The epochs whose ends the leader is to be asked for next, the latest first.
+    pub(crate) fn questions(&self) -> impl Iterator<Item = LeaderEpoch> + use<> {
+        let lowest = self.previous.map_or(0, |previous| previous.0.max(0));
+        let earlier = (lowest..self.epoch.0).rev();
+        earlier.take(MAX_QUESTIONS).map(LeaderEpoch)
     }
 
-    /// Takes the leader's answer. Gives the epoch with its start, and the part of the gap that is left before it.
-    pub(crate) fn on_answer(
-        self,
-        answer: Option<EpochEnd>,
-    ) -> Option<((LeaderEpoch, i64), Option<Self>)> {
-        let (first, last) = self.offsets.into_inner();
-        let Some(end) = answer.filter(|end| end.end_offset > first) else {
-            return Some(((self.epoch, first), None));
-        };
-        // The leader knows no epoch at these offsets: it has deleted them meanwhile, or never knew one.
-        if end.end_offset > last {
-            return None;
+    /// Takes the answers to the [questions](Self::questions), in their order. Adds the starts that they tell to `starts`,
+    /// the latest first, and gives the part of the gap that is left before those.
+    pub(crate) fn on_answers(
+        mut self,
+        answers: &[Option<EpochEnd>],
+        starts: &mut Vec<(LeaderEpoch, i64)>,
+    ) -> Option<Self> {
+        let first = *self.offsets.start();
+        let latest_asked = self.epoch.0 - 1;
+        while self.epoch.0 > 0 {
+            // An epoch begins where the one before it ends.
+            let index = (latest_asked - (self.epoch.0 - 1)) as usize;
+            let Some(answer) = answers.get(index) else {
+                return Some(self);
+            };
+            // Otherwise the leader knows no epoch at these offsets: it has deleted them meanwhile, or never knew one.
+            let end = answer.filter(|end| end.end_offset <= *self.offsets.end())?;
+            starts.push((self.epoch, end.end_offset.max(first)));
+            if end.end_offset <= first
+                || Some(end.epoch) <= self.previous
+                || end.epoch >= self.epoch
+            {
+                return None;
+            }
+            (self.epoch, self.offsets) = (end.epoch, first..=end.end_offset - 1);
         }
-        let rest = (Some(end.epoch) > self.previous && end.epoch < self.epoch).then(|| Self {
-            epoch: end.epoch,
-            offsets: first..=end.end_offset - 1,
-            previous: self.previous,
-        });
-        Some(((self.epoch, end.end_offset), rest))
+        starts.push((LeaderEpoch(0), first));
+        None
     }
 }
 
@@ -80,7 +94,7 @@ mod tests {
     use super::super::truncation::FollowerLog;
     use super::*;
 
-    /// The starts that a follower in epoch 8 learns from batches of one record, and how many questions that takes.
+    /// The starts that a follower in epoch 80 learns from batches of one record, and how many round trips that takes.
     fn learnt(
         leader: &[(i32, i64)],
         (last_epoch, fetch_offset): (Option<i32>, i64),
@@ -89,7 +103,7 @@ mod tests {
         let leader = Epochs(leader.to_vec(), 100, 100);
         let sent = FetchPosition {
             fetch_offset,
-            leader_epoch: LeaderEpoch(8),
+            leader_epoch: LeaderEpoch(80),
             last_fetched_epoch: last_epoch.map(LeaderEpoch),
         };
         let records = Vec::from_iter(batches.iter().flat_map(|(epoch, offset)| {
@@ -99,39 +113,45 @@ mod tests {
             builder.append(0, None, None);
             builder.build().expect("a batch")
         }));
-        let (mut gaps, mut starts, mut questions) = (epoch_gaps(sent, &records), Vec::new(), 0);
+        let (mut gaps, mut starts, mut rounds) = (epoch_gaps(sent, &records), Vec::new(), 0);
         while let Some(gap) = gaps.pop() {
-            let answer = gap.question().and_then(|epoch| {
-                questions += 1;
+            rounds += 1;
+            let answers = Vec::from_iter(gap.questions().map(|epoch| {
                 let (epoch, end_offset) = leader.end_offset_for_epoch(epoch)?;
                 Some(EpochEnd { epoch, end_offset })
-            });
-            if let Some(((epoch, start), rest)) = gap.on_answer(answer) {
-                starts.insert(0, (epoch.0, start));
-                gaps.extend(rest);
-            }
+            }));
+            gaps.extend(gap.on_answers(&answers, &mut starts));
         }
-        (starts, questions)
+        let starts = starts.iter().rev().map(|(epoch, start)| (epoch.0, *start));
+        (starts.collect(), rounds)
     }
 
-    const LEADER: &[(i32, i64)] = &[(0, 0), (2, 10), (3, 20), (6, 30), (8, 40), (9, 50)];
+    const LEADER: &[(i32, i64)] = &[(0, 0), (2, 10), (3, 20), (6, 30), (8, 40), (90, 50)];
 
     #[test]
     fn a_follower_learns_each_start_in_a_gap() {
         let all = LEADER[..4].to_vec();
-        assert_eq!(learnt(LEADER, (None, 0), &[(6, 35)]), (all, 3));
+        assert_eq!(learnt(LEADER, (None, 0), &[(6, 35)]), (all, 1));
         let later = LEADER[1..5].to_vec();
         let batches = [(0, 4), (3, 20), (3, 25), (8, 41)];
-        assert_eq!(learnt(LEADER, (Some(0), 2), &batches), (later, 4));
+        assert_eq!(learnt(LEADER, (Some(0), 2), &batches), (later, 2));
         let one = vec![(2, 10)];
         assert_eq!(learnt(LEADER, (Some(0), 10), &[(2, 15)]), (one, 1));
+    }
+
+    #[test]
+    fn one_round_trip_tells_many_epochs_and_skips_those_without_records() {
+        let many = Vec::from_iter((0..=70).map(|epoch| (epoch, i64::from(epoch))));
+        assert_eq!(learnt(&many, (None, 0), &[(70, 75)]), (many, 3));
+        let few = vec![(0, 0), (1, 5), (79, 10)];
+        assert_eq!(learnt(&few, (None, 0), &[(79, 75)]), (few, 2));
     }
 
     #[test]
     fn nothing_is_asked_without_a_gap_between_epochs_that_are_appended() {
         for (position, batches) in [
             ((Some(0), 9), vec![(0, 9), (2, 10), (2, 19), (3, 20)]),
-            ((Some(6), 31), vec![(6, 35), (9, 55)]),
+            ((Some(6), 31), vec![(6, 35), (90, 55)]),
             ((None, 0), vec![(-1, 5)]),
         ] {
             assert_eq!(learnt(LEADER, position, &batches), (Vec::new(), 0));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use highwater_host::clock;
 use highwater_storage::{LeaderEpoch, StorageError};
 
+use super::epoch_starts::EpochStarts;
 use super::followed::key_of;
 use super::session::Key;
 use super::task::{Fetcher, blocking};
@@ -13,7 +14,6 @@ use crate::runtime::leader_endpoint::{
     FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset, TopicIdPartition,
 };
 use crate::runtime::partition::{FollowError, Partition};
-use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
     FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, LogEndStep, LogStartStep,
 };
@@ -38,6 +38,7 @@ impl Fetcher {
     /// Carries out all answers of a response, and waits for the flushes that they have made due.
     pub(super) async fn on_answers(&mut self, answers: Vec<FetchedPartition>) {
         let (mut unyielded, mut flushing) = (0, Vec::new());
+        let mut starts = self.starts_in_gaps(&answers).await;
         for answer in answers {
             let key = (answer.topic_id, answer.partition);
             let Some(sent) = self.session.sent(&key) else {
@@ -52,7 +53,8 @@ impl Fetcher {
                 state,
                 sent,
             };
-            unyielded += self.on_answer(&answered, answer.answer).await;
+            let starts = starts.remove(&key).unwrap_or(Ok(Vec::new()));
+            unyielded += self.on_answer(&answered, answer.answer, starts).await;
             if answered.partition.log().is_flush_owed() {
                 answered.partition.flush_soon();
                 flushing.push(answered.partition);
@@ -80,6 +82,7 @@ impl Fetcher {
         &self,
         answered: &Answered,
         answer: Result<FetchedRecords, LeaderError>,
+        starts_in_gaps: EpochStarts,
     ) -> usize {
         let log = answered.partition.followed_log();
         let told = match &answer {
@@ -99,7 +102,7 @@ impl Fetcher {
             FollowerStep::Drop => {}
             FollowerStep::Append { .. } => match answer {
                 Ok(fetched) if log.hole.is_some() => self.resolve_hole(answered, fetched).await,
-                Ok(fetched) => match self.starts_in_gaps(answered, &fetched).await {
+                Ok(fetched) => match starts_in_gaps {
                     Ok(starts) => return self.append(answered, &fetched, &starts),
                     Err(error) => self.on_look_up_error(answered, &error),
                 },
@@ -118,27 +121,6 @@ impl Fetcher {
             FollowerStep::Fail => self.fence(answered),
         }
         0
-    }
-
-    /// Asks for the starts of the epochs whose first batches are compacted away; gives them in ascending order.
-    async fn starts_in_gaps(
-        &self,
-        answered: &Answered,
-        fetched: &FetchedRecords,
-    ) -> Result<Vec<(LeaderEpoch, i64)>, LookUpError> {
-        let (mut gaps, mut starts) = (epoch_gaps(answered.sent, &fetched.records), Vec::new());
-        while let Some(gap) = gaps.pop() {
-            let answer = match gap.question() {
-                Some(epoch) => self.epoch_end(answered, epoch).await?,
-                None => None,
-            };
-            if let Some((start, rest)) = gap.on_answer(answer) {
-                starts.push(start);
-                gaps.extend(rest);
-            }
-        }
-        starts.reverse();
-        Ok(starts)
     }
 
     fn append(
@@ -244,7 +226,8 @@ impl Fetcher {
                 }
             }
             LogStartStep::FindEpochEnd(epoch) => {
-                let cut = truncation(self.epoch_end(answered, epoch).await?, &log);
+                let end = self.epoch_end(partition, leader_epoch, epoch).await?;
+                let cut = truncation(end, &log);
                 self.truncate(answered, cut.offset).await;
             }
             LogStartStep::FetchAgain => self.back_off(answered),
@@ -263,13 +246,13 @@ impl Fetcher {
         Ok(asked.await??)
     }
 
-    async fn epoch_end(
+    pub(super) async fn epoch_end(
         &self,
-        answered: &Answered,
+        partition: &Partition,
+        leader_epoch: LeaderEpoch,
         epoch: LeaderEpoch,
     ) -> Result<Option<EpochEnd>, LookUpError> {
-        let partition = topic_id_partition(&answered.partition);
-        let leader_epoch = answered.sent.leader_epoch;
+        let partition = topic_id_partition(partition);
         let asked = (self.endpoint).end_offset_for_epoch(partition, leader_epoch, epoch);
         Ok(asked.await??)
     }
@@ -343,7 +326,7 @@ impl Fetcher {
 
 /// Why a leader's offsets are not known.
 #[derive(Debug, thiserror::Error)]
-enum LookUpError {
+pub(super) enum LookUpError {
     #[error(transparent)]
     Endpoint(#[from] LeaderEndpointError),
     #[error(transparent)]

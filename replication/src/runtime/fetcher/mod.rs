@@ -7,6 +7,7 @@
 //! still does for the old role has no effect.
 
 mod answers;
+mod epoch_starts;
 mod followed;
 mod session;
 mod task;

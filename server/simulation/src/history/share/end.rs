@@ -34,6 +34,7 @@ impl ShareHistory {
             offset,
             id,
             is_aborted,
+            ..
         } in log
         {
             let deliveries = self.deliveries_of(offset);

@@ -67,6 +67,7 @@ fn log(offset: i64, id: u64, is_aborted: bool) -> [StableRecord; 1] {
     [StableRecord {
         offset,
         id: RecordId(id),
+        key: 0,
         is_aborted,
     }]
 }

@@ -15,6 +15,7 @@ pub(super) const ONLY_SENT: &str = "only what was sent is read";
 pub(crate) struct StableRecord {
     pub(crate) offset: i64,
     pub(crate) id: RecordId,
+    pub(crate) key: u64,
     /// Whether the response's list of aborted transactions makes a client drop it.
     pub(crate) is_aborted: bool,
 }

@@ -59,6 +59,7 @@ fn response(records: &[(u64, bool)]) -> StableFetch {
         .map(|(&(id, is_aborted), offset)| StableRecord {
             offset,
             id: RecordId(id),
+            key: 0,
             is_aborted,
         });
     StableFetch {

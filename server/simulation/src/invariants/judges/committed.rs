@@ -116,6 +116,16 @@ impl Committed {
             "it leads in epoch {epoch} from offset {inherited}, but {end} was committed"
         );
         self.end_offset = self.end_offset.min(inherited);
+        if self.end_offset < end {
+            // Its branch may begin among the records that the leader before it had deleted.
+            let mut batches = self.entries.iter().map(|entry| &entry.batch);
+            let replaced = batches.find(|batch| {
+                log.overlapping(batch).is_some() && !log.covers(batch, self.is_compacted)
+            });
+            self.end_offset = replaced.map_or(self.end_offset, |batch| {
+                batch.base_offset.min(self.end_offset)
+            });
+        }
         self.entries.retain(|Entry { batch, .. }| {
             (log.start_offset..self.end_offset).contains(&batch.last_offset())
                 && log.overlapping(batch).is_some()

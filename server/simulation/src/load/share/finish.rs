@@ -96,6 +96,27 @@ async fn drain(group: &ShareGroup, consumer: &mut ShareConsumer) -> Outcome<Prog
     Ok(Progress::Done(partitions))
 }
 
+/// The offsets of the last leader's `log` that an earlier leader may have compacted away.
+fn compactable(group: &ShareGroup, partition: &Partition, log: &[StableRecord]) -> BTreeSet<i64> {
+    if partition.leader_epoch == 0 || !partition.topic.cleanup.is_compacted() {
+        return BTreeSet::new();
+    }
+    let lost = |since_ms| group.context.may_have_lost(partition, since_ms);
+    let mut later_keys = BTreeSet::new();
+    let mut offsets = BTreeSet::new();
+    group.context.history(partition, |history| {
+        for record in log.iter().rev() {
+            // A partition's history has no transactional records.
+            let is_outdated = match partition.topic.is_transactional {
+                true => record.is_aborted || !later_keys.insert(record.key),
+                false => history.is_compactable(record.offset, max_wall_ms(), &lost),
+            };
+            offsets.extend(is_outdated.then_some(record.offset));
+        }
+    });
+    offsets
+}
+
 async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outcome<()> {
     let unled = Failure::Error(LeaderNotAvailable);
     let partition = client
@@ -121,14 +142,7 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outc
         .highest_log_start(TopicId(id.0), id.1);
     log.retain(|record| record.offset >= highest_start);
     let began_at_start = group.began_at_start(&partition);
-    let lost = |since_ms| group.context.may_have_lost(&partition, since_ms);
-    let mut compactable = BTreeSet::from_iter(log.iter().map(|record| record.offset));
-    group.context.history(&partition, |history| {
-        // The only leader that a partition has had cannot have got a record back.
-        compactable.retain(|offset| {
-            partition.leader_epoch > 0 && history.is_compactable(*offset, max_wall_ms(), &lost)
-        });
-    });
+    let compactable = compactable(group, &partition, &log);
     group.judge(&partition, |history, _| {
         history.check_end(&log, &compactable, began_at_start)
     });

@@ -182,6 +182,7 @@ pub(in crate::load) fn decode(fetch_offset: i64, data: &PartitionData) -> Result
                 fetch.records.push(StableRecord {
                     offset: record.offset,
                     id: sent.id,
+                    key: sent.key,
                     is_aborted: aborting.contains(&header.producer_id),
                 });
             } else if let ControlRecord::EndTransaction(marker) =

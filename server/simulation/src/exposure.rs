@@ -2,7 +2,7 @@
 //!
 //! The faults write the first. From that and from the nodes' files, the observer decides at each election whether a
 //! loss is excused (`invariants/judges/excuses.rs`) and writes the second, which is all that the clients go by.
-//! Share consumers also look up the leader epochs and log starts of the replicas here.
+//! Share consumers also look up the leader epochs, log starts and log ends of the replicas here.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -44,6 +44,16 @@ struct GivenUp {
     name: TopicPartition,
     /// What is committed later is safe again. `u64::MAX` while a replica may still be on the abandoned branch.
     until_ms: u64,
+    logs: AbandonedLogs,
+}
+
+/// What the logs of a partition were like until its replicas agreed again after a loss.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct AbandonedLogs {
+    /// None reached further.
+    pub(crate) end_offset: i64,
+    /// Whether a leader had offsets without a batch.
+    pub(crate) has_gap: bool,
 }
 
 #[derive(Debug, Default)]
@@ -54,6 +64,7 @@ struct State {
     given_up: BTreeMap<(TopicId, i32), GivenUp>,
     /// The highest that any replica was seen to have.
     log_starts: BTreeMap<(TopicId, i32), i64>,
+    log_ends: BTreeMap<(TopicId, i32), i64>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -93,6 +104,7 @@ impl Exposure {
         let log_start = replica.log().log_start_offset();
         let known = self.highest_log_start(key.0, key.1);
         self.0.lock().log_starts.insert(key, known.max(log_start));
+        self.on_log_end(key, replica.log().log_end_offset());
         self.node(node, |node| {
             node.replicas.insert(key, Arc::downgrade(replica))
         });
@@ -182,12 +194,42 @@ impl Exposure {
 
     /// An election has given up records of the partition, with an excuse.
     pub(crate) fn on_given_up(&self, topic: TopicId, name: &TopicPartition) {
+        let (mut state, key) = (self.0.lock(), (topic, name.partition));
+        let logs = AbandonedLogs {
+            end_offset: state.log_ends.get(&key).copied().unwrap_or(0),
+            has_gap: (state.given_up.get(&key)).is_some_and(|earlier| earlier.logs.has_gap),
+        };
         let given_up = GivenUp {
             name: name.clone(),
             until_ms: u64::MAX,
+            logs,
         };
-        let key = (topic, name.partition);
-        self.0.lock().given_up.insert(key, given_up);
+        state.given_up.insert(key, given_up);
+    }
+
+    fn on_log_end(&self, key: (TopicId, i32), end_offset: i64) {
+        let mut state = self.0.lock();
+        let highest = state.log_ends.entry(key).or_default();
+        *highest = end_offset.max(*highest);
+        if let Some(given_up) = state.given_up.get_mut(&key)
+            && given_up.until_ms == u64::MAX
+        {
+            given_up.logs.end_offset = given_up.logs.end_offset.max(end_offset);
+        }
+    }
+
+    /// A leader has a gap after an excused loss.
+    pub(crate) fn on_gap(&self, topic: TopicId, index: i32) {
+        if let Some(given_up) = self.0.lock().given_up.get_mut(&(topic, index)) {
+            given_up.logs.has_gap = true;
+        }
+    }
+
+    /// The default if the partition has lost nothing.
+    pub(crate) fn abandoned_logs(&self, topic: TopicId, index: i32) -> AbandonedLogs {
+        let state = self.0.lock();
+        let given_up = state.given_up.get(&(topic, index));
+        given_up.map(|given_up| given_up.logs).unwrap_or_default()
     }
 
     /// All replicas of the partition follow its present leader.
@@ -212,9 +254,12 @@ impl Exposure {
         since_ms: u64,
     ) -> bool {
         let state = self.0.lock();
-        state.given_up.values().any(|GivenUp { name, until_ms }| {
-            *name.topic == *topic && fits(name.partition) && *until_ms >= since_ms
-        })
+        state
+            .given_up
+            .values()
+            .any(|GivenUp { name, until_ms, .. }| {
+                *name.topic == *topic && fits(name.partition) && *until_ms >= since_ms
+            })
     }
 }
 
@@ -234,6 +279,24 @@ mod tests {
         exposure.on_one_branch(topic, 0, 30);
         assert!(exposure.may_have_lost_in("t", |index| index == 0, 20));
         assert!(!exposure.may_have_lost(topic, 0, 21));
+    }
+
+    #[test]
+    fn abandoned_logs_grow_only_until_the_replicas_agree_again() {
+        let (exposure, topic) = (Exposure::default(), TopicId(Uuid::from_u128(1)));
+        let end_after = |end_offset| {
+            exposure.on_log_end((topic, 0), end_offset);
+            exposure.abandoned_logs(topic, 0).end_offset
+        };
+        assert_eq!(end_after(10), 0);
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        assert_eq!([end_after(4), end_after(12)], [10, 12]);
+        exposure.on_gap(topic, 0);
+        exposure.on_one_branch(topic, 0, 20);
+        assert_eq!(end_after(30), 12);
+        exposure.on_given_up(topic, &TopicPartition::new("t", 0));
+        let logs = exposure.abandoned_logs(topic, 0);
+        assert_eq!((logs.end_offset, logs.has_gap), (30, true));
     }
 
     #[test]

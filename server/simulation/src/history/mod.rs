@@ -20,5 +20,8 @@ pub(crate) use group::{Commit, GroupHistory};
 pub(crate) use partition::{
     Cleanup, Fetched, FetchedBatch, PartitionHistory, Record, RecordId, Sequence,
 };
-pub(crate) use share::{Acknowledge, Acquired, DeliveryId, LeaderAnswer, ShareHistory, ShareRules};
+pub(crate) use share::{
+    Acknowledge, Acquired, DeliveryId, FinalLog, LeaderAnswer, Losses, ShareHistory, ShareRules,
+    Start,
+};
 pub(crate) use transactions::{StableFetch, StableRecord, TransactionHistory, TransactionId};

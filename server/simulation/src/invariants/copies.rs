@@ -137,6 +137,10 @@ impl Copies {
         self.exposure.on_given_up(self.topic_id, &self.name);
     }
 
+    pub(super) fn on_leader_with_gap(&self) {
+        self.exposure.on_gap(self.topic_id, self.name.partition);
+    }
+
     /// The node's replica is in the ISR of the present leader, and has all that is committed.
     pub(super) fn on_in_sync(&mut self, node: i32) {
         self.damages.retain(|damage| damage.node != node);

@@ -180,7 +180,10 @@ impl PartitionHistory {
             && self
                 .committed
                 .on_leader(&sample, now_ms(), &|missing| copies.excuses(epoch, missing))?;
-        self.committed.is_compacted |= has_gap && sample.view.is_leader();
+        if has_gap && sample.view.is_leader() {
+            self.committed.is_compacted = true;
+            self.copies.on_leader_with_gap();
+        }
         let from = if sample.is_rewritten {
             0
         } else {

@@ -14,7 +14,7 @@ use super::context::Context;
 use super::topics::Partition;
 use crate::plan::Weights;
 
-const CONSUMER: BrokerId = BrokerId(-1);
+pub(super) const CONSUMER: BrokerId = BrokerId(-1);
 
 #[derive(Debug, Clone, Copy)]
 enum Operation {

@@ -15,6 +15,8 @@ pub(crate) struct LeaderAnswer {
     /// Since when the request's session is known to have been open. A share partition may leave memory with the last
     /// session of its group.
     pub(crate) session_since_ms: Option<u64>,
+    /// When the consumer took its member id.
+    pub(crate) member_since_ms: u64,
 }
 
 impl LeaderAnswer {

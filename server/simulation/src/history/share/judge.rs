@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::delivery::Acknowledge::{self, Accept, Gap, Reject, Release, Renew};
 use super::delivery::{Acquired, Delivery, DeliveryId, LeaderAnswer};
-use crate::history::answer::MayHaveLost;
+use super::losses::{Losses, Stored};
 use crate::verdict::{Verdict, ensure, violated};
 
 pub(super) const DONE_STAYS: &str = "nothing accepted or rejected is delivered again";
@@ -12,7 +12,9 @@ pub(super) const ONE_OWNER: &str = "a record has one owner";
 pub(super) const COUNTS: &str = "delivery counts rise up to the limit";
 pub(super) const OWNER_DECIDES: &str = "an owner's acknowledgement is taken";
 
-const FINAL: &[Acknowledge] = &[Accept, Reject, Gap];
+pub(super) const FINAL: &[Acknowledge] = &[Accept, Reject, Gap];
+/// Those that are confirmed only after a write.
+pub(super) const WRITTEN: &[Acknowledge] = &[Accept, Reject, Gap, Release];
 
 /// The group's settings.
 #[derive(Debug, Clone, Copy)]
@@ -22,13 +24,13 @@ pub(crate) struct ShareRules {
     pub(crate) is_read_committed: bool,
 }
 
-/// In each method, `lost` speaks of the stored state of the share partition.
 #[derive(Debug)]
 pub(crate) struct ShareHistory {
     pub(super) rules: ShareRules,
     pub(super) deliveries: BTreeMap<i64, Vec<Delivery>>,
     /// Each may have raised delivery counts without anybody seeing it.
     pub(super) unanswered_fetches: i64,
+    pub(super) stored: Stored,
 }
 
 impl ShareHistory {
@@ -37,6 +39,7 @@ impl ShareHistory {
             rules,
             deliveries: BTreeMap::new(),
             unanswered_fetches: 0,
+            stored: Stored::default(),
         }
     }
 
@@ -54,6 +57,11 @@ impl ShareHistory {
         all.filter_map(move |(own, delivery)| (own != index).then_some(delivery))
     }
 
+    /// Whether the share partition may have been without its state at some time from `since_ms` on.
+    pub(crate) fn may_load_anew(&self, since_ms: u64, losses: Losses<'_>) -> bool {
+        self.stored.may_load_anew(since_ms, losses)
+    }
+
     pub(crate) fn on_fetch_sent(&mut self) {
         self.unanswered_fetches += 1;
     }
@@ -66,7 +74,7 @@ impl ShareHistory {
         &mut self,
         acquired: Acquired,
         by: LeaderAnswer,
-        lost: MayHaveLost<'_>,
+        losses: Losses<'_>,
     ) -> Verdict<DeliveryId> {
         let new = Delivery {
             acquired,
@@ -83,8 +91,9 @@ impl ShareHistory {
             "{new}, with a limit of {limit}"
         );
         for old in self.deliveries_of(acquired.offset) {
-            let binds =
-                |stored: LeaderAnswer| by.must_know(&stored) && !lost(stored.answer.asked_ms);
+            let binds = |stored: LeaderAnswer| {
+                by.must_know(&stored) && !self.stored.may_be_gone(stored.answer.asked_ms, losses)
+            };
             ensure!(
                 !(old.is_one_of(FINAL) && old.confirmed.is_some_and(binds)),
                 DONE_STAYS,
@@ -95,7 +104,7 @@ impl ShareHistory {
                     .session_since_ms
                     .is_some_and(|ms| ms < old.by.answer.answered_ms)
                 && by.answer.is_after(&old.by.answer)
-                && !lost(0);
+                && !self.may_load_anew(old.by.answer.asked_ms, losses);
             ensure!(
                 count > old.acquired.delivery_count
                     || !(is_remembered || old.stored(&[Release]).is_some_and(binds)),
@@ -109,17 +118,16 @@ impl ShareHistory {
     }
 
     /// The session of the delivery has taken a request that was sent at `asked_ms`, so it was open until then.
-    pub(crate) fn on_held(
-        &mut self,
-        id: DeliveryId,
-        asked_ms: u64,
-        lost: MayHaveLost<'_>,
-    ) -> Verdict {
+    pub(crate) fn on_held(&mut self, id: DeliveryId, asked_ms: u64, losses: Losses<'_>) -> Verdict {
         self.delivery(id).held_until_ms = asked_ms;
         let own = *self.delivery(id);
-        match self.others(id).find(|other| own.overlaps(other)) {
-            Some(other) if !lost(0) => violated!(ONE_OWNER, "{other}, during the lock of {own}"),
-            _ => Ok(()),
+        let rival = self.others(id).find(|other| {
+            let since_ms = own.by.answer.asked_ms.min(other.by.answer.asked_ms);
+            own.overlaps(other) && !self.may_load_anew(since_ms, losses)
+        });
+        match rival {
+            Some(rival) => violated!(ONE_OWNER, "{rival}, during the lock of {own}"),
+            None => Ok(()),
         }
     }
 
@@ -137,11 +145,14 @@ impl ShareHistory {
         &mut self,
         ids: &[DeliveryId],
         by: LeaderAnswer,
-        lost: MayHaveLost<'_>,
+        losses: Losses<'_>,
     ) -> Verdict {
-        let owned_all = ids.iter().all(|id| self.delivery(*id).was_owner_at(&by));
+        let owned_all = ids.iter().all(|id| {
+            let own = *self.delivery(*id);
+            own.was_owner_at(&by) && !self.may_load_anew(own.by.answer.asked_ms, losses)
+        });
         ensure!(
-            !owned_all || lost(0),
+            !owned_all,
             OWNER_DECIDES,
             "{by} refused {ids:?} within their locks"
         );
@@ -153,7 +164,7 @@ impl ShareHistory {
         &mut self,
         id: DeliveryId,
         by: LeaderAnswer,
-        lost: MayHaveLost<'_>,
+        losses: Losses<'_>,
     ) -> Verdict {
         let lock_ms = self.rules.lock_ms;
         let own = self.delivery(id);
@@ -163,9 +174,13 @@ impl ShareHistory {
             own.locked_until_ms = by.answer.asked_ms + lock_ms;
         }
         let own = *own;
+        if own.stored(WRITTEN).is_some() {
+            self.stored.push(by);
+        }
         let rival = self.others(id).find(|other| {
             let stored = other.stored(FINAL);
-            stored.is_some_and(|stored| !lost(stored.answer.asked_ms.min(by.answer.asked_ms)))
+            let since_ms = stored.map(|stored| stored.answer.asked_ms.min(by.answer.asked_ms));
+            since_ms.is_some_and(|since_ms| !self.stored.may_be_gone(since_ms, losses))
         });
         match rival.filter(|_| own.stored(FINAL).is_some()) {
             Some(rival) => violated!(ONE_OWNER, "both {rival} and {own}"),

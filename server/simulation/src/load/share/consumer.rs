@@ -62,6 +62,8 @@ pub(in crate::load) struct ShareConsumer {
     version: i16,
     coordinator: Option<i32>,
     id: StrBytes,
+    /// When it took that id.
+    since_ms: u64,
     epoch: i32,
     heartbeat_due_ms: u64,
     assigned: BTreeSet<PartitionId>,
@@ -79,6 +81,7 @@ impl ShareConsumer {
             group: Arc::clone(group),
             coordinator: None,
             id: StrBytes::default(),
+            since_ms: 0,
             epoch: 0,
             heartbeat_due_ms: 0,
             assigned: BTreeSet::new(),
@@ -96,6 +99,7 @@ impl ShareConsumer {
                 .disconnect("the consumer ends");
         }
         self.id = format!("share#{}", self.group.context.unique()).into();
+        self.since_ms = now_ms();
         (self.epoch, self.heartbeat_due_ms) = (0, 0);
         self.assigned.clear();
         self.sessions.clear();
@@ -172,7 +176,7 @@ impl ShareConsumer {
     }
 
     fn session(&mut self, broker: i32) -> &mut Session {
-        let new = || Session::new(broker, self.version, self.id.clone());
+        let new = || Session::new(broker, self.version, self.id.clone(), self.since_ms);
         self.sessions.entry(broker).or_insert_with(new)
     }
 

@@ -8,21 +8,24 @@ use highwater_storage::record_batch::{Batches, Record};
 use highwater_wire::messages::DescribeShareGroupOffsetsRequest;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::ResponseError::LeaderNotAvailable;
-use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, TopicName};
 
 use super::consumer::ShareConsumer;
 use super::group::{DEAD_LETTER_TOPIC, GROUP, ShareGroup};
 use super::records;
-use crate::history::StableRecord;
+use crate::history::{FinalLog, StableRecord};
 use crate::load::client::{Client, Failure, Outcome, check, max_wall_ms};
 use crate::load::deadline::{AVAILABLE, Deadline};
-use crate::load::offsets::{self, Query};
+use crate::load::offsets::{self, CONSUMER, Query};
 use crate::load::topics::{Partition, PartitionId};
 use crate::load::transactions::{READ_COMMITTED, decode};
 
 const DRAINS: &str = "a share group gets through its backlog";
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
 
 pub(in crate::load) async fn finish(group: &Arc<ShareGroup>) {
     let mut consumer = ShareConsumer::new(group, "last-share-consumer");
@@ -36,9 +39,9 @@ pub(in crate::load) async fn finish(group: &Arc<ShareGroup>) {
         }
     };
     let deadline = Deadline::start();
-    for partition in partitions {
-        while let Err(failure) = Box::pin(judge(group, &mut consumer.client, partition.id())).await
-        {
+    for (partition, end) in partitions {
+        let id = partition.id();
+        while let Err(failure) = Box::pin(judge(group, &mut consumer.client, id, end)).await {
             consumer.client.mark_stale();
             deadline
                 .back_off(AVAILABLE, format!("{partition} cannot be read: {failure}"))
@@ -50,29 +53,25 @@ pub(in crate::load) async fn finish(group: &Arc<ShareGroup>) {
 enum Progress {
     Acquired,
     Waiting(String),
-    /// These have no lag.
-    Done(Vec<Partition>),
+    /// Each with the group's start offset, behind which it has nothing to deliver.
+    Done(Vec<(Partition, i64)>),
 }
 
-/// After a loss, the state may be gone or speak of offsets that now have other records, and a transaction may hang.
-fn is_excused(group: &ShareGroup, partition: &Partition) -> bool {
+/// After a loss of its marker or of its coordinator's record, a transaction may stay open.
+fn may_wait_for_ever(group: &ShareGroup, partition: &Partition) -> bool {
     let context = &group.context;
-    group.may_have_lost_state(partition.id(), 0)
-        || context.may_have_lost(partition, 0)
-        || (partition.topic.is_transactional && context.may_have_lost_transactions())
+    group.rules.is_read_committed
+        && partition.topic.is_transactional
+        && (context.may_have_lost(partition, 0) || context.may_have_lost_transactions())
 }
 
 async fn drain(group: &ShareGroup, consumer: &mut ShareConsumer) -> Outcome<Progress> {
-    let mut partitions = consumer.client.partitions().await;
+    let partitions = consumer.client.partitions().await;
     if partitions.is_empty() {
         return Err(Failure::Error(LeaderNotAvailable));
     }
-    partitions.retain(|partition| !is_excused(group, partition));
     if consumer.accept_and_fetch(&partitions, 100).await? > 0 {
         return Ok(Progress::Acquired);
-    }
-    if partitions.is_empty() {
-        return Ok(Progress::Done(partitions));
     }
     let request = DescribeShareGroupOffsetsRequest {
         groups: vec![DescribeShareGroupOffsetsRequestGroup {
@@ -83,17 +82,63 @@ async fn drain(group: &ShareGroup, consumer: &mut ShareConsumer) -> Outcome<Prog
     let coordinator = consumer.coordinator().await?;
     let (response, _) = consumer.client.call(coordinator, &request).await?;
     check(response.groups[0].error_code)?;
-    for partition in &partitions {
+    let mut done = Vec::new();
+    for partition in partitions {
         let topics = response.groups[0].topics.iter();
         let found = topics
             .filter(|topic| topic.topic_id == partition.topic_id)
             .flat_map(|topic| &topic.partitions)
             .find(|found| found.partition_index == partition.index);
-        if found.is_none_or(|found| found.lag != 0) {
-            return Ok(Progress::Waiting(format!("{partition} has {found:?}")));
+        // The lag alone would not do: it also takes off what the group has finished beyond the end of a shortened log.
+        let name = (partition.topic.wire_name(), partition.index);
+        let isolation = if group.rules.is_read_committed {
+            READ_COMMITTED
+        } else {
+            0
+        };
+        let end = list(&consumer.client, partition.leader, name, LATEST, isolation).await?;
+        let may_lag = may_wait_for_ever(group, &partition);
+        match found.filter(|found| found.start_offset >= end && (found.lag == 0 || may_lag)) {
+            Some(found) => done.push((partition, found.start_offset)),
+            None => {
+                let problem = format!("{partition} ends at {end} and has {found:?}");
+                return Ok(Progress::Waiting(problem));
+            }
         }
     }
-    Ok(Progress::Done(partitions))
+    Ok(Progress::Done(done))
+}
+
+async fn list(
+    client: &Client,
+    leader: i32,
+    (name, index): (TopicName, i32),
+    timestamp: i64,
+    isolation_level: i8,
+) -> Outcome<i64> {
+    let partition = ListOffsetsPartition::default()
+        .with_partition_index(index)
+        .with_timestamp(timestamp);
+    let topic = ListOffsetsTopic::default()
+        .with_name(name)
+        .with_partitions(vec![partition]);
+    let request = ListOffsetsRequest::default()
+        .with_replica_id(CONSUMER)
+        .with_isolation_level(isolation_level)
+        .with_topics(vec![topic]);
+    let (response, _) = client.call(leader, &request).await?;
+    let found = &response.topics[0].partitions[0];
+    check(found.error_code).map(|()| found.offset)
+}
+
+/// See [`FinalLog::hidden_below`].
+fn hidden_below(group: &ShareGroup, partition: &Partition) -> i64 {
+    let (topic, exposure) = (&partition.topic, &group.context.exposure);
+    let logs = exposure.abandoned_logs(TopicId(partition.topic_id), partition.index);
+    let hides = logs.has_gap
+        || topic.cleanup.is_compacted()
+        || (topic.is_transactional && group.rules.is_read_committed);
+    if hides { logs.end_offset } else { 0 }
 }
 
 /// The offsets of the last leader's `log` that an earlier leader may have compacted away.
@@ -117,7 +162,7 @@ fn compactable(group: &ShareGroup, partition: &Partition, log: &[StableRecord]) 
     offsets
 }
 
-async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outcome<()> {
+async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId, end: i64) -> Outcome<()> {
     let unled = Failure::Error(LeaderNotAvailable);
     let partition = client
         .any_partition(|it| it.id() == id && it.leader >= 0)
@@ -140,26 +185,31 @@ async fn judge(group: &ShareGroup, client: &mut Client, id: PartitionId) -> Outc
         .context
         .exposure
         .highest_log_start(TopicId(id.0), id.1);
-    log.retain(|record| record.offset >= highest_start);
-    let began_at_start = group.began_at_start(&partition);
     let compactable = compactable(group, &partition, &log);
-    group.judge(&partition, |history, _| {
-        history.check_end(&log, &compactable, began_at_start)
+    log.retain(|record| (highest_start..end).contains(&record.offset));
+    group.judge(&partition, |history, losses| {
+        let log = FinalLog {
+            records: &log,
+            compactable: &compactable,
+            hidden_below: hidden_below(group, &partition),
+            lost: &|since_ms| group.context.may_have_lost(&partition, since_ms),
+        };
+        history.check_end(&log, group.start_in(&partition), losses)
     });
     // A letter names its topic, and so not the incarnation.
-    if group.has_dead_letters
-        && !partition.topic.is_transient
-        && let Some(letters) = dead_letters(client, &partition).await?
-    {
-        group.judge(&partition, |history, _| {
-            history.check_dead_letters(&log, &letters)
+    if group.has_dead_letters && !partition.topic.is_transient {
+        let letters = dead_letters(client, &partition).await?;
+        let exposure = &group.context.exposure;
+        let lost = |since_ms| exposure.may_have_lost_in(DEAD_LETTER_TOPIC, |_| true, since_ms);
+        group.judge(&partition, |history, losses| {
+            history.check_dead_letters(&log, &letters, &lost, losses)
         });
     }
     Ok(())
 }
 
-/// The offsets of `source` that have a dead letter; `None` if letters may have been lost.
-async fn dead_letters(client: &mut Client, source: &Partition) -> Outcome<Option<BTreeSet<i64>>> {
+/// The offsets of `source` that have a dead letter.
+async fn dead_letters(client: &mut Client, source: &Partition) -> Outcome<BTreeSet<i64>> {
     let topics = client.refresh().await.map(|metadata| metadata.topics);
     let topic = topics.iter().flatten().find(|topic| {
         topic
@@ -169,22 +219,11 @@ async fn dead_letters(client: &mut Client, source: &Partition) -> Outcome<Option
             && topic.partitions.iter().any(|it| it.leader_id.0 >= 0)
     });
     let topic = topic.ok_or(Failure::Error(LeaderNotAvailable))?;
-    if client
-        .context
-        .exposure
-        .may_have_lost(TopicId(topic.topic_id), 0, 0)
-    {
-        return Ok(None);
-    }
+    let leader = topic.partitions[0].leader_id.0;
+    let name = (TopicName(DEAD_LETTER_TOPIC.into()), 0);
+    let start = list(client, leader, name, EARLIEST, 0).await?;
     let mut offsets = BTreeSet::new();
-    for (_, data) in read(
-        client,
-        topic.partitions[0].leader_id.0,
-        (topic.topic_id, 0),
-        0,
-    )
-    .await?
-    {
+    for (_, data) in read(client, leader, (topic.topic_id, 0), start).await? {
         let letters = records::decode(&data.records.unwrap_or_default());
         for letter in letters.expect("the observer has checked these batches") {
             if header(&letter, "topic") == source.topic.name
@@ -198,7 +237,7 @@ async fn dead_letters(client: &mut Client, source: &Partition) -> Outcome<Option
             }
         }
     }
-    Ok(Some(offsets))
+    Ok(offsets)
 }
 
 fn header(letter: &Record, name: &str) -> String {

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
 use parking_lot::Mutex;
 
 use super::consumer::ShareConsumer;
-use crate::history::{MayHaveLost, ShareHistory, ShareRules};
+use crate::history::{Losses, ShareHistory, ShareRules, Start};
 use crate::load::client::{Client, Failure, Outcome, TIMEOUT_MS, check};
 use crate::load::context::{Context, partition_for};
 use crate::load::deadline::Deadline;
@@ -155,23 +155,22 @@ impl ShareGroup {
         Ok(())
     }
 
-    /// Whether the group is owed the partition's records from the first on. A partition that is added to a topic
-    /// which the group knows begins at 0.
-    pub(super) fn began_at_start(&self, partition: &Partition) -> bool {
-        self.is_earliest || (self.has_early_start && !partition.topic.is_transient)
+    /// A partition that is added to a topic which the group knows begins at 0.
+    pub(super) fn start_in(&self, partition: &Partition) -> Start {
+        if self.is_earliest {
+            Start::Earliest
+        } else if self.has_early_start && !partition.topic.is_transient {
+            Start::LatestOfEmptyLog
+        } else {
+            Start::Latest
+        }
     }
 
-    /// A group coordinator that has forgotten a share partition begins its state anew at any later time.
-    pub(super) fn may_have_lost_state(
-        &self,
-        (topic_id, index): PartitionId,
-        since_ms: u64,
-    ) -> bool {
-        let key = format!("{GROUP}:{}:{index}", TopicId(topic_id));
-        let is_own = |state_index| state_index == partition_for(&key, SHARE_STATE_PARTITIONS);
-        let exposure = &self.context.exposure;
-        exposure.may_have_lost_in(SHARE_STATE_TOPIC, is_own, since_ms)
-            || self.context.may_have_lost_group(GROUP, 0)
+    /// Whether a loss may have left the share partition without its state at some time from `since_ms` on.
+    pub(super) fn may_lack_state(&self, partition: &Partition, since_ms: u64) -> bool {
+        self.judge(partition, |history, losses| {
+            Ok(history.may_load_anew(since_ms, losses))
+        })
     }
 
     pub(super) fn history<T>(
@@ -187,10 +186,18 @@ impl ShareGroup {
     pub(super) fn judge<T>(
         &self,
         partition: &Partition,
-        check: impl FnOnce(&mut ShareHistory, MayHaveLost<'_>) -> Verdict<T>,
+        check: impl FnOnce(&mut ShareHistory, Losses<'_>) -> Verdict<T>,
     ) -> T {
-        let lost = |since_ms| self.may_have_lost_state(partition.id(), since_ms);
-        let verdict = self.history(partition, |history| check(history, &lost));
+        let is_own = |index| {
+            let (topic_id, own) = (TopicId(partition.topic_id), partition.index);
+            index == partition_for(&format!("{GROUP}:{topic_id}:{own}"), SHARE_STATE_PARTITIONS)
+        };
+        let exposure = &self.context.exposure;
+        let losses = Losses {
+            state: &|since_ms| exposure.may_have_lost_in(SHARE_STATE_TOPIC, is_own, since_ms),
+            group: &|since_ms| self.context.may_have_lost_group(GROUP, since_ms),
+        };
+        let verdict = self.history(partition, |history| check(history, losses));
         verdict.unwrap_or_else(|violation| {
             story::fail(
                 violation.invariant,

@@ -39,6 +39,7 @@ pub(super) struct Session {
     broker: i32,
     version: i16,
     member_id: StrBytes,
+    member_since_ms: u64,
     /// Of the next request.
     epoch: i32,
     /// When the request that opened it was answered.
@@ -60,11 +61,17 @@ struct Answered<T> {
 }
 
 impl Session {
-    pub(super) fn new(broker: i32, version: i16, member_id: StrBytes) -> Self {
+    pub(super) fn new(
+        broker: i32,
+        version: i16,
+        member_id: StrBytes,
+        member_since_ms: u64,
+    ) -> Self {
         Self {
             broker,
             version,
             member_id,
+            member_since_ms,
             epoch: 0,
             opened_ms: 0,
             wanted: Vec::new(),
@@ -281,6 +288,7 @@ impl Session {
                 epoch_when_asked,
                 epoch_when_answered: epoch(&id),
                 session_since_ms: (!self.has_lost_request).then_some(self.opened_ms),
+                member_since_ms: self.member_since_ms,
             };
             (id, leader)
         });
@@ -322,8 +330,8 @@ impl Session {
         self.epoch += 1;
         for ((partition, _), held) in &self.held {
             if held.is_of_session && !self.has_lost_request {
-                group.judge(&self.partitions[partition], |history, lost| {
-                    history.on_held(held.id, answer.asked_ms, lost)
+                group.judge(&self.partitions[partition], |history, losses| {
+                    history.on_held(held.id, answer.asked_ms, losses)
                 });
             }
         }
@@ -360,20 +368,18 @@ impl Session {
             client.report("share acknowledge", &details, &outcome);
             let ids = Vec::from_iter(offsets.values().map(|(id, _)| *id));
             match outcome {
-                Ok(_) => group.judge(partition, |history, lost| {
+                Ok(_) => group.judge(partition, |history, losses| {
                     ids.iter()
-                        .try_for_each(|id| history.on_confirmed(*id, by, lost))
+                        .try_for_each(|id| history.on_confirmed(*id, by, losses))
                 }),
                 // A new leader's window may end before the offsets.
                 Err(Failure::Error(InvalidRecordState | InvalidRequest)) => {
-                    group.judge(partition, |history, lost| {
-                        history.on_refused(&ids, by, lost)
+                    group.judge(partition, |history, losses| {
+                        history.on_refused(&ids, by, losses)
                     });
                 }
                 Err(failure) => {
-                    if !group.may_have_lost_state(*id, 0)
-                        && !is_without_state(group, partition, &failure)
-                    {
+                    if !is_without_state(group, partition, &failure, by) {
                         expect_retriable(&failure, format_args!("share acknowledge {details}"));
                     }
                     result = Err(failure);
@@ -400,7 +406,7 @@ impl Session {
             check(data.error_code).map(|()| format!("[{}]", Vec::from_iter(ranges).join(", ")));
         client.report("share fetch", format_args!("{partition} by {by}"), &outcome);
         if let Err(failure) = outcome {
-            let is_excused = is_without_state(group, partition, &failure);
+            let is_excused = is_without_state(group, partition, &failure, by);
             if !is_excused && !SURVIVED_ERRORS.contains(&data.error_code) {
                 story::fail(
                     "faults cause only retriable errors",
@@ -415,8 +421,8 @@ impl Session {
         let all = records::acquired(group, partition, data, by.answer);
         for &acquired in &all {
             let held = Held {
-                id: group.judge(partition, |history, lost| {
-                    history.on_delivered(acquired, by, lost)
+                id: group.judge(partition, |history, losses| {
+                    history.on_delivered(acquired, by, losses)
                 }),
                 has_record: acquired.record.is_some(),
                 is_of_session: true,
@@ -456,12 +462,17 @@ fn batches(offsets: &BTreeMap<i64, (DeliveryId, Acknowledge)>) -> Vec<Acknowledg
 }
 
 /// A share partition whose state is deleted with its topic, or lost, has no better error.
-fn is_without_state(group: &ShareGroup, partition: &Partition, failure: &Failure) -> bool {
+fn is_without_state(
+    group: &ShareGroup,
+    partition: &Partition,
+    failure: &Failure,
+    by: LeaderAnswer,
+) -> bool {
     matches!(failure, Failure::Error(UnknownServerError))
         && (group
             .context
             .cluster
             .lock()
             .is_deletion_sent(partition.topic_id)
-            || group.may_have_lost_state(partition.id(), 0))
+            || group.may_lack_state(partition, by.answer.asked_ms))
 }

@@ -92,6 +92,11 @@ impl Plan {
         self.seed % 3 == 1
     }
 
+    /// A third of the seeds that have neither of the two above.
+    pub(crate) fn has_streams_group(&self) -> bool {
+        self.seed % 9 == 2
+    }
+
     pub(crate) fn has_share_group(&self) -> bool {
         has_share_group(self.seed)
     }

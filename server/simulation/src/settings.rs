@@ -29,6 +29,11 @@ const ALWAYS_SET: &[(&str, &[i64])] = &[
     ("group.consumer.session.timeout.ms", &[4000]),
     ("group.consumer.min.heartbeat.interval.ms", &[500]),
     ("group.consumer.heartbeat.interval.ms", &[500]),
+    ("group.streams.min.session.timeout.ms", &[1000]),
+    ("group.streams.session.timeout.ms", &[4000]),
+    ("group.streams.min.heartbeat.interval.ms", &[500]),
+    ("group.streams.heartbeat.interval.ms", &[500]),
+    ("group.streams.num.standby.replicas", &[1]),
 ];
 
 /// As [`ALWAYS_SET`], in the seeds with a share group.
@@ -110,6 +115,8 @@ const HURRIED: &[(&str, &[i64])] = &[
         &[3000, 1 << 30],
     ),
     ("group.consumer.assignment.interval.ms", &[0, 1000]),
+    ("group.streams.assignment.interval.ms", &[0, 1000]),
+    ("group.streams.initial.rebalance.delay.ms", &[0, 500]),
     ("offsets.commit.timeout.ms", &[2000]),
     (
         "transaction.abort.timed.out.transaction.cleanup.interval.ms",

@@ -27,6 +27,8 @@ pub(super) struct Context {
     pub(super) topics: Vec<Arc<Topic>>,
     /// Whether the members of the group speak the consumer protocol, beside the classic one.
     pub(super) has_consumer_protocol: bool,
+    /// Whether they are the threads of a Kafka Streams application instead.
+    pub(super) has_streams_group: bool,
     /// Faults last longer with the shipped time-outs, so the clients are slower by this factor.
     pub(super) slowness: u64,
     pub(super) exposure: Exposure,
@@ -46,6 +48,7 @@ impl Context {
             brokers: plan.brokers().collect(),
             topics,
             has_consumer_protocol: plan.has_consumer_protocol(),
+            has_streams_group: plan.has_streams_group(),
             slowness: if runs_defaults(plan.seed) { 2 } else { 1 },
             exposure,
             cluster: Mutex::default(),

@@ -11,7 +11,7 @@ use super::client::Client;
 use super::consumer::Consumer;
 use super::context::Context;
 use super::deadline::{AVAILABLE, Deadline};
-use super::member::Member;
+use super::member::{INTERNAL_PARTITIONS, INTERNAL_REPLICAS, INTERNAL_TOPICS, Member};
 use super::offsets::{self, Query};
 use super::producer::Producer;
 use super::topics::Partition;
@@ -31,7 +31,31 @@ pub(super) async fn run(context: &Arc<Context>) {
             .back_off(AVAILABLE, format!("the group does not work: {failure}"))
             .await;
     }
+    if context.has_streams_group {
+        check_internal_topics(&mut producer.client, deadline).await;
+    }
     read_everything(context).await;
+}
+
+/// Retries, since only the coordinator is known to have heard of them.
+async fn check_internal_topics(client: &mut Client, deadline: Deadline) {
+    let wanted = vec![INTERNAL_REPLICAS as usize; INTERNAL_PARTITIONS as usize];
+    for name in INTERNAL_TOPICS {
+        loop {
+            let topics = client.refresh().await.into_iter().flat_map(|it| it.topics);
+            let partitions = topics
+                .filter(|topic| topic.name.as_ref().is_some_and(|own| own.as_str() == name))
+                .flat_map(|topic| topic.partitions);
+            let replicas = Vec::from_iter(partitions.map(|it| it.replica_nodes.len()));
+            if replicas == wanted {
+                break;
+            }
+            let problem = format!("the partitions of {name} have {replicas:?} replicas");
+            deadline
+                .back_off("a Streams group gets its internal topics", problem)
+                .await;
+        }
+    }
 }
 
 /// Retries, since the last changes may still be on their way.

@@ -75,6 +75,8 @@ impl Load {
             (1, 1, 1)
         } else if plan.has_consumer_protocol() {
             (2, 1, rng.u32(2..=3))
+        } else if plan.has_streams_group() {
+            (2, 1, 3)
         } else {
             (rng.u32(2..=3), rng.u32(1..=2), rng.u32(1..=2))
         };

@@ -10,6 +10,7 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 
 use super::client::{Client, Outcome, TIMEOUT_MS, check};
 use super::context::Context;
+use super::member::INTERNAL_TOPICS;
 use super::share::DEAD_LETTER_TOPIC;
 use super::topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use crate::settings::DEFAULT_MIN_INSYNC_REPLICAS;
@@ -49,12 +50,14 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
     if is_calm && metadata.brokers.len() < context.brokers.len() {
         return waiting;
     }
-    for name in context.topics.iter().map(|topic| topic.name).chain([
+    let others = [
         OFFSETS_TOPIC,
         TRANSACTIONS_TOPIC,
         SHARE_STATE_TOPIC,
         DEAD_LETTER_TOPIC,
-    ]) {
+    ];
+    let names = context.topics.iter().map(|topic| topic.name);
+    for name in names.chain(others).chain(INTERNAL_TOPICS) {
         let is_exposed = damaged
             >= context
                 .topic(name)

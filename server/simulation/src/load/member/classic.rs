@@ -43,7 +43,7 @@ impl Member {
     fn protocol_name(&self) -> StrBytes {
         match self.protocol {
             Protocol::Opaque => OPAQUE_PROTOCOL.into(),
-            Protocol::Classic | Protocol::Consumer => "consumer".into(),
+            _ => "consumer".into(),
         }
     }
 

@@ -1,11 +1,12 @@
-//! ConsumerGroupHeartbeat (KIP-848).
+//! ConsumerGroupHeartbeat (KIP-848), and what StreamsGroupHeartbeat has in common with it.
 
 use std::collections::BTreeSet;
 
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, TopicName};
+use kafka_protocol::protocol::{Request, StrBytes};
 
-use super::{Member, group_id};
+use super::{Member, Protocol, group_id};
 use crate::history::Answer;
 use crate::load::client::{Outcome, TIMEOUT_MS, usual_or_odd};
 use crate::load::topics::PartitionId;
@@ -15,7 +16,7 @@ use crate::plan::one_of;
 #[derive(Default)]
 pub(super) struct Heartbeats {
     /// An assignment that it has not taken up yet.
-    told: Option<(BTreeSet<PartitionId>, Answer)>,
+    pub(super) told: Option<(BTreeSet<PartitionId>, Answer)>,
     /// The coordinator has the subscription, and the member has had its answer.
     is_in_step: bool,
     is_acknowledged: bool,
@@ -45,17 +46,24 @@ impl Member {
             .with_member_epoch(epoch)
     }
 
+    pub(super) fn sent_epoch(&self) -> i32 {
+        if self.is_active { self.generation } else { 0 }
+    }
+
     async fn send_heartbeat(&mut self) -> Outcome<()> {
         if self.id.is_empty() {
             self.id = format!("{}#{}", self.name, self.context.unique()).into();
         }
-        let sent_epoch = if self.is_active { self.generation } else { 0 };
-        let mut request = self.request(sent_epoch);
         let is_full = !std::mem::take(&mut self.heartbeats.is_in_step);
+        let names_owned = is_full || !self.heartbeats.is_acknowledged;
+        if self.protocol == Protocol::Streams {
+            return Box::pin(self.send_streams_heartbeat(names_owned)).await;
+        }
+        let mut request = self.request(self.sent_epoch());
         if is_full {
             self.subscribe(&mut request);
         }
-        if is_full || !self.heartbeats.is_acknowledged {
+        if names_owned {
             let owned = self.reads.iter().map(|(topic_id, index)| {
                 TopicPartitions::default()
                     .with_topic_id(*topic_id)
@@ -63,15 +71,40 @@ impl Member {
             });
             request.topic_partitions = Some(owned.collect());
         }
+        let (response, answer) = self
+            .call_heartbeat("consumer heartbeat", &request, names_owned, |response| {
+                (response.error_code, response.error_message.clone())
+            })
+            .await?;
+        let assignment = response.assignment.map(|assignment| {
+            let topics = assignment.topic_partitions.iter();
+            let partitions = topics.flat_map(|topic| {
+                let indexes = topic.partitions.iter();
+                indexes.map(|index| (topic.topic_id, *index))
+            });
+            partitions.collect()
+        });
+        self.on_heartbeat(response.member_epoch, assignment, answer);
+        Ok(())
+    }
+
+    /// Sends a heartbeat and judges its failure. `error` finds the code and the message in the response.
+    pub(super) async fn call_heartbeat<R: Request>(
+        &mut self,
+        operation: &'static str,
+        request: &R,
+        names_owned: bool,
+        error: impl FnOnce(&R::Response) -> (i16, Option<StrBytes>),
+    ) -> Outcome<(R::Response, Answer)> {
         let mut is_unknown_epoch = false;
         let asked_ms = simulation_machine::now_ms();
-        let outcome = self.call("consumer heartbeat", &request, |response| {
-            let message = response.error_message.as_deref();
+        let outcome = self.call(operation, request, |response| {
+            let (code, message) = error(response);
             is_unknown_epoch = message.is_some_and(|text| text.contains("greater member epoch"));
-            response.error_code
+            code
         });
         let outcome = outcome.await;
-        if request.topic_partitions.is_some() {
+        if names_owned {
             self.note_unanswered(&outcome);
         }
         if let Some(coordinator) = self.coordinator.filter(|_| is_unknown_epoch) {
@@ -79,33 +112,40 @@ impl Member {
             self.context
                 .judge_group(|group, lost| group.on_epoch_unknown(&self.id, answer, lost));
         }
-        let (response, answer) = outcome?;
+        outcome
+    }
+
+    /// A heartbeat was accepted.
+    pub(super) fn on_heartbeat(
+        &mut self,
+        epoch: i32,
+        assignment: Option<BTreeSet<PartitionId>>,
+        answer: Answer,
+    ) {
         self.judge_confirmed(answer);
-        if response.member_epoch != sent_epoch {
+        if epoch != self.sent_epoch() {
             let mut group = self.context.group.lock();
             group.ownership.on_epoch(&self.id, answer);
         }
-        (self.generation, self.is_active) = (response.member_epoch, true);
+        (self.generation, self.is_active) = (epoch, true);
         (self.heartbeats.is_in_step, self.heartbeats.is_acknowledged) = (true, true);
-        if let Some(assignment) = response.assignment {
-            let topics = assignment.topic_partitions.iter();
-            let partitions = topics.flat_map(|topic| {
-                let indexes = topic.partitions.iter();
-                indexes.map(|index| (topic.topic_id, *index))
-            });
-            self.heartbeats.told = Some((partitions.collect(), answer));
+        if let Some(assignment) = assignment {
+            self.heartbeats.told = Some((assignment, answer));
         }
-        Ok(())
+    }
+
+    pub(super) fn any_rebalance_timeout_ms(&mut self) -> i32 {
+        match usual_or_odd(&mut self.consumer.client.rng, TIMEOUT_MS) {
+            // It means "as before".
+            -1 => TIMEOUT_MS,
+            timeout_ms => timeout_ms,
+        }
     }
 
     /// To the topics that it reads, by name or by pattern, and perhaps to one that is deleted and made again.
     fn subscribe(&mut self, request: &mut ConsumerGroupHeartbeatRequest) {
+        request.rebalance_timeout_ms = self.any_rebalance_timeout_ms();
         let rng = &mut self.consumer.client.rng;
-        request.rebalance_timeout_ms = match usual_or_odd(rng, TIMEOUT_MS) {
-            // It means "as before".
-            -1 => TIMEOUT_MS,
-            timeout_ms => timeout_ms,
-        };
         if self.is_active {
             request.subscribed_topic_names = Some(self.heartbeats.topics.clone());
             return;
@@ -124,6 +164,11 @@ impl Member {
 
     pub(super) async fn leave_by_heartbeat(&mut self) -> Outcome<()> {
         let epoch = if self.instance_id.is_some() { -2 } else { -1 };
+        if self.protocol == Protocol::Streams {
+            let request = self.streams_request(epoch);
+            let left = self.call("leave streams", &request, |response| response.error_code);
+            return left.await.map(drop);
+        }
         let request = self.request(epoch);
         self.call("leave by heartbeat", &request, |response| {
             response.error_code

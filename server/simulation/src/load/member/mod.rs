@@ -2,6 +2,7 @@
 
 mod classic;
 mod consumer_protocol;
+mod streams;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Request, StrBytes};
 
 use self::consumer_protocol::Heartbeats;
+pub(super) use self::streams::{INTERNAL_PARTITIONS, INTERNAL_REPLICAS, INTERNAL_TOPICS};
 use super::client::{Failure, Outcome, check, expect_retriable};
 use super::commits;
 use super::consumer::Consumer;
@@ -32,6 +34,14 @@ enum Protocol {
     Classic,
     /// ConsumerGroupHeartbeat.
     Consumer,
+    /// StreamsGroupHeartbeat.
+    Streams,
+}
+
+impl Protocol {
+    fn is_classic(self) -> bool {
+        matches!(self, Protocol::Opaque | Protocol::Classic)
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -60,11 +70,14 @@ pub(super) struct Member {
     /// For its lives as a static member.
     name: String,
     instance_id: Option<StrBytes>,
+    /// Members of a Streams group with the same number are threads of one process.
+    process: u64,
     id: StrBytes,
     /// Or member epoch.
     generation: i32,
     /// False while it has to join.
     is_active: bool,
+    /// In a Streams group, the claims of its tasks.
     reads: BTreeSet<PartitionId>,
     /// How many partitions a classic member knew of when it got its own.
     known_at_sync: usize,
@@ -85,6 +98,7 @@ impl Member {
             protocol: Protocol::Opaque,
             name,
             instance_id: None,
+            process: 0,
             id: StrBytes::default(),
             generation: -1,
             is_active: false,
@@ -99,10 +113,14 @@ impl Member {
     /// As a restarted process, which may speak the other protocol: so the group migrates both ways.
     fn start_over(&mut self) {
         self.forget_membership();
+        let rng = &mut self.consumer.client.rng;
         if self.context.has_consumer_protocol {
-            let rng = &mut self.consumer.client.rng;
             let protocols = [Protocol::Consumer, Protocol::Consumer, Protocol::Classic];
             self.protocol = one_of(rng, &protocols);
+        } else if self.context.has_streams_group {
+            (self.protocol, self.process) = (Protocol::Streams, rng.u64(1..=2));
+        }
+        if self.protocol != Protocol::Opaque {
             self.instance_id = (rng.u32(..3) == 0).then(|| self.name.clone().into());
         }
     }
@@ -123,7 +141,7 @@ impl Member {
             let max_idle_ms = match self.protocol {
                 Protocol::Opaque => 2400,
                 // A partition changes hands in several heartbeats.
-                Protocol::Classic | Protocol::Consumer => 900,
+                Protocol::Classic | Protocol::Consumer | Protocol::Streams => 900,
             };
             // Not slower than that, or its session would end.
             let client = &mut self.consumer.client;
@@ -151,12 +169,11 @@ impl Member {
         let attempt = async {
             self.ensure_active().await?;
             let partitions = self.subscribed().await;
-            if !partitions
-                .iter()
-                .all(|each| self.reads.contains(&each.id()))
-            {
+            let lacks_tasks = self.protocol == Protocol::Streams
+                && !streams::stateful_tasks().all(|task| self.reads.contains(&task));
+            if lacks_tasks || !partitions.iter().all(|each| self.is_reading(each)) {
                 // Only for new partitions: each classic rebalance begins the sessions of dead static members again.
-                if self.protocol != Protocol::Consumer && partitions.len() != self.known_at_sync {
+                if self.protocol.is_classic() && partitions.len() != self.known_at_sync {
                     self.stop_reading();
                 }
                 return Ok(false);
@@ -272,10 +289,10 @@ impl Member {
             return Ok(());
         }
         let before = self.reads.clone();
-        if self.protocol == Protocol::Consumer {
-            self.consumer_heartbeat().await?;
-        } else {
+        if self.protocol.is_classic() {
             self.keep_classic_membership().await?;
+        } else {
+            self.consumer_heartbeat().await?;
         }
         if !self.reads.is_subset(&before) {
             for (partition, offset) in self.fetch_offsets().await? {
@@ -283,6 +300,13 @@ impl Member {
             }
         }
         Ok(())
+    }
+
+    fn is_reading(&self, partition: &Partition) -> bool {
+        self.reads.contains(&match self.protocol {
+            Protocol::Streams => self.task_of(partition),
+            _ => partition.id(),
+        })
     }
 
     /// Stops reading what is not in the assignment, and reads what is new in it.
@@ -302,10 +326,10 @@ impl Member {
 
     async fn leave(&mut self) -> Outcome<()> {
         self.stop_reading();
-        let outcome = if self.protocol == Protocol::Consumer {
-            self.leave_by_heartbeat().await
-        } else {
+        let outcome = if self.protocol.is_classic() {
             self.leave_group().await
+        } else {
+            self.leave_by_heartbeat().await
         };
         self.start_over();
         outcome
@@ -314,8 +338,7 @@ impl Member {
     /// Fetches from one leader and commits the positions of its partitions.
     async fn consume(&mut self) -> Outcome<()> {
         let mut partitions = self.subscribed().await;
-        partitions
-            .retain(|partition| partition.leader >= 0 && self.reads.contains(&partition.id()));
+        partitions.retain(|partition| partition.leader >= 0 && self.is_reading(partition));
         let Some(leader) = self
             .consumer
             .client

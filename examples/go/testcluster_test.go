@@ -36,7 +36,9 @@ func TestRecordsSurviveALostResponseAndTheDeathOfTheLeader(t *testing.T) {
 	var values []string
 	for !slices.Contains(values, "second") {
 		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
+		// The client reports that its group's coordinator has died, and joins again by itself.
+		var session *kgo.ErrGroupSession
+		if err := fetches.Err(); err != nil && !errors.As(err, &session) {
 			t.Fatal(err)
 		}
 		fetches.EachRecord(func(record *kgo.Record) { values = append(values, string(record.Value)) })

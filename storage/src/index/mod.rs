@@ -14,6 +14,11 @@ pub(crate) use time_index::TimeIndex;
 pub(crate) use transaction_index::TransactionIndex;
 pub use transaction_index::{AbortedTxn, read_transaction_index};
 
+/// Whether the sparse indexes of a segment at `base_offset` can express `offset`. They have 31 bits for the difference.
+pub(crate) fn can_index(base_offset: i64, offset: i64) -> bool {
+    (base_offset..=base_offset.saturating_add(i32::MAX.into())).contains(&offset)
+}
+
 /// The entries in the bytes of an offset index (`.index`) of the segment at `base_offset`, as they stand: in no order
 /// that was checked, zeros too. Bytes that are no whole entry at the end are left out.
 pub fn offset_entries(base_offset: i64, bytes: &[u8]) -> impl Iterator<Item = OffsetEntry> {

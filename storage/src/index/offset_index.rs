@@ -1,5 +1,6 @@
 //! Offset to position (`.index`): one entry about every `index.interval.bytes`.
 
+use super::can_index;
 use super::sparse_index::{Entry, SparseIndex};
 
 /// The batch at `position` has `offset` as its last offset.
@@ -40,7 +41,7 @@ impl Entry for OffsetEntry {
     }
 
     fn is_sane(&self, base_offset: i64) -> bool {
-        self.offset >= base_offset && self.position <= i32::MAX as u32
+        can_index(base_offset, self.offset) && self.position <= i32::MAX as u32
     }
 }
 

@@ -258,7 +258,7 @@ impl<E: Entry> SparseIndex<E> {
     pub(super) fn append_even_if_full(&self, entry: E) {
         let due = {
             let mut newest = self.newest.lock();
-            if newest.pending().len() >= MAX_PENDING_ENTRIES {
+            if newest.pending().len() >= MAX_PENDING_ENTRIES || !entry.is_sane(self.base_offset) {
                 return;
             }
             newest.push(entry);
@@ -324,7 +324,8 @@ impl<E: Entry> SparseIndex<E> {
     /// one may be mapped. On a full disk the index is empty then, and look-ups scan.
     pub(crate) fn replace(&self, entries: &[E]) -> io::Result<()> {
         let mut bytes = Vec::with_capacity(entries.len() * E::BYTES);
-        for entry in entries {
+        // Earlier releases have left segments with offsets that no entry can express.
+        for entry in entries.iter().filter(|it| it.is_sane(self.base_offset)) {
             entry.encode(self.base_offset, &mut bytes);
         }
         let path = self.path();
@@ -335,7 +336,7 @@ impl<E: Entry> SparseIndex<E> {
         let (_replacing, written) = self
             .file
             .replace(new_path.as_ref(), &bytes, keep_readers_out);
-        let entries_in_file = match written.map(|()| entries.len()) {
+        let entries_in_file = match written.map(|()| bytes.len() / E::BYTES) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(index = %path.display(), %error, "going on without the index");
                 for path in [Path::new(&new_path), &path] {

@@ -1,5 +1,6 @@
 //! Time to offset (`.timeindex`): the largest timestamp so far, about every `index.interval.bytes`.
 
+use super::can_index;
 use super::sparse_index::{Entry, SparseIndex};
 
 /// No record up to and including `offset` has a timestamp above `timestamp`, and `offset` is the last offset of
@@ -41,7 +42,7 @@ impl Entry for TimeEntry {
     }
 
     fn is_sane(&self, base_offset: i64) -> bool {
-        self.offset >= base_offset
+        can_index(base_offset, self.offset)
     }
 }
 

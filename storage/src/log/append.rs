@@ -157,6 +157,7 @@ impl Log {
             writer.producers.check_transaction(&header, check)?;
         }
         checked?;
+        check_offsets_left(&header)?;
         self.write_epoch_before_append(leader_epoch, header.base_offset)?;
         let mut active = self.active_segment()?;
         let size = active.size();
@@ -175,6 +176,7 @@ impl Log {
             let position = position + bytes.len() as u32;
             let next = header_at(batch, previous.next_offset());
             if !continues(&previous, &next)
+                || check_offsets_left(&next).is_err()
                 || Self::is_roll_due(&mut writer, &active, position, &next, &config, now_ms)
             {
                 break;
@@ -337,6 +339,17 @@ impl Log {
             is_flush_due: false,
         }
     }
+}
+
+/// A log ends below `i64::MAX`, which stands for "no limit" wherever an offset is one.
+pub(super) fn check_offsets_left(header: &BatchHeader) -> Result<(), AppendError> {
+    if header.next_offset() < i64::MAX {
+        return Ok(());
+    }
+    Err(AppendError::InvalidRecord {
+        message: "the partition has used up its offsets".to_owned(),
+        record_errors: Vec::new(),
+    })
 }
 
 /// Whether the producers' state admits `next` once it has admitted `previous`, whatever else it holds.

@@ -339,7 +339,7 @@ impl Log {
                 .as_slice()
                 .iter()
                 .for_each(|segment| segment.release_space());
-            self.take_snapshot(&mut writer, true)?;
+            self.take_snapshot(&mut writer, self.log_end_offset(), true)?;
         }
         self.flush()?;
         // This file is created later than its segment, and a clean start does not rebuild it.

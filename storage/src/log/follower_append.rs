@@ -5,9 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_host::aside;
+use parking_lot::MutexGuard;
 
+use super::append::check_offsets_left;
 use super::{AppendInfo, Log, Writer};
 use crate::errors::AppendError;
+use crate::index::can_index;
 use crate::log_config::LogConfig;
 use crate::record_batch::{BatchHeader, Batches, verify_crc};
 use crate::segment::Segment;
@@ -77,7 +80,7 @@ impl Log {
 
     fn append_batches(
         &self,
-        writer: &mut Writer,
+        writer: &mut MutexGuard<'_, Writer>,
         records: &Bytes,
         starts_in_gaps: &[(LeaderEpoch, i64)],
         leader_epoch: LeaderEpoch,
@@ -106,12 +109,19 @@ impl Log {
             let epoch = LeaderEpoch(header.partition_leader_epoch);
             self.write_epoch_before_append(epoch, header.base_offset)?;
             let size = active.size() + run.size_bytes;
-            if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
+            if !can_index(next_offset, header.last_offset()) {
                 self.append_run(writer, &active, &mut run, config, now_ms)?;
-                active = aside::run(|| self.roll(writer, config, now_ms))?;
+                let cross = || self.append_behind_wide_gap(writer, header, bytes, config, now_ms);
+                active = aside::run(cross)?;
+                run.start += bytes.len();
+            } else {
+                if Self::is_roll_due(writer, &active, size, &header, config, now_ms) {
+                    self.append_run(writer, &active, &mut run, config, now_ms)?;
+                    active = aside::run(|| self.roll(writer, config, now_ms))?;
+                }
+                run.push(active.size(), header, bytes);
             }
             next_offset = header.next_offset();
-            run.push(active.size(), header, bytes);
             info.add(&header);
         }
         self.append_run(writer, &active, &mut run, config, now_ms)?;
@@ -192,5 +202,5 @@ fn check_replicated(
             header.last_offset()
         )));
     }
-    Ok(())
+    check_offsets_left(header)
 }

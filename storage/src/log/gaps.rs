@@ -1,7 +1,8 @@
 //! The gaps that compaction leaves between segments, which a start has to tell from [holes](super::holes).
 //!
-//! The cleaner lists a gap in the file `gaps` before it makes it. The first line has the offset up to which the cleaner
-//! has rewritten segments; each further line has the first offset of a gap and the one behind it.
+//! The cleaner lists a gap in the file `gaps` before it makes it, and so does a follower that copies a
+//! [wide one](super::wide_gap). The first line has the offset up to which the list is complete; each further line has
+//! the first offset of a gap and the one behind it.
 
 use std::ops::Range;
 use std::path::Path;

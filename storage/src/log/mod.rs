@@ -40,6 +40,7 @@ mod truncate;
 mod truncated;
 mod types;
 mod upkeep;
+mod wide_gap;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};

@@ -236,9 +236,10 @@ impl OpenLog {
                 self.truncate_at(segment, damage, &mut later)
             };
             let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
-            if later.front().is_some_and(|next| {
-                self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
-            }) {
+            if let Some(next) = later.front()
+                && self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
+                && !self.is_wide_gap(listing, tail.next_offset, next)?
+            {
                 keep_segments(
                     dir,
                     later.drain(..),

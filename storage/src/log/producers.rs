@@ -90,15 +90,14 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a producer snapshot at the log's end, if anything was appended since the last one.
+    /// Writes a producer snapshot at `offset`, where the next batch begins, if the last one is of an earlier offset.
     pub(super) fn take_snapshot(
         &self,
         writer: &mut Writer,
+        offset: i64,
         sync: bool,
     ) -> Result<(), StorageError> {
-        writer
-            .producers
-            .update_map_end_offset(self.log_end_offset());
+        writer.producers.update_map_end_offset(offset);
         if writer.producers.is_snapshot_due() {
             let offset = writer.producers.map_end_offset();
             snapshot_file::write_snapshot(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::roll_clock::RollClock;
 use super::{Log, Writer};
 use crate::errors::StorageError;
+use crate::index::can_index;
 use crate::log_config::LogConfig;
 use crate::mapped_file::are_too_many_unsynced;
 use crate::record_batch::BatchHeader;
@@ -28,7 +29,7 @@ impl Log {
         grown > u64::from(config.segment_bytes)
             || active.offset_index.is_full()
             || active.time_index.is_full()
-            || header.last_offset() - active.base_offset() > i64::from(i32::MAX)
+            || !can_index(active.base_offset(), header.last_offset())
             || writer
                 .roll_clock
                 .waited_ms(active, header.max_timestamp, now_ms)
@@ -63,6 +64,24 @@ impl Log {
         }
         self.settle_tail(writer, &old)?;
         let new = Arc::new(Segment::create(&self.location().dir, base_offset, config)?);
+        self.switch_to(writer, &old, &new, now_ms);
+        // Timestamps can make a roll due with each batch, faster than the sweep flushes the old segments.
+        let is_sweep_behind = segments.floor(self.recovery_point()) + 1 < segments.as_slice().len();
+        if is_sweep_behind && are_too_many_unsynced() {
+            self.on_writeback(old.finish_and_close())?;
+        }
+        Ok(new)
+    }
+
+    /// Completes the active segment, which is `old`, and makes `new` the active one.
+    pub(super) fn switch_to(
+        &self,
+        writer: &mut Writer,
+        old: &Segment,
+        new: &Arc<Segment>,
+        now_ms: i64,
+    ) {
+        let base_offset = new.base_offset();
         if let Some(max) = writer.index_builder.max_timestamp() {
             old.time_index.maybe_append(max);
         }
@@ -70,19 +89,13 @@ impl Log {
         if let Err(error) = old.write_pending() {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot complete the indexes of a full segment");
         }
-        if let Err(error) = self.take_snapshot(writer, false) {
+        if let Err(error) = self.take_snapshot(writer, base_offset, false) {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write a producer snapshot");
         }
-        self.segments
-            .store(Arc::new(segments.with(Arc::clone(&new))));
+        let segments = self.segments.load().with(Arc::clone(new));
+        self.segments.store(Arc::new(segments));
         writer.index_builder = IndexBuilder::new();
         writer.roll_clock = RollClock::new(now_ms);
         tracing::debug!(topic_partition = %self.topic_partition, base_offset, "rolled a new segment");
-        // Timestamps can make a roll due with each batch, faster than the sweep flushes the old segments.
-        let is_sweep_behind = segments.floor(self.recovery_point()) + 1 < segments.as_slice().len();
-        if is_sweep_behind && are_too_many_unsynced() {
-            self.on_writeback(old.finish_and_close())?;
-        }
-        Ok(new)
     }
 }

@@ -6,7 +6,7 @@ use parking_lot::MutexGuard;
 
 use super::{CompactionError, Log, Rewrites};
 use crate::errors::{ReadError, StorageError};
-use crate::index::{OffsetEntry, TimeEntry};
+use crate::index::{OffsetEntry, TimeEntry, can_index};
 use crate::log_config::LogConfig;
 use crate::mapped_file::check_spare_descriptors;
 use crate::segment::list::SegmentList;
@@ -135,7 +135,7 @@ pub(super) fn groups<'a>(
             let last_offset = all[end + 1].base_offset() - 1;
             if size > u64::from(config.segment_bytes)
                 || offset_index_bytes.max(time_index_bytes) > u64::from(config.segment_index_bytes)
-                || last_offset - base_offset > i64::from(i32::MAX)
+                || !can_index(base_offset, last_offset)
             {
                 break;
             }

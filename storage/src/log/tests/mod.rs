@@ -11,6 +11,7 @@ mod failed_flush;
 mod full_index;
 mod holes;
 mod kept;
+mod large_offsets;
 mod many_segments;
 mod model;
 mod mutation;

@@ -106,6 +106,12 @@ impl StorageError {
         matches!(self, Self::Io { source, .. } if !self.is_storage_full() && !is_transient(source))
     }
 
+    /// Whether a call has failed for want of space, descriptors or memory, so that the next try may work.
+    #[doc(hidden)]
+    pub fn is_passing(&self) -> bool {
+        matches!(self, Self::Io { .. }) && !self.is_disk_failure()
+    }
+
     /// Whether a segment has left the log under its reader, who has to look at the log's segments again.
     pub(crate) fn is_retired(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.get_ref().is_some_and(|cause| cause.is::<Retired>()))

@@ -38,7 +38,6 @@ use open_files::{Handles, with_room};
 use retire::Fate;
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
 use unsynced::Unsynced;
-pub(crate) use unsynced::are_too_many_unsynced;
 
 use crate::file_mode::options_in;
 
@@ -94,10 +93,13 @@ impl MappedFile {
             self.open.note_use();
             return Ok(file);
         }
-        let file = self.open_with(File::options().read(true).write(true).create(false));
+        let open = || self.open_with(File::options().read(true).write(true).create(false));
+        let file = self
+            .unsynced_file()
+            .map_or_else(|| open().map(Arc::new), Ok);
         // Asked after the file was opened: whoever takes the path away has said so before.
         self.fate.check_path()?;
-        let file = Arc::new(file?);
+        let file = file?;
         self.open.file.store(Some(Arc::clone(&file)));
         if let Some(map) = self.open.map.load().as_ref() {
             read_errors::set_source(&map.bytes, &file);
@@ -108,7 +110,7 @@ impl MappedFile {
 
     /// Opens the file for appending, making it when it is absent.
     pub(crate) fn open_or_create(&self) -> io::Result<()> {
-        if !self.has_descriptor() {
+        if !self.has_descriptor() && self.unsynced_file().is_none() {
             let file = self.open_with(
                 options_in(&self.dir)
                     .read(true)
@@ -135,8 +137,7 @@ impl MappedFile {
     pub(crate) fn write_at(&self, position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
         let file = self.file()?;
         let written = write_all_vectored_at(&file, position, parts);
-        self.note_written(file);
-        written
+        self.note_written(file).and(written)
     }
 
     /// Cuts what lies behind `len`, which must be unpublished, or fills up with zeros.

@@ -270,8 +270,9 @@ fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {
     dir.join(file_name(base_offset, LOG_SUFFIX))
 }
 
+/// Also for reading, since the log may take the descriptor over.
 fn open_for_writing(path: &Path) -> io::Result<File> {
-    fs::open_with(path, File::options().write(true))
+    fs::open_with(path, File::options().read(true).write(true))
 }
 
 /// Makes `path` the only one of the `unsynced` files, and returns its descriptor.
@@ -320,7 +321,11 @@ fn append_rest(source: &Path, copy: &Path, position: u64) -> io::Result<Option<F
     };
     let mut to = fs::open_with(
         copy,
-        File::options().write(true).create(true).truncate(false),
+        File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false),
     )?;
     from.seek(SeekFrom::Start(position))?;
     to.seek(SeekFrom::Start(position))?;

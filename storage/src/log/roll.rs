@@ -7,7 +7,6 @@ use super::{Log, Writer};
 use crate::errors::StorageError;
 use crate::index::can_index;
 use crate::log_config::LogConfig;
-use crate::mapped_file::are_too_many_unsynced;
 use crate::record_batch::BatchHeader;
 use crate::segment::{IndexBuilder, Segment};
 
@@ -56,7 +55,6 @@ impl Log {
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<Arc<Segment>, StorageError> {
-        let segments = self.segments.load_full();
         let old = self.active_segment()?;
         let base_offset = self.log_end_offset();
         if old.size() == 0 && old.base_offset() == base_offset {
@@ -65,11 +63,6 @@ impl Log {
         self.settle_tail(writer, &old)?;
         let new = Arc::new(Segment::create(&self.location().dir, base_offset, config)?);
         self.switch_to(writer, &old, &new, now_ms);
-        // Timestamps can make a roll due with each batch, faster than the sweep flushes the old segments.
-        let is_sweep_behind = segments.floor(self.recovery_point()) + 1 < segments.as_slice().len();
-        if is_sweep_behind && are_too_many_unsynced() {
-            self.on_writeback(old.finish_and_close())?;
-        }
         Ok(new)
     }
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::folders::{is_folder, is_same_dir};
+use super::folders::{is_folder, is_present, is_same_dir};
 use super::names::{DirName, parse_dir_name};
 use super::{CLUSTER_METADATA_TOPIC, LogManager};
 use crate::errors::StorageError;
@@ -18,7 +18,8 @@ use crate::types::TopicPartition;
 
 impl LogManager {
     /// Opens every log in the directories, but not the metadata log, on a few threads. A log that cannot be
-    /// opened is reported, and offline until the next start; the others are not affected.
+    /// opened is reported and offline; the others are not affected. If space, descriptors or memory were short,
+    /// [`LogManager::get_or_create`] tries it again.
     ///
     /// Gives the logs of partitions that are in use from another directory already: which one counts is for the caller
     /// to [`settle`](LogManager::settle).
@@ -92,6 +93,45 @@ impl LogManager {
         self.lower_high_watermark_checkpoints();
         self.write_missing_recovery_points();
         second
+    }
+
+    /// Fails if the start could not open the partition's log, unless that error has passed and the log opens now.
+    pub(super) fn load_again_if_offline(
+        &self,
+        topic_partition: &TopicPartition,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
+        let Some(error) = self.offline.lock().get(topic_partition).cloned() else {
+            return Ok(());
+        };
+        let offline = |reason| StorageError::Offline {
+            topic_partition: topic_partition.clone(),
+            reason,
+        };
+        let name = topic_partition.to_string();
+        let dirs = self.data_dirs().iter();
+        let dirs = Vec::from_iter(dirs.filter(|dir| is_present(&dir.path().join(&name))));
+        // Only a start decides which of two logs counts, and whose records those without a topic id are.
+        let ([log_dir], true) = (&dirs[..], error.is_passing()) else {
+            return Err(offline(error.to_string()));
+        };
+        let open = || {
+            self.take_marks_off()?;
+            let dir = log_dir.path().join(&name);
+            let log = self.open_log(log_dir, topic_partition, &dir, config.clone(), now_ms)?;
+            if log.topic_id().is_none() && log.log_end_offset() > 0 {
+                return Err(offline("its records have no topic id".to_owned()));
+            }
+            Ok(Arc::new(log))
+        };
+        let log = open().inspect_err(|error| {
+            (self.offline.lock()).insert(topic_partition.clone(), error.clone());
+        })?;
+        self.logs.write().insert(topic_partition.clone(), log);
+        self.offline.lock().remove(topic_partition);
+        self.lower_high_watermark_checkpoints();
+        Ok(())
     }
 
     /// The partitions' directories in a log directory. What was deleted before is put on the list to be removed.

@@ -239,12 +239,7 @@ impl LogManager {
         now_ms: i64,
     ) -> Result<Arc<Log>, StorageError> {
         let _changing = self.changing.lock();
-        if let Some(error) = self.offline.lock().get(topic_partition) {
-            return Err(StorageError::Offline {
-                topic_partition: topic_partition.clone(),
-                reason: error.to_string(),
-            });
-        }
+        self.load_again_if_offline(topic_partition, &config, now_ms)?;
         let log = match self.find(topic_partition) {
             Some(log) => log,
             None => {

@@ -2,7 +2,7 @@
 //!
 //! Above the limit, those that were opened first and not used lately are closed; their next user opens them again.
 //! Whoever uses one holds a reference of its own, and so do [unsynced writes](super::unsynced), so closing takes nothing
-//! from anybody.
+//! from anybody. Together with those of unsynced writes, they take at most three quarters of the descriptors.
 #![deny(unsafe_code)]
 
 use std::collections::BTreeMap;
@@ -17,6 +17,7 @@ use highwater_host::{fs, system};
 use parking_lot::Mutex;
 
 use super::FileMap;
+use super::unsynced::unsynced_count;
 use crate::errors::{StorageError, is_transient};
 
 /// So many files may be open whatever the limits are.
@@ -74,18 +75,8 @@ impl Handles {
         let count = open.files.len();
         drop(open);
         if count > MIN_OPEN_FILES {
-            close_above(system::mapped_files_limit().max(MIN_OPEN_FILES));
-        }
-    }
-
-    /// A descriptor that another holds, as unsynced writes do, stays until its segment is idle: closing would free
-    /// nothing, and the next user would open a second one.
-    fn evict(&self) {
-        let file = self.file.load_full();
-        if file.is_some_and(|file| Arc::strong_count(&file) > 2) {
-            self.map.store(None);
-        } else {
-            self.close();
+            let room = (system::descriptor_limit() / 4 * 3).saturating_sub(unsynced_count());
+            close_above(room.min(system::mapped_files_limit()).max(MIN_OPEN_FILES));
         }
     }
 
@@ -127,7 +118,7 @@ fn close_above(limit: usize) {
     }
     drop(open);
     for handles in closing {
-        handles.evict();
+        handles.close();
     }
 }
 

@@ -6,6 +6,9 @@
 //!
 //! 1. The descriptor that was written through stays open until all writes have ended and it was asked for the error.
 //! 2. One caller asks at a time, and an error is kept for all later ones, whom the system would tell that all is well.
+//!
+//! At most half of the process's descriptors stay open in this way. A write to a further file waits for its own
+//! writeback, and never for another file, whose disk may be slower.
 
 use std::fs::File;
 use std::io;
@@ -13,17 +16,21 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use highwater_host::{fs, system};
+use highwater_host::{aside, fs, system};
 use parking_lot::Mutex;
 
-use super::open_files::Counted;
+use super::open_files::{Counted, with_room};
 use super::{MappedFile, SyncError};
 
 static UNSYNCED_FILES: AtomicUsize = AtomicUsize::new(0);
 
-/// Whether the descriptors that wait for the disk are more than a quarter of those that the process may have.
-pub(crate) fn are_too_many_unsynced() -> bool {
-    UNSYNCED_FILES.load(Ordering::Relaxed) > system::descriptor_limit() / 4
+/// How many descriptors are kept open for the sake of their writes.
+pub(super) fn unsynced_count() -> usize {
+    UNSYNCED_FILES.load(Ordering::Relaxed)
+}
+
+fn are_too_many_unsynced() -> bool {
+    unsynced_count() > system::descriptor_limit() / 2
 }
 
 #[derive(Debug, Default)]
@@ -47,13 +54,20 @@ impl Writes {
 }
 
 impl MappedFile {
-    /// Keeps `file` open. To be called after each write through it, also after one that has failed.
-    pub(crate) fn note_written(&self, file: Arc<File>) {
+    /// Keeps `file` open, or waits for its writeback if too many are. To be called after each write through it, also
+    /// after one that has failed. It must be open for reading too.
+    pub(crate) fn note_written(&self, file: Arc<File>) -> io::Result<()> {
         let mut writes = self.unsynced.writes.lock();
+        let is_new = writes.file.is_none();
         writes
             .file
             .get_or_insert_with(|| Counted::new(file, &UNSYNCED_FILES));
         writes.count += 1;
+        drop(writes);
+        if is_new && are_too_many_unsynced() {
+            aside::run(|| self.finish_writeback())?;
+        }
+        Ok(())
     }
 
     /// The descriptor that is kept open, if there are writes whose outcome is not known.
@@ -74,15 +88,26 @@ impl MappedFile {
         bytes: &[u8],
         before_rename: impl FnOnce() -> G,
     ) -> (G, io::Result<()>) {
-        let written =
-            fs::create(temporary).and_then(|file| fs::write_all(&file, bytes).map(|()| file));
+        let write = || {
+            let mut options = File::options();
+            options.read(true).write(true).create(true).truncate(true);
+            let file = with_room(|| fs::open_with(temporary, &options))?;
+            let file = Counted::new(Arc::new(file), &UNSYNCED_FILES);
+            fs::write_all(&file.0, bytes)?;
+            match are_too_many_unsynced() {
+                true => fs::finish_writeback(&file.0).map(|()| None),
+                false => Ok(Some(file)),
+            }
+        };
+        let written = write();
         let guard = before_rename();
         let replaced = written.and_then(|file| {
             fs::rename(temporary, self.path())?;
-            self.close();
             let mut writes = self.unsynced.writes.lock();
-            writes.file = Some(Counted::new(Arc::new(file), &UNSYNCED_FILES));
+            writes.file = file;
             writes.count += 1;
+            drop(writes);
+            self.close();
             Ok(())
         });
         (guard, replaced)

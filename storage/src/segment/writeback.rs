@@ -52,8 +52,11 @@ impl Segment {
     /// Takes over a descriptor through which somebody else has written, if `path` names one of this segment's files.
     pub(crate) fn adopt(&self, path: &Path, file: &Arc<File>) {
         for own in self.mapped_files() {
-            if own.path().file_name() == path.file_name() {
-                own.note_written(Arc::clone(file));
+            if own.path().file_name() == path.file_name()
+                && let Err(error) = own.note_written(Arc::clone(file))
+            {
+                // The file keeps the error, and the next sweep or flush takes the log offline.
+                tracing::error!(file = %own.path().display(), %error, "the disk has failed to take a write");
             }
         }
     }

@@ -281,7 +281,7 @@ impl Fetcher {
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
             }
-            FollowError::Storage(error @ StorageError::Io { .. }) if !error.is_disk_failure() => {
+            FollowError::Storage(error) if error.is_passing() => {
                 tracing::error!(%topic_partition, %error, "cannot follow for now, trying again");
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);

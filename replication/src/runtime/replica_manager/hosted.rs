@@ -32,7 +32,7 @@ pub(super) enum Replica {
     /// Ours, but its log could not be opened.
     Offline {
         reason: Arc<str>,
-        /// The disk was full: it may open when there is space again.
+        /// Space, descriptors or memory were short, which may pass.
         may_open_later: bool,
     },
 }
@@ -89,7 +89,7 @@ impl HostedTopic {
         }
     }
 
-    pub(super) fn waiting_for_space(&self) -> BTreeSet<i32> {
+    pub(super) fn waiting_to_open(&self) -> BTreeSet<i32> {
         let waits = |replica: &Replica| {
             matches!(
                 replica,

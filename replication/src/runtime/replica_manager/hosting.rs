@@ -130,11 +130,11 @@ impl ReplicaManager {
             Err(error) => {
                 tracing::error!(topic = %topic.name, partition = index, %error, "partition is offline");
                 self.unfollow(topic.id, index);
-                let full =
-                    matches!(&error, PartitionError::Storage(error) if error.is_storage_full());
+                let may_open_later =
+                    matches!(&error, PartitionError::Storage(error) if error.is_passing());
                 *slot = Replica::Offline {
                     reason: error.to_string().into(),
-                    may_open_later: full,
+                    may_open_later,
                 };
                 self.context.on_places_changed();
             }

@@ -115,8 +115,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Tries once more to open the partitions that had no space on the disk, as the metadata has them that was
-    /// followed last.
+    /// Tries once more to open the partitions that lacked space, descriptors or memory, as the metadata has them
+    /// that was followed last.
     pub fn reopen_offline(&self, now_ms: i64) {
         let _changes = self.changes.lock();
         let image = self.context.image();
@@ -124,7 +124,7 @@ impl ReplicaManager {
             let hosted = self.hosted.read();
             let topics = hosted.by_id.values();
             topics
-                .map(|topic| (topic.id, topic.waiting_for_space()))
+                .map(|topic| (topic.id, topic.waiting_to_open()))
                 .collect()
         };
         for (id, partitions) in waiting

@@ -69,7 +69,7 @@ impl Background {
         background.every("deletion of files", interval, interval, |replicas| {
             replicas.logs().delete_renamed(now_ms())
         });
-        let name = "partitions that had no space";
+        let name = "offline partitions";
         background.every(name, interval, interval, |replicas| {
             if replicas.offline_count() > 0 {
                 replicas.reopen_offline(now_ms());

@@ -3,6 +3,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::process::Resource;
 
@@ -111,34 +112,66 @@ fn readers_go_on_while_hundreds_of_segments_are_merged() {
 }
 
 #[test]
-fn written_files_have_one_descriptor_under_pressure_and_none_when_idle() {
-    if !is_alone_with("written_files_have_one", Resource::Nofile, 128) {
+fn busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback() {
+    #[derive(Default)]
+    struct Writeback {
+        fails: AtomicBool,
+        has_waited: AtomicBool,
+    }
+    impl highwater_host::Host for Writeback {
+        fn finish_writeback(&self, file: &File) -> io::Result<()> {
+            self.has_waited.store(true, Ordering::Relaxed);
+            self.check_writeback(file)
+        }
+        fn check_writeback(&self, _: &File) -> io::Result<()> {
+            match self.fails.load(Ordering::Relaxed) {
+                true => Err(rustix::io::Errno::IO.into()),
+                false => Ok(()),
+            }
+        }
+    }
+    if !is_alone_with("busy_logs_keep_to", Resource::Nofile, 128) {
         return;
     }
+    let disk = Arc::new(Writeback::default());
+    let _entered = highwater_host::enter(disk.clone());
     let descriptors = || std::fs::read_dir("/proc/self/fd").expect("listed").count();
     let root = tempfile::tempdir().expect("a directory");
-    let manager = start_manager(root.path(), &LogConfig::default());
+    let manager = start_manager(root.path(), &small_segments());
     let create = |index| {
         let partition = TopicPartition::new("t", index);
         manager
-            .get_or_create(&partition, None, LogConfig::default(), NOW_MS)
+            .get_or_create(&partition, None, small_segments(), NOW_MS)
             .expect("created")
     };
-    let logs = Vec::from_iter((0..80).map(create));
-    logs.iter()
-        .for_each(|log| log.sweep(NOW_MS).expect("swept"));
-    logs.iter()
-        .for_each(|log| log.sweep(NOW_MS).expect("swept"));
+    let logs = Vec::from_iter((0..150).map(create));
+    let rest = || (0..3).for_each(|_| logs.iter().for_each(|log| _ = log.sweep(NOW_MS)));
+    rest();
     let before = descriptors();
-    for number in 0..3 {
+    // With fewer logs than half the limit, no append waits.
+    for log in logs[..60].iter().cycle().take(180) {
+        append(log, &batch(0, 1)).expect("appended");
+        assert!(descriptors() <= before + 60);
+    }
+    assert!(!disk.has_waited.load(Ordering::Relaxed));
+    for number in 0..12 {
         for log in &logs {
             append(log, &batch(number, 1)).expect("appended");
-            assert!(descriptors() <= before + logs.len());
+            assert!(!read_all(log, 0).is_empty());
+            assert!(descriptors() <= before + 96);
         }
     }
-    for _ in 0..3 {
-        logs.iter()
-            .for_each(|log| log.sweep(NOW_MS).expect("swept"));
+    for log in &logs {
+        let first = Arc::clone(&log.segments.load().as_slice()[0]);
+        first.rebuild_indexes(100, false).expect("built");
+        assert!(descriptors() <= before + 96);
     }
+    rest();
     assert_eq!(descriptors(), before);
+
+    disk.fails.store(true, Ordering::Relaxed);
+    let refused = logs.iter().filter(|log| append(log, &batch(0, 1)).is_err());
+    assert!(refused.count() >= 150 - 64);
+    rest();
+    assert!(logs.iter().all(|log| log.failure().is_some()));
 }

@@ -1,5 +1,9 @@
 //! Logs that fail: another replica takes over.
 
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::path::Path;
+
 use super::*;
 use crate::cluster::assign_dirs::assign_replicas_to_dirs;
 use crate::cluster::directories::LOST_DIRECTORY;
@@ -291,6 +295,47 @@ fn deleting_a_topic_deletes_a_log_that_could_not_be_opened() {
     replicas.apply(&Arc::new(image), &delta, 0);
     assert!(!disks.has("a", |name| name == "t-0"));
     assert!(replicas.logs().offline_partitions().is_empty());
+}
+
+#[test]
+fn a_log_that_met_a_passing_error_at_its_opening_or_creation_is_tried_again() {
+    struct Refusing(i32);
+    impl highwater_host::Host for Refusing {
+        fn open(&self, path: &Path, options: &OpenOptions) -> io::Result<File> {
+            match path.parent().is_some_and(|dir| dir.ends_with("t-0")) {
+                true => Err(io::Error::from_raw_os_error(self.0)),
+                false => options.open(path),
+            }
+        }
+    }
+    const EIO: i32 = 5;
+    const ENOMEM: i32 = 12;
+    const EMFILE: i32 = 24;
+    const ENOSPC: i32 = 28;
+    let id = TopicId(Uuid::from_u128(77));
+    for errno in [EMFILE, ENOMEM, ENOSPC, EIO] {
+        for (records, has_id) in [(0, true), (3, true), (3, false)] {
+            let disks = Disks(tempfile::tempdir().expect("a directory"));
+            if records > 0 {
+                disks.put("a", id, records);
+            }
+            if !has_id {
+                std::fs::remove_file(disks.path("a/t-0/partition.metadata")).expect("removed");
+            }
+            let entered = highwater_host::enter(Arc::new(Refusing(errno)));
+            let replicas = disks.start(&["a"], placed(id, Uuid::nil(), &[B1]));
+            replicas.reopen_offline(0);
+            assert_eq!(replicas.offline_count(), 1);
+            drop(entered);
+            replicas.reopen_offline(0);
+            let partition = replicas.partition(TOPIC, 0).ok();
+            assert_eq!(
+                partition.map(|partition| partition.log().log_end_offset() as usize),
+                (errno != EIO && has_id).then_some(records),
+                "{errno}"
+            );
+        }
+    }
 }
 
 #[test]

@@ -5,8 +5,8 @@
 //! not a signal. Two rules make the map safe, and the callers in this crate keep them:
 //!
 //! 1. Nobody looks past the published end of the data: beyond the file's end a touch raises SIGBUS.
-//! 2. Published bytes never change and are never cut off: truncation below the published end copies what is
-//!    kept to a new file. Slices handed out stay good after the file was renamed, unlinked or closed.
+//! 2. Published bytes never change. Slices handed out stay good after the file was renamed, unlinked, closed or
+//!    [shortened](shorten).
 //!
 //! A disk that cannot be read, or another process that shortens the file, raises SIGBUS all the same;
 //! [`read_errors`] describes how that becomes an error.
@@ -18,6 +18,7 @@
 
 mod open_files;
 mod retire;
+mod shorten;
 mod sync_error;
 mod unsynced;
 
@@ -32,10 +33,11 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use highwater_host::read_errors::{self, touch_pages};
 use highwater_host::{fs, system};
-use memmap2::{Advice, Mmap, MmapOptions};
+use memmap2::{Advice, MmapOptions};
 pub(crate) use open_files::check_spare_descriptors;
 use open_files::{Handles, with_room};
 use retire::Fate;
+use shorten::Loan;
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
 use unsynced::Unsynced;
 
@@ -102,7 +104,7 @@ impl MappedFile {
         let file = file?;
         self.open.file.store(Some(Arc::clone(&file)));
         if let Some(map) = self.open.map.load().as_ref() {
-            read_errors::set_source(&map.bytes, &file);
+            read_errors::set_source(map.bytes(), &file);
         }
         self.open.note_opened();
         Ok(file)
@@ -165,9 +167,8 @@ impl MappedFile {
         // Otherwise reading ahead happens in whatever touches a marked page: a write to a socket, on a thread that
         // serves other connections.
         let advice = Advice::Random;
-        let map = || FileMap::new(&file, end.max(capacity), advice, &self.is_unreadable);
-        let map = Arc::new(with_room(map)?);
-        read_errors::set_source(&map.bytes, &file);
+        let map = with_room(|| self.new_map(&file, end.max(capacity), advice))?;
+        read_errors::set_source(map.bytes(), &file);
         self.open.map.store(Some(Arc::clone(&map)));
         self.open.note_opened();
         Ok(map)
@@ -176,10 +177,17 @@ impl MappedFile {
     /// A new map of the first `end` bytes for one walk through them. The system reads ahead of it, for a fraction of
     /// the CPU time that [`will_need`] takes. Large pages are faster still, but keep other threads waiting for the CPU.
     pub(crate) fn map_sequential(&self, end: u64, large_pages: bool) -> io::Result<Arc<FileMap>> {
-        let map = FileMap::new(&*self.file()?, end, Advice::Sequential, &self.is_unreadable)?;
+        let map = self.new_map(&*self.file()?, end, Advice::Sequential)?;
         if large_pages && let Some(advice) = system::large_pages_advice() {
-            advise(&map.bytes, advice);
+            advise(map.bytes(), advice);
         }
+        Ok(map)
+    }
+
+    fn new_map(&self, file: &File, len: u64, advice: Advice) -> io::Result<Arc<FileMap>> {
+        let map = FileMap::new(file, len, advice, &self.is_unreadable)?;
+        // Asked after the map is known to `shorten`: whoever calls that has retired this file before.
+        self.fate.check_path()?;
         Ok(Arc::new(map))
     }
 
@@ -198,7 +206,9 @@ impl MappedFile {
             file => file?,
         };
         // Cheaper than `fstat`, and nothing uses the descriptor's position.
-        if rustix::fs::seek(&*file, rustix::fs::SeekFrom::End(0))? < published {
+        let len = rustix::fs::seek(&*file, rustix::fs::SeekFrom::End(0))?;
+        // A retired file may have been shortened for its successor.
+        if len < published && !self.is_retired() {
             self.is_unreadable.store(true, Ordering::SeqCst);
         }
         Ok(())
@@ -246,30 +256,14 @@ fn write_all_vectored_at(
 }
 
 /// A read-only map of a file, longer than the file may be.
-pub(crate) struct FileMap {
-    bytes: Bytes,
-}
+pub(crate) struct FileMap(Option<Loan>);
 
 /// The length only: the map reaches beyond the file's end, where nothing may be read.
 impl fmt::Debug for FileMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FileMap")
-            .field("len", &self.bytes.len())
+            .field("len", &self.bytes().len())
             .finish()
-    }
-}
-
-struct MapOwner(Mmap);
-
-impl AsRef<[u8]> for MapOwner {
-    fn as_ref(&self) -> &[u8] {
-        &self.0
-    }
-}
-
-impl Drop for MapOwner {
-    fn drop(&mut self) {
-        read_errors::unregister(&self.0);
     }
 }
 
@@ -282,36 +276,53 @@ impl FileMap {
     ) -> io::Result<Self> {
         let len = usize::try_from(len).map_err(|_| io::ErrorKind::FileTooLarge)?;
         if len == 0 {
-            return Ok(Self {
-                bytes: Bytes::new(),
-            });
+            return Ok(Self(None));
         }
         // SAFETY: a map is unsound when its bytes change or vanish under a reader. Readers only look at published
-        // bytes, and those are neither overwritten nor cut off while any process of ours has them mapped (rules 1
+        // bytes, and those are never overwritten, and cut off only once the map shows a copy of them (rules 1
         // and 2 above). Other processes are kept out of the directory by its lock file. After a read error the bytes do
         // change, once, to zeros: they stay mapped, and what was made of them is discarded.
         let map = unsafe { MmapOptions::new().len(len).map(file)? };
         map.advise(advice)?;
         install_sigbus_handler()?;
-        read_errors::register(&map, is_unreadable);
-        Ok(Self {
-            bytes: Bytes::from_owner(MapOwner(map)),
-        })
+        Ok(Self(Some(Loan::of(map, file, is_unreadable)?)))
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.0.as_ref().map_or(&[], Loan::as_ref)
     }
 
     fn len(&self) -> u64 {
-        self.bytes.len() as u64
+        self.bytes().len() as u64
     }
 
     /// The published bytes in `range`, borrowed; empty when the range is not covered.
     pub(crate) fn get(&self, range: Range<usize>) -> &[u8] {
-        self.bytes.get(range).unwrap_or_default()
+        self.bytes().get(range).unwrap_or_default()
     }
 
     /// The published bytes in `range`, sharing the map. The range must be covered.
     pub(crate) fn slice(&self, range: Range<usize>) -> Bytes {
-        self.bytes.slice(range)
+        (self.0.as_ref()).map_or(Bytes::new(), |all| Bytes::from_owner(all.part(range)))
     }
+}
+
+/// Makes `pages`, a part of a [`FileMap`] that begins and ends with a page or the map, show a copy of themselves.
+fn replace_by_copy(pages: &[u8]) -> io::Result<()> {
+    use rustix::mm::{MapFlags, ProtFlags, mmap};
+
+    // After a read error the copy has the zeros that readers are warned of.
+    will_need(pages);
+    touch_pages(pages);
+    let copy = system::file_in_memory(pages)?;
+    let (start, flags) = (
+        pages.as_ptr().cast_mut(),
+        MapFlags::SHARED | MapFlags::FIXED,
+    );
+    // SAFETY: the pages belong to a live map, whose owner unmaps them as before. They are replaced in one step by the
+    // same bytes, of a file that nobody else can open.
+    unsafe { mmap(start.cast(), pages.len(), ProtFlags::READ, flags, &copy, 0) }?;
+    Ok(())
 }
 
 fn page_range(bytes: &[u8]) -> (*const u8, usize) {

@@ -1,5 +1,5 @@
-//! A crash, a power cut or an error at every disk call of a move between log directories, and of a deletion;
-//! and writeback that fails when nobody looks.
+//! A crash, a power cut or an error at every disk call of a move between log directories, of a truncation and of a
+//! deletion; and writeback that fails when nobody looks.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
@@ -208,6 +208,35 @@ fn a_crash_at_any_step_of_a_deletion_is_not_taken_for_a_lost_log() {
 }
 
 #[test]
+fn a_crash_at_any_step_of_a_truncation_keeps_what_stays_and_brings_nothing_back() {
+    fn values(logs: &LogManager) -> Vec<u8> {
+        let log = logs.get(&name()).expect("online");
+        assert_eq!(log.first_hole(), None);
+        let read = |offset| log.read(offset, 1, i64::MAX, true).expect("read").records;
+        Vec::from_iter(
+            (1..log.log_end_offset())
+                .map(|offset| *read(offset).iter().nth_back(2).expect("a value")),
+        )
+    }
+    let truncate = |logs: &LogManager, _: &Disk| {
+        let log = logs.get(&name()).expect("online");
+        log.set_aside_from(2, 0).expect("truncated");
+    };
+    let steps = crash_at_each_step(truncate, |disk| {
+        let before = with_logs(disk, |logs, _| {
+            let left = values(logs);
+            assert!(!left.is_empty() && b"1234".starts_with(&left), "{left:?}");
+            append_large(logs);
+            logs.get(&name()).expect("online").flush().expect("flushed");
+            values(logs)
+        });
+        disk.cut_power();
+        assert_eq!(with_logs(disk, |logs, _| values(logs)), before);
+    });
+    assert!(steps > 10, "{steps}");
+}
+
+#[test]
 fn a_flushed_transaction_index_survives_a_power_cut() {
     let abort = |logs: &LogManager, _: &Disk| {
         let log = logs.get(&name()).expect("online");
@@ -297,7 +326,7 @@ fn a_lost_write_takes_the_log_offline_whatever_happens_next() {
     let next_steps: [fn(&LogManager, &Disk); 4] = [
         |logs, _| logs.run_flush(0),
         |logs, _| assert!(logs.get(&name()).expect("online").flush().is_err()),
-        // The copy that takes the segment's place may have the lost bytes.
+        // The segment that takes its place would not know of the lost bytes.
         |logs, _| assert!(logs.get(&name()).expect("online").truncate_to(4).is_err()),
         |logs, disk| assert!(!move_to_b(logs, disk)),
     ];

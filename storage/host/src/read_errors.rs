@@ -32,6 +32,8 @@ struct Map {
     has_failed: bool,
     is_file_unreadable: Arc<AtomicBool>,
     source: Option<Arc<Source>>,
+    /// Whether the map still shows nothing but its file.
+    may_have_source: bool,
 }
 
 /// The descriptor of a map's file. It is closed as if the map did not know it.
@@ -77,6 +79,7 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
         has_failed: false,
         is_file_unreadable: Arc::clone(is_file_unreadable),
         source: None,
+        may_have_source: true,
     };
     maps().insert(start, map);
 }
@@ -89,7 +92,15 @@ pub fn set_source(map: &[u8], file: &Arc<File>) {
         can_send: OnceLock::new(),
     });
     if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
-        map.source = Some(source);
+        map.source = map.may_have_source.then_some(source);
+    }
+}
+
+/// Makes all later writes send from the map itself, because its file is about to change.
+#[doc(hidden)]
+pub fn forbid_source(map: &[u8]) {
+    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+        (map.source, map.may_have_source) = (None, false);
     }
 }
 
@@ -118,10 +129,6 @@ pub fn unregister(map: &[u8]) {
 
 /// Marks the map that holds `address`, if there is one, and returns its addresses once it may be replaced. Runs in the
 /// signal handler, so it neither allocates nor logs.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "a signal handler must not enter the runtime for its clock"
-)]
 pub fn on_fault(address: usize) -> Option<Range<usize>> {
     let range = {
         let mut maps = maps();
@@ -135,13 +142,22 @@ pub fn on_fault(address: usize) -> Option<Range<usize>> {
         }
         *start..map.end
     };
+    wait_for_writes();
+    Some(range)
+}
+
+/// Waits for the calls of [`write_intact`] that are under way.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "a signal handler must not enter the runtime for its clock"
+)]
+pub(crate) fn wait_for_writes() {
     let began = Instant::now();
     for WriteCount(count) in &WRITES {
         while count.load(Ordering::SeqCst) > 0 && began.elapsed() < WRITE_TIMEOUT {
             std::thread::sleep(Duration::from_micros(100));
         }
     }
-    Some(range)
 }
 
 /// The error of a file whose published bytes could not be read.

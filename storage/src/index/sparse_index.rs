@@ -357,6 +357,23 @@ impl<E: Entry> SparseIndex<E> {
         Ok(())
     }
 
+    /// Cuts the file behind the first entries, for which `is_kept` holds. Only before the index is used. One that
+    /// cannot be read is left to whoever [completes](Self::complete) it.
+    pub(crate) fn keep_while(&self, is_kept: impl Fn(&E) -> bool) -> io::Result<()> {
+        let Ok(entries) = self.entries() else {
+            return Ok(());
+        };
+        match entries.partition_point(is_kept) {
+            count if count == entries.len() => Ok(()),
+            // No sync comes for an empty index, but one of its directory.
+            0 => self.replace(&[]),
+            count => {
+                self.entries_in_file.store(count, Ordering::Release);
+                self.file.shorten((count * E::BYTES) as u64)
+            }
+        }
+    }
+
     /// Makes `entries` the whole index. If it merely lacks the last of them, as after a crash, they are appended.
     pub(crate) fn complete(&self, known: Option<&[E]>, entries: &[E]) -> io::Result<()> {
         match known.and_then(|known| entries.strip_prefix(known)) {

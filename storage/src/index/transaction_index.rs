@@ -217,6 +217,17 @@ impl TransactionIndex {
         self.write(&mut self.state.lock())
     }
 
+    /// Drops the entries of markers from `end_offset` on. Only before the index is used.
+    pub(crate) fn keep_below(&self, end_offset: i64) -> io::Result<()> {
+        match self
+            .read()?
+            .partition_point(|txn| txn.last_offset < end_offset)
+        {
+            0 => self.create(),
+            count => self.file.shorten((count * ENTRY_BYTES) as u64),
+        }
+    }
+
     /// Replaces all entries.
     pub(crate) fn replace(&self, new: &[AbortedTxn]) -> io::Result<()> {
         if new.is_empty() {

@@ -55,7 +55,9 @@ impl Log {
             };
             (segments, to)
         };
-        let flushed: Vec<_> = segments.as_slice()[segments.floor(recovery_point)..]
+        // A killed process may have cut the segment that ends at the recovery point, and not synced that.
+        let from = recovery_point - i64::from(recovery_point <= self.recovered_end_offset);
+        let flushed: Vec<_> = segments.as_slice()[segments.floor(from)..]
             .iter()
             .filter(|segment| segment.base_offset() < to)
             .collect();

@@ -3,8 +3,8 @@
 //! Only a power cut can take what the disk has accepted without an error, so after a kill the next start checks only
 //! what follows the mark. Bytes that are only in the page cache do not count: their writeback may yet fail, unseen.
 //!
-//! The file is never synced. It counts only with the [`cache_id`](fs::cache_id) of its segment, which a reboot, a new mount, a copy,
-//! a truncation and a compaction all change. Otherwise recovery begins at the recovery point.
+//! The file is never synced. It counts only with the [`cache_id`](fs::cache_id) of its segment, which a reboot, a new mount, a copy
+//! and a compaction all change. Otherwise recovery begins at the recovery point. A truncation removes the file.
 //!
 //! Layout, big-endian: CRC-32C (4) and length (4) of the rest, version (1), the fields in their order, with the length (4)
 //! of the id before it. The file is overwritten in place, so the rest of a longer mark may follow.

@@ -1,34 +1,30 @@
 //! Cutting off the end of a log, or all of it.
 //!
-//! What needs space is written first, under temporary names, and the checkpoints are lowered. Then segments go from
-//! the newest to the oldest, so that a crash at any point leaves a prefix of the log. An error in this second part
-//! takes the log offline, because its files are no longer what it has in memory.
+//! The checkpoints are lowered first. Then segments go from the newest to the oldest, and the last one that stays is
+//! shortened in place, so that a crash at any point leaves a prefix of the log. All of that is on disk before the next
+//! append. An error in this second part takes the log offline, because its files are no longer what it has in memory.
 
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use highwater_host::fs;
-
 use super::listing::{LOST_SUFFIX, remove};
 use super::producers::Replay;
+use super::recovery::{Trust, recover_segment};
+use super::recovery_mark::RECOVERY_MARK;
 use super::roll_clock::RollClock;
 use super::{Log, Writer};
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{ReadError, StorageError};
-use crate::file_mode::options_in;
-use crate::index::AbortedTxn;
 use crate::mapped_file::check_spare_descriptors;
 use crate::segment::list::SegmentList;
-use crate::segment::{IndexBuilder, LOG_FIRST, LOG_SUFFIX, Segment, file_name};
+use crate::segment::{IndexBuilder, LOG_FIRST, Segment, file_name};
 
 /// Added to a file that is not in place yet; the next start removes it.
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
 impl Log {
-    /// Drops every batch that reaches `offset` or beyond. Slices that were read before stay good: the kept part
-    /// of a segment goes to a new file. Epochs that begin at `offset` or later are dropped even when no batch is.
+    /// Drops every batch that reaches `offset` or beyond. Slices that were read before stay good.
+    /// Epochs that begin at `offset` or later are dropped even when no batch is.
     ///
     /// # Errors
     /// When a file cannot be written; the log has all its records, or is truncated, or is offline.
@@ -92,25 +88,24 @@ impl Log {
     ) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         let (last, end, new_end) = self.find_cut(&segments, offset)?;
-        let size = last.size();
         last.write_pending()?;
+        // The file stays the same, so a mark could vouch for the batches that take the place of these.
+        remove(&self.location().dir.join(RECOVERY_MARK))?;
         self.lower_checkpoints(new_end)?;
         // This segment becomes the active one, and all of that counts as dirty.
         self.location()
             .log_dir
             .cleaner_offsets
             .lower(&self.topic_partition, last.base_offset())?;
-        let copy = (end < size)
-            .then(|| self.copy_prefix(last, end))
-            .transpose()?;
-        // After the copy that the truncation cannot do without, since space may be short.
-        if let Some(now_ms) = kept_at_ms.filter(|_| end < size) {
+        if let Some(now_ms) = kept_at_ms.filter(|_| end < last.size()) {
             self.keep_tail(last, end, new_end, now_ms)?;
         }
+        // The shorter segment will not hear of writes that fail through this one's descriptors.
+        self.on_writeback(last.finish_writeback())?;
         self.check_writeback()?;
         check_spare_descriptors(&self.location().dir)?;
         let old_start = self.log_start_offset();
-        self.replace_tail(writer, last, copy, new_end, kept_at_ms)
+        self.replace_tail(writer, last, end, new_end, kept_at_ms)
             .inspect_err(|error| self.set_failed(error.clone()))?;
         self.forget_holes(|hole| hole.start >= new_end);
         self.forget_stand_in(new_end)?;
@@ -151,36 +146,12 @@ impl Log {
         cut.ok_or_else(|| StorageError::corrupt(&*self.location().dir, "no segment"))
     }
 
-    /// Copies the segment's first `end` bytes to a temporary file.
-    fn copy_prefix(&self, segment: &Segment, end: u32) -> Result<PathBuf, StorageError> {
-        let name = file_name(segment.base_offset(), LOG_SUFFIX);
-        let temporary = self
-            .location()
-            .dir
-            .join(format!("{name}{TEMPORARY_SUFFIX}"));
-        let copy = || -> io::Result<()> {
-            let mut options = options_in(&self.location().dir);
-            let to = fs::open_with(&temporary, options.create(true).truncate(true))?;
-            let copied = fs::copy(&fs::open(segment.path())?, &to, u64::from(end))?;
-            if copied != u64::from(end) {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            // Some of it may be below the recovery point.
-            fs::sync_data(&to)
-        };
-        copy().map_err(|error| {
-            let _ = fs::remove_file(&temporary);
-            StorageError::io("truncate", segment.path(), error)
-        })?;
-        Ok(temporary)
-    }
-
-    /// Makes `last`, or the shorter `copy` of it, the active segment, which ends at `new_end`.
+    /// Makes the first `size` bytes of `last`, which end at `new_end`, the active segment.
     fn replace_tail(
         &self,
         writer: &mut Writer,
         last: &Arc<Segment>,
-        copy: Option<PathBuf>,
+        size: u32,
         new_end: i64,
         kept_at_ms: Option<i64>,
     ) -> Result<(), StorageError> {
@@ -189,22 +160,16 @@ impl Log {
         let dropped =
             list.split_off(list.partition_point(|kept| kept.base_offset() <= last.base_offset()));
         self.cut_off(&dropped, kept_at_ms)?;
-        let active = match copy {
-            Some(copy) => {
-                if !dropped.is_empty() {
-                    self.sync_dir()?;
-                }
-                Arc::new(self.replace_segment(last, &copy, new_end)?)
-            }
-            None => {
-                // An older copy of the segment may have been laid beside a later index.
-                if let (txns, true) = aborted_below(last, new_end)? {
-                    replace_aborted(last, &txns)?;
-                }
-                Arc::clone(last)
-            }
-        };
-        writer.index_builder = active.rebuild_indexes(config.index_interval_bytes, true)?;
+        // Or a power cut could leave them behind a gap.
+        if !dropped.is_empty() {
+            self.sync_dir()?;
+        }
+        let mut active = last.prefix(&self.location().dir, size, new_end, &config)?;
+        // Damage among the batches that stay is for readers to find.
+        let (leave, interval) = (&mut |_: &mut _, _: &_| Ok(()), config.index_interval_bytes);
+        let tail = recover_segment(&mut active, Trust::Headers, leave, interval, true)?;
+        let active = Arc::new(active);
+        writer.index_builder = tail.index_builder;
         writer.roll_clock = RollClock::of_old_segment(0);
         writer.tail_is_dirty = false;
         list.pop();
@@ -215,11 +180,10 @@ impl Log {
         self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
         // The batch that held the start may be gone; it comes back whole, if at all.
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
+        active.take_over_from(last)?;
         self.reload_producers(writer, new_end)?;
-        // The indexes are new files, and recovery trusts them below the recovery point.
-        if active.base_offset() < self.recovery_point() {
-            self.sync(&active)?;
-        }
+        // Or a power cut could bring the batches back among later ones.
+        self.sync(&active)?;
         self.sync_dir()
     }
 
@@ -237,23 +201,6 @@ impl Log {
             self.discard([segment], delay_ms)?;
         }
         Ok(())
-    }
-
-    /// Gives `copy`, which ends at `end_offset`, the name of `old`.
-    fn replace_segment(
-        &self,
-        old: &Segment,
-        copy: &Path,
-        end_offset: i64,
-    ) -> Result<Segment, StorageError> {
-        let (txns, _) = aborted_below(old, end_offset)?;
-        old.check_writeback()?;
-        old.retire();
-        fs::rename(copy, old.path())
-            .map_err(|error| StorageError::io("truncate", old.path(), error))?;
-        let new = Segment::open(&self.location().dir, old.base_offset(), &self.config.load())?;
-        replace_aborted(&new, &txns)?;
-        Ok(new)
     }
 
     fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
@@ -385,31 +332,6 @@ impl Log {
         let new = replace().inspect_err(|error| self.set_failed(error.clone()))?;
         Ok(Arc::new(new))
     }
-}
-
-/// The transactions in the index of `segment` that were aborted before `end_offset`, and whether it has others.
-fn aborted_below(
-    segment: &Segment,
-    end_offset: i64,
-) -> Result<(Vec<AbortedTxn>, bool), StorageError> {
-    let index = &segment.txn_index;
-    let all = index
-        .entries()
-        .map_err(|error| StorageError::io("read", index.path(), error))?;
-    let kept = Vec::from_iter(
-        all.iter()
-            .copied()
-            .filter(|txn| txn.last_offset < end_offset),
-    );
-    let has_others = kept.len() < all.len();
-    Ok((kept, has_others))
-}
-
-fn replace_aborted(segment: &Segment, txns: &[AbortedTxn]) -> Result<(), StorageError> {
-    let index = &segment.txn_index;
-    index
-        .replace(txns)
-        .map_err(|error| StorageError::io("write", index.path(), error))
 }
 
 /// The position and the offset at which the segment ends without the batches that reach `offset`.

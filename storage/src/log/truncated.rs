@@ -7,7 +7,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::io::{Seek as _, SeekFrom};
+use std::io::{ErrorKind, Seek as _, SeekFrom};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -63,7 +63,12 @@ impl Log {
     ) -> Result<(), StorageError> {
         let (file, path) = self.unused_truncated_file(offset, segment.size() - position, now_ms);
         let dir = &self.location().dir;
+        let (total_bytes, usable_bytes) = self.location().log_dir.space();
         let copied = fs::open_with(&path, options_in(dir).create_new(true)).and_then(|to| {
+            // Trying it would fill the disk under the other logs.
+            if total_bytes > 0 && usable_bytes < file.bytes {
+                return Err(ErrorKind::StorageFull.into());
+            }
             let mut from = fs::open(segment.path())?;
             from.seek(SeekFrom::Start(position.into()))?;
             fs::copy(&from, &to, file.bytes)?;

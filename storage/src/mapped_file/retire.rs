@@ -66,6 +66,12 @@ impl MappedFile {
         self.fate.is_retired.store(true, Ordering::SeqCst);
     }
 
+    /// As [`Self::retire`], but all readers that have no map yet get [`Retired`].
+    pub(crate) fn retire_unmapped(&self) {
+        self.fate.is_retired.store(true, Ordering::SeqCst);
+        self.close();
+    }
+
     /// Makes sure that the path is never opened again, and forgets what was written.
     pub(crate) fn abandon(&self) {
         self.fate.is_abandoned.store(true, Ordering::SeqCst);

@@ -113,7 +113,7 @@ impl MappedFile {
         (guard, replaced)
     }
 
-    /// Forces the data to disk. Of a retired file, what is kept is in its successor, which was synced.
+    /// Forces the data to disk. Of a retired file, what is kept is its successor's to sync.
     pub(crate) fn sync(&self) -> Result<(), SyncError> {
         let file = match self.unsynced_file().map_or_else(|| self.file(), Ok) {
             Err(_) if self.fate.has_successor() => None,

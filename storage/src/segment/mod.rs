@@ -7,6 +7,7 @@ mod max_timestamp;
 mod read_ahead;
 mod reopen;
 pub(crate) mod scan;
+mod shorten;
 mod space;
 mod writeback;
 

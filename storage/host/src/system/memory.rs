@@ -1,6 +1,9 @@
 //! Pages, maps and the allocator.
 
 use std::ffi::{CStr, c_int};
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 
 use rustix::mm::Advice;
 
@@ -43,6 +46,23 @@ pub fn large_pages_advice() -> Option<Advice> {
         return Some(Advice::LinuxHugepage);
     }
     None
+}
+
+/// A file without a name that has `bytes`. Other systems than Linux keep it in the directory for temporary files.
+pub fn file_in_memory(bytes: &[u8]) -> io::Result<File> {
+    let fill = |mut file: File| file.write_all(bytes).map(|()| file);
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return fill(
+            rustix::fs::memfd_create("highwater", rustix::fs::MemfdFlags::CLOEXEC)?.into(),
+        );
+    }
+    let path = std::env::temp_dir().join(format!("highwater-{}", crate::random::uuid()));
+    let mut options = File::options();
+    options.read(true).write(true).create_new(true);
+    let file = options.mode(crate::fs::PRIVATE_MODE).open(&path)?;
+    std::fs::remove_file(path)?;
+    fill(file)
 }
 
 /// Whether a SIGBUS with this `si_code` comes from an access to a page that cannot be read. Async-signal-safe.

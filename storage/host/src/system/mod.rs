@@ -16,6 +16,8 @@ pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
 pub use limits::{descriptor_limit, mapped_files_limit};
 pub use lock::{try_lock, unlock};
+#[doc(hidden)]
+pub use memory::file_in_memory;
 pub use memory::{
     ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
 };
@@ -31,6 +33,6 @@ pub use process_stats::ProcessStats;
 #[doc(hidden)]
 pub use process_stats::ProcessWork;
 #[doc(hidden)]
-pub use sendfile::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, load_pages};
+pub use sendfile::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, detach_page, load_pages};
 #[cfg(feature = "tokio")]
 pub(crate) use sendfile::{prepare_sendfile, send_before_more, sendfile};

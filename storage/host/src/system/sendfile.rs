@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
+use std::path::Path;
 
 /// Fewer bytes are cheaper to copy from a map, in one call with the pieces around them.
 pub const MIN_SENDFILE_BYTES: usize = 64 << 10;
@@ -30,6 +31,20 @@ pub(crate) fn prepare_sendfile(file: &File) -> bool {
         return linux::prepare_sendfile(file).is_some();
     }
     false
+}
+
+/// To be called before `file`, which is at `path`, is cut at `position`, and once no map offers what follows to
+/// `sendfile` any more. May fill the file's last block with zeros.
+///
+/// A socket holds the very pages that `sendfile` gave it, until a time that nobody can learn. A truncation drops whole
+/// pages unchanged, but clears the rest of the one in which it ends. So that one is taken out of the page cache first.
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub fn detach_page(file: &File, path: &Path, position: u64) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return linux::detach_page(file, path, position);
+    }
+    Ok(())
 }
 
 /// Sends up to `len` bytes of a [prepared](prepare_sendfile) file, and returns how many.
@@ -61,12 +76,15 @@ pub(crate) fn send_before_more(
 #[cfg(target_os = "linux")]
 mod linux {
     use std::fs::File;
+    use std::io;
     use std::ops::Range;
     use std::os::fd::AsFd as _;
-    use std::os::unix::fs::MetadataExt as _;
+    use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+    use std::path::Path;
 
-    use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl, major, minor};
+    use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, fcntl_setfl, major, minor, statx};
 
+    use crate::fs;
     use crate::system::page_cache::linux::{EXT4, file_system};
 
     /// Unlike `MADV_WILLNEED` this gets large pages, and unlike a map it fills no page table.
@@ -84,9 +102,43 @@ mod linux {
         true
     }
 
-    pub(super) fn prepare_sendfile(file: &File) -> Option<()> {
+    /// Whether the file is of a kind that sockets send from.
+    fn may_be_sent(file: &File) -> bool {
+        // As with `data=journal`; `detach_page` would then write through the page cache. Linux tells since 6.1.
+        let (empty, wanted) = (AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN);
+        let lacks_direct_io = statx(file, "", empty, wanted)
+            .is_ok_and(|stat| stat.stx_mask & wanted.bits() != 0 && stat.stx_dio_offset_align == 0);
         // XFS takes the file's lock for a read, and a network file system may ask its server.
-        file_system(file).ok().filter(|kind| *kind == EXT4)?;
+        matches!(file_system(file), Ok(EXT4)) && !lacks_direct_io
+    }
+
+    /// Writes the block at `position` over itself, past the page cache. Unlike `POSIX_FADV_DONTNEED`, such a write
+    /// drops the cached page, however large, also while a socket holds it. A crash finds the same bytes.
+    pub(super) fn detach_page(file: &File, path: &Path, position: u64) -> io::Result<()> {
+        if !may_be_sent(file) {
+            return Ok(());
+        }
+        crate::read_errors::wait_for_writes();
+        let found = file.metadata()?;
+        let (start, size) = (
+            position - position % found.blksize(),
+            found.blksize() as usize,
+        );
+        let mut buffer = vec![0; 2 * size];
+        let aligned = buffer.as_ptr().addr().wrapping_neg() % size;
+        let block = &mut buffer[aligned..][..size];
+        let in_file = size.min(found.len().saturating_sub(start) as usize);
+        fs::read_exact_at(file, &mut block[..in_file], start)?;
+        let mut options = File::options();
+        match fs::open_with(path, options.write(true).custom_flags(libc::O_DIRECT)) {
+            // An older kernel's way to say that the file has no direct I/O.
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+            direct => fs::write_all_at(&direct?, block, start),
+        }
+    }
+
+    pub(super) fn prepare_sendfile(file: &File) -> Option<()> {
+        may_be_sent(file).then_some(())?;
         let device = file.metadata().ok()?.dev();
         let device = format!("/sys/dev/block/{}:{}", major(device), minor(device));
         // A partition has the queue of its disk.

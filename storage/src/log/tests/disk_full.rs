@@ -221,7 +221,7 @@ fn the_rest_of_a_refused_append_is_off_the_disk_before_its_segment_ends() {
 }
 
 #[test]
-fn a_truncation_goes_on_where_only_what_stays_can_be_copied() {
+fn a_truncation_needs_no_free_space() {
     let Some(disk) = SmallDisk::mount() else {
         return;
     };
@@ -237,6 +237,9 @@ fn a_truncation_goes_on_where_only_what_stays_can_be_copied() {
         }
         append(&log, &batch(number, 50)).expect("there is space");
     }
+    log.flush().expect("flushed");
+    let _ = std::fs::write(disk.0.path().join("filler"), vec![1; 2 << 20]);
     log.set_aside_from(cut, NOW_MS).expect("truncated");
     assert_eq!(log.log_end_offset(), cut);
+    append(&log, &batch(cut, 50)).expect("the cut has made room");
 }

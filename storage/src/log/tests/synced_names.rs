@@ -90,7 +90,6 @@ fn a_truncation_that_stops_halfway_leaves_a_prefix() {
 fn a_truncation_that_cannot_create_its_file_leaves_a_working_log() {
     let (_disk, fixture, log) = filled();
     std::fs::create_dir(fixture.dir().join("00000000000000000000.log.tmp")).expect("created");
-    assert!(log.truncate_to(3).is_err());
     assert!(log.truncate_fully_and_start_at(0).is_err());
     log.close_files_for_test();
     fill(&log, 1);

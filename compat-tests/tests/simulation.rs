@@ -50,6 +50,8 @@ fn no_seed_breaks_an_invariant() {
         "move replica",
         "power cut",
         "full disk",
+        "slow disk",
+        "produce as a bystander",
         "emptied disk",
         "deposed leader",
         "second machine",

@@ -18,9 +18,13 @@ const BROKER_RESOURCE: i8 = 4;
 
 /// Runs a client on a machine that no fault reaches.
 pub(crate) fn on_own_machine<T>(network: &Network, client: impl Future<Output = T>) -> T {
+    on_machine(network, CLIENTS + 1, client)
+}
+
+pub(crate) fn on_machine<T>(network: &Network, id: i32, client: impl Future<Output = T>) -> T {
     let _entered = highwater_host::enter(Arc::new(Machine {
         disk: Disk::new("admin".into(), rng()),
-        network: Interface::new(network, ip(CLIENTS + 1)),
+        network: Interface::new(network, ip(id)),
     }));
     let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
     runtime.block_on(client)

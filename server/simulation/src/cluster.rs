@@ -34,7 +34,10 @@ impl Cluster {
         let exposure = Exposure::default();
         let observer = Observer::new(&plan, exposure.clone());
         let network = Network::start(one_of(rng, &[1, 4, 25]));
-        let common = settings::draw_common(plan.seed, rng);
+        let common = match plan.event {
+            Some(event) => settings::shipped_with(event.settings()),
+            None => settings::draw_common(plan.seed, rng),
+        };
         let text: Vec<_> = common
             .iter()
             .map(|(key, value)| format!("{key}={value}"))

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use fastrand::Rng;
 
+use crate::acts::everyday::Event;
+
 pub(crate) const CLIENT_PORT: u16 = 9092;
 pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// The machine of the clients, where a node's id is expected.
@@ -44,6 +46,8 @@ pub(crate) struct Plan {
     pub(crate) voters_by: VotersBy,
     /// Node 1 runs alone at first.
     pub(crate) grows: bool,
+    /// Takes the place of the load and the faults.
+    pub(crate) event: Option<Event>,
 }
 
 impl NodePlan {
@@ -59,10 +63,13 @@ impl NodePlan {
 
 impl Plan {
     /// At least three brokers, and one, two, three or five controllers.
-    pub(crate) fn draw(seed: u64, rng: &mut Rng, nodes: Option<i32>) -> Self {
+    pub(crate) fn draw(seed: u64, rng: &mut Rng, nodes: Option<i32>, event: Option<Event>) -> Self {
         let count = nodes.unwrap_or(one_of(rng, &[3, 3, 3, 4, 4, 5]));
         let controllers = one_of(rng, &[1, 2, 3, 3, 3, 5, 5]);
-        let controllers = if controllers > count { 3 } else { controllers };
+        // An event may take any node away, and has to leave a majority.
+        let fewest = if event.is_some() { 3 } else { 1 };
+        let fits = (fewest..=count).contains(&controllers);
+        let controllers = if fits { controllers } else { 3 };
         let without_broker = rng.i32(0..=controllers.min(count - 3));
         let node = |id| NodePlan {
             id,
@@ -80,7 +87,8 @@ impl Plan {
             seed,
             nodes,
             voters_by: one_of(rng, &[VotersBy::List, VotersBy::Requests]),
-            grows: controllers > 1 && without_broker == 0 && rng.u8(..5) == 0,
+            grows: event.is_none() && controllers > 1 && without_broker == 0 && rng.u8(..5) == 0,
+            event,
         }
     }
 
@@ -103,6 +111,15 @@ impl Plan {
 
     pub(crate) fn aims_at_quorum(&self) -> bool {
         self.seed % 4 == 3
+    }
+
+    /// Each way from one node to another, and between the nodes and the clients.
+    pub(crate) fn links(&self) -> Vec<(IpAddr, IpAddr)> {
+        let nodes = self.nodes.iter().map(|node| node.id);
+        let machines = Vec::from_iter(nodes.chain([CLIENTS]).map(ip));
+        let from = |&from| machines.iter().map(move |&to| (from, to));
+        let pairs = machines.iter().flat_map(from);
+        pairs.filter(|(from, to)| from != to).collect()
     }
 
     pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
@@ -175,7 +192,7 @@ mod tests {
     #[test]
     fn every_plan_has_three_brokers_and_no_idle_node() {
         for seed in 0..500 {
-            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None);
+            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None, None);
             assert!(plan.brokers().count() >= 3, "{plan:?}");
             assert!(plan.nodes.iter().all(|n| n.is_broker || n.is_controller));
         }
@@ -184,7 +201,7 @@ mod tests {
     #[test]
     fn every_size_of_the_quorum_comes_up_with_both_ways_to_change_it() {
         let shape = |seed| {
-            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None);
+            let plan = Plan::draw(seed, &mut Rng::with_seed(seed), None, None);
             (plan.controllers().count(), plan.voters_by == VotersBy::List)
         };
         let wanted = [1, 2, 3, 5]

@@ -19,7 +19,8 @@ use crate::story::{Failure, Kind, Outcome};
 pub(crate) fn arguments(seed: u64, options: Options) -> Vec<String> {
     let nodes = options.nodes.map(|nodes| format!("--nodes={nodes}"));
     let hours = options.hours.map(|hours| format!("--hours={hours}"));
-    [Some(format!("--seed={seed}")), nodes, hours]
+    let event = options.event.map(|event| format!("--event={event}"));
+    [Some(format!("--seed={seed}")), nodes, hours, event]
         .into_iter()
         .flatten()
         .collect()

@@ -7,6 +7,7 @@ use simulation_machine::network::Interface;
 use simulation_machine::{Halt, Machine, Process, now_ms, rng, try_run};
 use tokio::sync::mpsc;
 
+use crate::acts::everyday::{self, Event};
 use crate::acts::{clone, growth, lone_leader, recovery, second_history};
 use crate::cluster::Cluster;
 use crate::faults::Faults;
@@ -26,6 +27,9 @@ pub(crate) struct Options {
     /// Simulated hours of each seed, up to 24, as rounds of load and faults with quiet time between [default: one round]
     #[arg(long, value_parser = parse_hours)]
     pub(crate) hours: Option<f64>,
+    /// Play this everyday event in each seed, in place of load and faults [default: one of them in every eleventh seed]
+    #[arg(long, conflicts_with = "hours")]
+    pub(crate) event: Option<Event>,
 }
 
 fn parse_hours(text: &str) -> Result<f64, &'static str> {
@@ -52,7 +56,8 @@ pub(crate) fn run(seed: u64, options: Options) -> Outcome {
 
 fn play(seed: u64, options: Options) {
     let rng = &mut rng();
-    let plan = Plan::draw(seed, rng, options.nodes);
+    let own_event = Event::of_seed(seed).filter(|_| options.hours.is_none());
+    let plan = Plan::draw(seed, rng, options.nodes, options.event.or(own_event));
     let (brokers, controllers) = (
         Vec::from_iter(plan.brokers()),
         Vec::from_iter(plan.controllers()),
@@ -69,6 +74,11 @@ fn play(seed: u64, options: Options) {
         cluster.start(rng);
     }
     cluster.wait_until_whole();
+    if let Some(event) = cluster.plan.event {
+        everyday::play(&cluster, event, rng);
+        stop_and_compare(&cluster);
+        return story::end();
+    }
 
     let (clients, pause) = start_clients(&cluster);
     let set_paused = |is_paused| pause.send(is_paused).expect("the clients run");
@@ -94,18 +104,23 @@ fn play(seed: u64, options: Options) {
         2 => lone_leader::play(&cluster),
         _ => {}
     }
-    cluster.stop();
-    let dirs = cluster
-        .nodes
-        .iter()
-        .map(|node| (node.plan.id, node.log_dirs().collect()));
-    cluster.observer.check_stopped(&dirs.collect());
+    stop_and_compare(&cluster);
     match rng.u8(..8) {
         0 => second_history::play(&cluster, rng),
         1 => recovery::play(&cluster, rng),
         _ => {}
     }
     story::end();
+}
+
+/// Stops a cluster that is whole, and judges its files.
+fn stop_and_compare(cluster: &Cluster) {
+    cluster.stop();
+    let dirs = cluster
+        .nodes
+        .iter()
+        .map(|node| (node.plan.id, node.log_dirs().collect()));
+    cluster.observer.check_stopped(&dirs.collect());
 }
 
 /// Starts the load. The sender pauses and resumes it; once that is dropped, it reads everything back and ends.

@@ -193,8 +193,13 @@ fn draw(seed: u64, rng: &mut Rng) -> Settings {
 
 /// What all nodes of a seed have in common.
 pub(crate) fn draw_common(seed: u64, rng: &mut Rng) -> Settings {
+    shipped_with(draw(seed, rng))
+}
+
+/// As [`draw_common`], for a seed that has the defaults except for `changes`.
+pub(crate) fn shipped_with(changes: Settings) -> Settings {
     let mut settings = vec![("controller.listener.names", "CONTROLLER".to_owned())];
-    settings.extend(draw(seed, rng));
+    settings.extend(changes);
     TIMING.get_or_init(|| Timing::of(&settings));
     settings
 }

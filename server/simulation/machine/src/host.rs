@@ -4,7 +4,6 @@ use std::fs::{File, OpenOptions, ReadDir};
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -70,8 +69,7 @@ impl Host for Machine {
     }
 
     fn read_exact_at(&self, file: &File, buffer: &mut [u8], position: u64) -> io::Result<()> {
-        self.disk
-            .read(file, || file.read_exact_at(buffer, position))
+        self.disk.read_exact_at(file, buffer, position)
     }
 
     fn write_all(&self, file: &File, bytes: &[u8]) -> io::Result<()> {

@@ -1,7 +1,8 @@
-//! What some seeds play before or after the load: mishaps that need the cluster to themselves, or that take the
+//! What some seeds play before, after or in place of the load: mishaps that need the cluster to themselves, or that take the
 //! metadata back, and so have checks of their own.
 
 pub(crate) mod clone;
+pub(crate) mod everyday;
 pub(crate) mod growth;
 mod images;
 pub(crate) mod lone_leader;

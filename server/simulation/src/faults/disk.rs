@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
-use simulation_machine::disk::{Backup, Operation};
+use simulation_machine::disk::{Backup, Operation, Speed};
 
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
@@ -22,6 +22,37 @@ pub(super) fn slow_sync(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     node.disk.set_sync_delay(max_ms);
     wait(rng.u64(2000..8000));
     node.disk.set_sync_delay(0);
+    Some(())
+}
+
+pub(super) fn slow(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.any_node(rng);
+    let speed = Speed {
+        call_ms: one_of(rng, &[2, 20]),
+        bytes_per_ms: one_of(rng, &[500, 20_000]),
+    };
+    announce(
+        "slow disk",
+        format_args!("node {}, {speed:?}", node.plan.id),
+    );
+    node.disk.set_speed(Some(speed));
+    wait(rng.u64(2000..8000));
+    node.disk.set_speed(None);
+    Some(())
+}
+
+/// Small writes succeed for a while, and large ones and reservations fail.
+pub(super) fn nearly_full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let node = stage.claim(rng, |_| true)?;
+    let (id, free_bytes) = (node.plan.id, one_of(rng, &[2000, 10_000, 100_000]));
+    announce(
+        "nearly full disk",
+        format_args!("node {id}, {free_bytes} bytes are free"),
+    );
+    node.disk.set_nearly_full(free_bytes);
+    wait(duration_ms(rng));
+    tracing::info!("node {id} has space again");
+    node.disk.set_full(false);
     Some(())
 }
 

@@ -71,6 +71,19 @@ pub(super) fn slow_link(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     disturb(stage, rng, "slow link", id, &others, fault)
 }
 
+/// All machines are far apart. That keeps no broker from reaching the controller, so it excuses nothing.
+pub(super) fn distance(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    let fault = LinkFault::Slow {
+        delay_ms: one_of(rng, &[30, 100]),
+        bytes_per_ms: one_of(rng, &[250, 10_000]),
+    };
+    announce("distance", format_args!("{fault:?}"));
+    let (network, links) = (&stage.cluster.network, stage.cluster.plan.links());
+    network.with_link_fault(&links, fault, || wait(rng.u64(2000..8000)));
+    tracing::info!("distance ends");
+    Some(())
+}
+
 fn disturb(
     stage: &Stage<'_>,
     rng: &mut Rng,

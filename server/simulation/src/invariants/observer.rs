@@ -51,6 +51,12 @@ impl Observer {
         sample.is_some_and(|sample| sample.is_voter && sample.metadata_offset >= offset)
     }
 
+    /// Whether a running node has the metadata up to `offset`.
+    pub(crate) fn has_metadata_at(&self, id: i32, offset: i64) -> bool {
+        let sample = self.cluster.lock().sample(id);
+        sample.is_some_and(|sample| sample.metadata_offset >= offset)
+    }
+
     /// Whether a controller takes itself for the leader of the quorum, even if it refuses changes.
     pub(crate) fn leads_quorum(&self, id: i32) -> bool {
         self.cluster.lock().quorum.has_elected_itself(id)

@@ -29,6 +29,31 @@ impl Disk {
         self.state().descriptors.get(&file.as_raw_fd()).cloned()
     }
 
+    /// Lets `delay_ms` pass, and then waits for as long as `path` hangs.
+    fn wait(&self, path: &Path, delay_ms: u64) {
+        match delay_ms {
+            0 => preempt(),
+            _ => std::thread::sleep(Duration::from_millis(delay_ms)),
+        }
+        while self.state().faults.hangs(path) {
+            std::thread::sleep(HANG_POLL);
+        }
+    }
+
+    /// The wait of a call that creates `path` unless it exists.
+    fn wait_for_name(&self, path: &Path) {
+        let call_ms = self.state().faults.call_ms();
+        let is_slow = call_ms > 0 && self.state().model.find(path).is_none();
+        self.wait(path, if is_slow { call_ms } else { 0 });
+    }
+
+    fn wait_for_bytes(&self, bytes: usize) {
+        let transfer_ms = self.state().faults.take_transfer_ms(bytes);
+        if transfer_ms > 0 {
+            std::thread::sleep(Duration::from_millis(transfer_ms));
+        }
+    }
+
     /// Waits, then does `work`, which is told of the fault that hits the call.
     fn call<T>(
         &self,
@@ -40,13 +65,7 @@ impl Disk {
             let state = &mut *self.state();
             state.faults.delay_ms(operation, &mut state.rng) + state.faults.take_stall_ms(path)
         };
-        match delay_ms {
-            0 => preempt(),
-            _ => std::thread::sleep(Duration::from_millis(delay_ms)),
-        }
-        while self.state().faults.hangs(path) {
-            std::thread::sleep(HANG_POLL);
-        }
+        self.wait(path, delay_ms);
         if operation != Operation::Read {
             self.state().faults.on_change(path);
         }
@@ -82,7 +101,7 @@ impl Disk {
             self.state().descriptors.remove(&file.as_raw_fd());
             return Ok(file);
         };
-        preempt();
+        self.wait_for_name(path);
         let now = SystemTime::now();
         let opened = self.state().open(path, options, now);
         opened.inspect_err(|error| log_if_full(error, path))
@@ -97,15 +116,25 @@ impl Disk {
         })
     }
 
-    pub(crate) fn read<T>(
+    /// `read` returns how many bytes it has read.
+    fn read(&self, file: &File, read: impl FnOnce() -> io::Result<usize>) -> io::Result<()> {
+        let Some(open) = self.descriptor(file) else {
+            return read().map(drop);
+        };
+        let bytes = self.atomic_call(Operation::Read, &open.path, |_| read())?;
+        self.wait_for_bytes(bytes);
+        Ok(())
+    }
+
+    pub(crate) fn read_exact_at(
         &self,
         file: &File,
-        read: impl FnOnce() -> io::Result<T>,
-    ) -> io::Result<T> {
-        let Some(open) = self.descriptor(file) else {
-            return read();
-        };
-        self.atomic_call(Operation::Read, &open.path, |_| read())
+        buffer: &mut [u8],
+        position: u64,
+    ) -> io::Result<()> {
+        self.read(file, || {
+            file.read_exact_at(buffer, position).map(|()| buffer.len())
+        })
     }
 
     pub(crate) fn read_up_to(&self, file: &File, max_bytes: u64) -> io::Result<Vec<u8>> {
@@ -118,6 +147,7 @@ impl Disk {
         let Some(open) = self.descriptor(file) else {
             return file.write_at(bytes, position);
         };
+        self.wait_for_bytes(bytes.len());
         let now = SystemTime::now();
         self.call(Operation::Write, &open.path, |state, fault| {
             let len = match fault {
@@ -231,8 +261,10 @@ impl Disk {
     }
 
     pub(crate) fn space(&self, path: &Path) -> io::Result<Space> {
+        let path = self.relative(path).ok_or(ErrorKind::Unsupported)?;
+        self.wait(path, 0);
         let state = self.state();
-        fs::metadata(state.real_path(self.relative(path).ok_or(ErrorKind::Unsupported)?)?)?;
+        fs::metadata(state.real_path(path)?)?;
         let full = state.faults.full.as_ref();
         Ok(Space {
             total_bytes: TOTAL_BYTES,
@@ -284,7 +316,7 @@ impl Disk {
         let Some(path) = self.relative(path) else {
             return fs::DirBuilder::new().recursive(recursive).create(path);
         };
-        preempt();
+        self.wait_for_name(path);
         let created = self.state().create_dir(path, recursive);
         created.inspect_err(|error| log_if_full(error, path))
     }

@@ -22,6 +22,15 @@ pub enum Operation {
     Remove,
 }
 
+/// How long the calls of a slow disk take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Speed {
+    /// For each fsync, and for each name that is created, renamed or removed.
+    pub call_ms: u64,
+    /// For writes, and for reads other than through a map.
+    pub bytes_per_ms: u64,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
     IoError,
@@ -46,6 +55,9 @@ pub(super) struct Full {
 #[derive(Debug, Default)]
 pub(super) struct Faults {
     pub(super) max_delay_ms: u64,
+    pub(super) speed: Option<Speed>,
+    /// What earlier calls have moved in less than a millisecond.
+    untimed_bytes: u64,
     pub(super) full: Option<Full>,
     /// Writes, renames and removals fail, and nothing is lost.
     pub(super) is_failed: bool,
@@ -97,11 +109,29 @@ impl Faults {
     pub(super) fn delay_ms(&self, operation: Operation, rng: &mut Rng) -> u64 {
         let is_slow =
             self.max_delay_ms > 0 && (operation == Operation::Sync || rng.u32(..STALL_ODDS) == 0);
+        let usual_ms = match operation {
+            Operation::Read | Operation::Write => 0,
+            Operation::Sync | Operation::Rename | Operation::Remove => self.call_ms(),
+        };
         if is_slow {
-            rng.u64(..=self.max_delay_ms)
+            usual_ms + rng.u64(..=self.max_delay_ms)
         } else {
-            0
+            usual_ms
         }
+    }
+
+    pub(super) fn call_ms(&self) -> u64 {
+        self.speed.map_or(0, |speed| speed.call_ms)
+    }
+
+    /// How long it takes to move `bytes`. Fractions of a millisecond add up over the calls.
+    pub(super) fn take_transfer_ms(&mut self, bytes: usize) -> u64 {
+        let Some(speed) = self.speed else {
+            return 0;
+        };
+        let bytes = self.untimed_bytes + bytes as u64;
+        self.untimed_bytes = bytes % speed.bytes_per_ms;
+        bytes / speed.bytes_per_ms
     }
 
     /// How long a call on `path` stalls; each stall happens once.

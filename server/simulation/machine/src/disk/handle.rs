@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use fastrand::Rng;
 
-use super::faults::{Fault, Faults, Full, Operation};
+use super::faults::{Fault, Faults, Full, Operation, Speed};
 use super::model::{Entry, Listing};
 use super::state::State;
 use super::{leaks, maps};
@@ -58,6 +58,19 @@ impl Disk {
         });
     }
 
+    /// Leaves so many bytes, besides what files have reserved and what is freed later, until [`Self::set_full`].
+    pub fn set_nearly_full(&self, free_bytes: usize) {
+        self.state().faults.full = Some(Full {
+            free_bytes,
+            refuses_names: false,
+        });
+    }
+
+    /// With `None`, calls take no time.
+    pub fn set_speed(&self, speed: Option<Speed>) {
+        self.state().faults.speed = speed;
+    }
+
     /// On a failed disk nothing can be written, created, renamed or removed. What it has stays, and can be synced.
     pub fn set_failed(&self, is_failed: bool) {
         self.state().faults.is_failed = is_failed;
@@ -68,7 +81,7 @@ impl Disk {
         self.state().faults.stalls.push((part.to_owned(), ms));
     }
 
-    /// Makes such calls on paths that contain `part` wait, until this is called with `None`.
+    /// Makes calls on paths that contain `part` wait, until this is called with `None`. With `""` the whole disk hangs.
     pub fn set_hung(&self, part: Option<String>) {
         self.state().faults.hung = part;
     }

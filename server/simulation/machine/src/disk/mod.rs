@@ -16,6 +16,6 @@ mod state;
 mod tests;
 mod writeback;
 
-pub use faults::Operation;
+pub use faults::{Operation, Speed};
 pub use handle::{Backup, Disk};
 pub(crate) use maps::check_readable;

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use rustix::io::Errno;
 
-use super::{Disk, Operation};
+use super::{Disk, Operation, Speed};
 use crate::process::Process;
 use crate::scheduler::{crash, now_ms, rng, run};
 
@@ -145,6 +145,47 @@ fn a_full_disk_has_only_reserved_and_freed_space() {
         assert_eq!(usable()?, 8000);
         Ok(())
     });
+}
+
+#[test]
+fn a_nearly_full_disk_takes_what_fits() {
+    let written = outcomes(|disk| {
+        disk.set_nearly_full(1500);
+        disk.write_at(&put(disk, "a", &"1".repeat(1000))?, &[1; 1000], 1000)
+    });
+    assert_eq!(written, [500]);
+}
+
+#[test]
+fn a_slow_disk_takes_time_for_names_syncs_and_bytes() {
+    let simulated_ms = outcomes(|disk| {
+        disk.set_speed(Some(Speed {
+            call_ms: 100,
+            bytes_per_ms: 4,
+        }));
+        let file = put(disk, "folder/a", "123456")?;
+        disk.write_all(&file, b"78")?;
+        disk.sync(&file)?;
+        let file = disk.open(&at(disk, "folder/a"), File::options().read(true))?;
+        disk.read_up_to(&file, 100)?;
+        Ok(now_ms())
+    });
+    assert_eq!(simulated_ms, [3 * 100 + 2 * 8 / 4]);
+}
+
+#[test]
+fn on_a_disk_that_hangs_as_a_whole_no_folder_is_made() {
+    let seen = outcomes(|disk| {
+        disk.set_hung(Some(String::new()));
+        let own = disk.clone();
+        let maker = std::thread::spawn(move || own.create_dir(&at(&own, "a"), false));
+        std::thread::sleep(Duration::from_secs(5));
+        let during = at(disk, "a").exists();
+        disk.set_hung(None);
+        maker.join().expect("no panic")?;
+        Ok((during, at(disk, "a").exists()))
+    });
+    assert_eq!(seen, [(false, true)]);
 }
 
 #[test]

@@ -156,18 +156,19 @@ impl Fabric {
 
     /// Draws a latency, and returns it with the bytes that pass in a millisecond.
     pub(super) fn link(&mut self, from: IpAddr, to: IpAddr) -> (u64, u64) {
-        let latency = self.rng.u64(1..=self.max_latency_ms);
-        let slow = self.link_faults.iter().find_map(|fault| match *fault {
-            (
-                link,
-                LinkFault::Slow {
-                    delay_ms,
-                    bytes_per_ms,
-                },
-            ) if link == (from, to) => Some((latency + delay_ms, bytes_per_ms)),
-            _ => None,
-        });
-        slow.unwrap_or((latency, u64::MAX))
+        let (mut latency, mut rate) = (self.rng.u64(1..=self.max_latency_ms), u64::MAX);
+        for &(link, fault) in &self.link_faults {
+            if let LinkFault::Slow {
+                delay_ms,
+                bytes_per_ms,
+            } = fault
+                && link == (from, to)
+            {
+                latency += delay_ms;
+                rate = rate.min(bytes_per_ms);
+            }
+        }
+        (latency, rate)
     }
 
     pub(super) fn add_link_fault(&mut self, link: (IpAddr, IpAddr), fault: LinkFault) {

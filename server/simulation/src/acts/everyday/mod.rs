@@ -1,0 +1,127 @@
+//! What some seeds play in place of load and faults: one event of a cluster's ordinary life, with the shipped
+//! settings, beside a bystander whose writes have to go on.
+
+mod bystander;
+mod catch_up;
+mod disks;
+mod requests;
+
+use std::fmt;
+use std::thread::sleep;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use fastrand::Rng;
+use simulation_machine::network::LinkFault;
+
+use self::bystander::Bystander;
+use crate::cluster::Cluster;
+use crate::node::Node;
+use crate::plan::one_of;
+use crate::settings::Settings;
+use crate::story::announce;
+
+/// One of so many seeds has an event. It shares no factor with the periods of the seeds' clients and settings.
+const PERIOD: u64 = 11;
+/// The events that the seeds take in turn.
+const TURNS: &[Event] = &[Event::Distance];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Event {
+    /// A node restarts while all links take up to 100 ms
+    Distance,
+    /// A topic of hundreds of partitions is created and deleted on slow disks
+    ManyPartitions,
+    /// The whole disk of a node hangs
+    HungDisk,
+    /// A node catches up with 2 MB of metadata over a slow link
+    CatchUp,
+    /// The same, by a snapshot
+    CatchUpBySnapshot,
+    /// After a fail-over, a follower with a slow or nearly full disk cuts the end off a large segment
+    Truncation,
+}
+
+impl Event {
+    pub(crate) fn of_seed(seed: u64) -> Option<Self> {
+        (seed % PERIOD == PERIOD - 1).then(|| TURNS[(seed / PERIOD) as usize % TURNS.len()])
+    }
+
+    /// Those of the nodes' settings that differ from the shipped ones.
+    pub(crate) fn settings(self) -> Settings {
+        match self {
+            Self::CatchUpBySnapshot => vec![(
+                "metadata.log.max.record.bytes.between.snapshots",
+                catch_up::MISSED_BYTES.to_string(),
+            )],
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = self.to_possible_value().expect("no event is skipped");
+        f.write_str(value.get_name())
+    }
+}
+
+/// Begins and ends with a cluster that is whole.
+pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
+    match event {
+        Event::Distance => distance(cluster, rng),
+        Event::ManyPartitions => disks::many_partitions(cluster, rng),
+        Event::HungDisk => disks::hung(cluster, rng),
+        Event::CatchUp => catch_up::by_entries(cluster, rng),
+        Event::CatchUpBySnapshot => catch_up::by_snapshot(cluster, rng),
+        Event::Truncation => disks::truncation(cluster, rng),
+    }
+    cluster.wait_until_whole();
+}
+
+/// One of the nodes that `fit`; in a third of the seeds the active controller, if it does.
+fn pick(cluster: &Cluster, rng: &mut Rng, fits: impl Fn(&Node) -> bool) -> i32 {
+    let nodes = cluster.nodes.iter().filter(|node| fits(node));
+    let ids = Vec::from_iter(nodes.map(|node| node.plan.id));
+    let active = cluster.observer.active_controller();
+    let favoured = active.filter(|id| ids.contains(id) && rng.u8(..3) == 0);
+    favoured.unwrap_or_else(|| one_of(rng, &ids))
+}
+
+fn distance(cluster: &Cluster, rng: &mut Rng) {
+    let node = cluster.node(pick(cluster, rng, |_| true));
+    let fault = LinkFault::Slow {
+        delay_ms: one_of(rng, &[50, 100, 100]),
+        bytes_per_ms: 1000,
+    };
+    let bystander = Bystander::new(cluster, Some(node.plan.id), rng);
+    announce(
+        "restart at a distance",
+        format_args!("node {}, {fault:?}", node.plan.id),
+    );
+    let links = cluster.plan.links();
+    cluster.network.with_link_fault(&links, fault, || {
+        bystander.writes_during(|| {
+            match rng.bool() {
+                true => node.stop(),
+                false => node.kill(),
+            }
+            sleep(Duration::from_millis(rng.u64(..3000)));
+            node.start();
+            cluster.wait_until_whole();
+        });
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_event_has_its_turn_within_66_seeds() {
+        assert_eq!(
+            Vec::from_iter((0..66).filter_map(Event::of_seed))[..TURNS.len()],
+            *TURNS
+        );
+    }
+}

@@ -36,6 +36,8 @@ mod share_groups;
 mod starting;
 #[path = "cli/stored_data.rs"]
 mod stored_data;
+#[path = "cli/stored_data_later.rs"]
+mod stored_data_later;
 #[path = "cli/stored_nodes.rs"]
 mod stored_nodes;
 #[path = "cli/text_files.rs"]

@@ -11,10 +11,10 @@ use highwater_storage::{LogConfig, LogManager, LogManagerSettings, TopicPartitio
 use tempfile::TempDir;
 
 use super::process::{self, highwater, reserve_port, run, stderr};
-use super::stored_nodes::{SCRAM, Three, start, unpack};
+use super::stored_nodes::{Three, start, unpack};
 
 /// The dynamic settings in the archives of a release, by the arguments that describe them.
-type Settings = &'static [(&'static str, &'static str)];
+pub(super) type Settings = &'static [(&'static str, &'static str)];
 
 const SET: (&str, &str) = (
     "topics --entity-name set",
@@ -32,7 +32,7 @@ const SETTINGS_OF_2EDCB69: Settings = &[
         "log.cleaner.threads=2 min.insync.replicas=1",
     ),
 ];
-const SETTINGS_OF_C3DABFF: Settings = &[
+pub(super) const SETTINGS_OF_C3DABFF: Settings = &[
     ("topics --entity-name plain", "retention.ms=-1"),
     ("topics --entity-name ledger", "retention.ms=-1"),
     (
@@ -47,18 +47,18 @@ const SETTINGS_OF_C3DABFF: Settings = &[
 ];
 
 /// What the release that wrote an archive reports for it.
-struct Expected {
-    topic_ids: &'static [&'static str],
-    settings: Settings,
+pub(super) struct Expected {
+    pub(super) topic_ids: &'static [&'static str],
+    pub(super) settings: Settings,
     /// Topic, partition and end offset, sorted.
-    partitions: &'static [(&'static str, u8, usize)],
+    pub(super) partitions: &'static [(&'static str, u8, usize)],
     /// Group, topic, partition and offset, sorted.
-    committed: &'static [&'static str],
+    pub(super) committed: &'static [&'static str],
 }
 
 impl Expected {
     /// The only segment of each of the partitions.
-    fn segments(&self, log_dir: &Path) -> Vec<Vec<u8>> {
+    pub(super) fn segments(&self, log_dir: &Path) -> Vec<Vec<u8>> {
         let segments = self.partitions.iter().map(|(topic, partition, _)| {
             let path = log_dir.join(format!("{topic}-{partition}/00000000000000000000.log"));
             std::fs::read(path).expect("the segment")
@@ -67,7 +67,7 @@ impl Expected {
     }
 }
 
-fn tool(broker: SocketAddr, arguments: &str) -> String {
+pub(super) fn tool(broker: SocketAddr, arguments: &str) -> String {
     // `transactions` wants the server before its command.
     let line = arguments.replacen(' ', &format!(" --bootstrap-server {broker} "), 1);
     let output = run(&line.split_whitespace().collect::<Vec<_>>());
@@ -134,7 +134,7 @@ fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
 }
 
 /// `segments` are those of the archive, read before any broker has run on it.
-fn assert_served(broker: SocketAddr, expected: &Expected, segments: &[Vec<u8>]) {
+pub(super) fn assert_served(broker: SocketAddr, expected: &Expected, segments: &[Vec<u8>]) {
     wait_until_in_sync(broker);
     let topics = tool(broker, "topics --describe --exclude-internal");
     for id in expected.topic_ids {
@@ -245,11 +245,12 @@ fn assert_transactions_kept(broker: SocketAddr) {
 
 /// A broker forgets a producer after 25 days at most. So the logs are opened here, as on the day on which they were written.
 #[test]
-fn the_producers_of_c3dabff_are_known_until_they_expire() {
-    const WRITTEN_MS: i64 = 1_798_261_200_000;
-    for (archive, log_dir) in [
-        ("one-c3dabff.tar.gz", "one"),
-        ("three-c3dabff.tar.gz", "three/broker-1"),
+fn stored_producers_are_known_until_they_expire() {
+    for (archive, log_dir, written_ms) in [
+        ("one-c3dabff.tar.gz", "one", 1_798_261_200_000),
+        ("three-c3dabff.tar.gz", "three/broker-1", 1_798_261_200_000),
+        ("one-da0f3e6.tar.gz", "one", 1_798_444_800_000),
+        ("three-da0f3e6.tar.gz", "three/broker-1", 1_798_444_800_000),
     ] {
         let dir = unpack(archive);
         let settings = LogManagerSettings {
@@ -257,7 +258,7 @@ fn the_producers_of_c3dabff_are_known_until_they_expire() {
             ..LogManagerSettings::default()
         };
         let logs = LogManager::open(settings).expect("opened");
-        let in_doubt = logs.load_logs(&|_| LogConfig::default(), WRITTEN_MS);
+        let in_doubt = logs.load_logs(&|_| LogConfig::default(), written_ms);
         assert!(in_doubt.is_empty());
         for partition in [0, 1] {
             let log = logs
@@ -281,7 +282,7 @@ fn the_producers_of_c3dabff_are_known_until_they_expire() {
     }
 }
 
-fn last_row(table: &str) -> Vec<&str> {
+pub(super) fn last_row(table: &str) -> Vec<&str> {
     table
         .lines()
         .last()
@@ -291,7 +292,7 @@ fn last_row(table: &str) -> Vec<&str> {
 }
 
 /// What the archives of c3dabff hold beyond records, settings and offsets.
-fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &TempDir) {
+pub(super) fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &TempDir) {
     assert_transactions_kept(broker);
     let listed = tool(broker, "groups --list --group-type consumer");
     assert_eq!(last_row(&listed), ["auditors", "Consumer", "consumer"]);
@@ -319,7 +320,7 @@ fn assert_additions_of_c3dabff(broker: SocketAddr, login: SocketAddr, dir: &Temp
 }
 
 /// The first start adds to the stored metadata, and the second finds that.
-fn assert_metadata_grows(broker: SocketAddr, is_first_start: bool) {
+pub(super) fn assert_metadata_grows(broker: SocketAddr, is_first_start: bool) {
     if is_first_start {
         tool(
             broker,
@@ -408,94 +409,6 @@ fn a_stopped_cluster_of_2edcb69_opens_whole() {
         wait_for_level(*address, "share.version", "2");
         wait_for_level(*address, "streams.version", "1");
         assert_consumer_protocol_resumes(*address);
-        drop(running);
-        for log_dir in &three.log_dirs {
-            assert!(expected.segments(log_dir) == segments, "{log_dir:?}");
-        }
-    }
-}
-
-#[test]
-fn a_killed_broker_of_c3dabff_opens_whole() {
-    let dir = unpack("one-c3dabff.tar.gz");
-    let log_dir = dir.path().join("one");
-    let expected = Expected {
-        topic_ids: &[
-            "TD4Fh6LQRFq9WLGr9FJjCg",
-            "PxKTTltCTGaPC8JQM8rARg",
-            "39Lh0fbMSUqJ-TYwOYl9RQ",
-            "sVgnD3VAQki_F-aa7HkjcQ",
-        ],
-        settings: SETTINGS_OF_C3DABFF,
-        partitions: &[
-            ("compacted", 0, 321),
-            ("compacted", 1, 279),
-            ("ledger", 0, 110),
-            ("ledger", 1, 110),
-            ("plain", 0, 0),
-            ("plain", 1, 1216),
-            ("plain", 2, 784),
-            ("set", 0, 3000),
-        ],
-        committed: &[
-            "auditors ledger 0 98",
-            "auditors ledger 1 110",
-            "readers plain 0 0",
-            "readers plain 1 1216",
-            "readers plain 2 18",
-        ],
-    };
-    let segments = expected.segments(&log_dir);
-    let [(_reserved, address), (_also_reserved, login)] = [reserve_port(), reserve_port()];
-    let listeners = format!("listeners=PLAINTEXT://{address},SASL_PLAINTEXT://{login}");
-    let overrides = [&[listeners.as_str()][..], &SCRAM].concat();
-    for is_first_start in [true, false] {
-        let broker = start(highwater(&["start"]), &log_dir, &overrides);
-        assert_served(address, &expected, &segments);
-        assert_additions_of_c3dabff(address, login, &dir);
-        assert_metadata_grows(address, is_first_start);
-        broker.stop();
-        assert!(expected.segments(&log_dir) == segments);
-    }
-}
-
-#[test]
-fn a_stopped_cluster_of_c3dabff_opens_whole() {
-    let dir = unpack("three-c3dabff.tar.gz");
-    let three = Three::new(&dir);
-    let expected = Expected {
-        topic_ids: &[
-            "c5390YHGRVeAmAWY_FXF2Q",
-            "yJStZypOR_mpunWyBMGcug",
-            "blQc-Hm7R7qEwrLoYClpeQ",
-            "17I_A_5hS8KMJpCoJdjseA",
-        ],
-        settings: SETTINGS_OF_C3DABFF,
-        partitions: &[
-            ("compacted", 0, 321),
-            ("compacted", 1, 279),
-            ("ledger", 0, 110),
-            ("ledger", 1, 110),
-            ("plain", 0, 0),
-            ("plain", 1, 91),
-            ("plain", 2, 1909),
-            ("set", 0, 3000),
-        ],
-        committed: &[
-            "auditors ledger 0 110",
-            "auditors ledger 1 98",
-            "readers plain 0 0",
-            "readers plain 2 1234",
-        ],
-    };
-    let segments = expected.segments(&three.log_dirs[0]);
-    // The second start follows a kill of all three.
-    for node in [0, 1] {
-        let running = three.start();
-        let address = three.brokers[node].1;
-        assert_served(address, &expected, &segments);
-        assert_additions_of_c3dabff(address, three.logins[node].1, &dir);
-        assert_metadata_grows(address, node == 0);
         drop(running);
         for log_dir in &three.log_dirs {
             assert!(expected.segments(log_dir) == segments, "{log_dir:?}");

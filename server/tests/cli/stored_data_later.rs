@@ -1,0 +1,202 @@
+//! The data of c3dabff and later releases, which also has transactions, logins and quotas.
+
+use std::net::SocketAddr;
+
+use super::process::{highwater, reserve_port};
+use super::stored_data::{
+    Expected, SETTINGS_OF_C3DABFF, assert_additions_of_c3dabff, assert_metadata_grows,
+    assert_served, last_row, tool,
+};
+use super::stored_nodes::{SCRAM, Three, start, unpack};
+
+fn assert_one_opens(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
+    let dir = unpack(archive);
+    let log_dir = dir.path().join("one");
+    let segments = expected.segments(&log_dir);
+    let [(_reserved, address), (_also_reserved, login)] = [reserve_port(), reserve_port()];
+    let listeners = format!("listeners=PLAINTEXT://{address},SASL_PLAINTEXT://{login}");
+    let overrides = [&[listeners.as_str()][..], &SCRAM].concat();
+    for is_first_start in [true, false] {
+        let broker = start(highwater(&["start"]), &log_dir, &overrides);
+        assert_served(address, expected, &segments);
+        assert_additions_of_c3dabff(address, login, &dir);
+        check_more(address);
+        assert_metadata_grows(address, is_first_start);
+        broker.stop();
+        assert!(expected.segments(&log_dir) == segments);
+    }
+}
+
+fn assert_three_open(archive: &str, expected: &Expected, check_more: fn(SocketAddr)) {
+    let dir = unpack(archive);
+    let three = Three::new(&dir);
+    let segments = expected.segments(&three.log_dirs[0]);
+    // The second start follows a kill of all three.
+    for node in [0, 1] {
+        let running = three.start();
+        let address = three.brokers[node].1;
+        assert_served(address, expected, &segments);
+        assert_additions_of_c3dabff(address, three.logins[node].1, &dir);
+        check_more(address);
+        assert_metadata_grows(address, node == 0);
+        drop(running);
+        for log_dir in &three.log_dirs {
+            assert!(expected.segments(log_dir) == segments, "{log_dir:?}");
+        }
+    }
+}
+
+/// The share group `workers` has accepted the first 30 records of `jobs`.
+fn assert_share_group_resumes(broker: SocketAddr) {
+    let group = "--group workers";
+    let described = tool(
+        broker,
+        &format!("share-groups --describe {group} --timeout 60000"),
+    );
+    assert_eq!(last_row(&described), ["workers", "jobs", "0", "30", "20"]);
+    let settings = tool(
+        broker,
+        "configs --describe --entity-type groups --entity-name workers",
+    );
+    assert!(
+        settings.contains("share.auto.offset.reset=earliest"),
+        "{settings}"
+    );
+    // Released, so that the next start finds it again.
+    let one = "--max-messages 1 --release --timeout-ms 120000";
+    let read = tool(
+        broker,
+        &format!("console-share-consumer --topic jobs {group} {one}"),
+    );
+    assert_eq!(read, "job-30\n");
+}
+
+#[test]
+fn a_killed_broker_of_c3dabff_opens_whole() {
+    let expected = Expected {
+        topic_ids: &[
+            "TD4Fh6LQRFq9WLGr9FJjCg",
+            "PxKTTltCTGaPC8JQM8rARg",
+            "39Lh0fbMSUqJ-TYwOYl9RQ",
+            "sVgnD3VAQki_F-aa7HkjcQ",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 1216),
+            ("plain", 2, 784),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 98",
+            "auditors ledger 1 110",
+            "readers plain 0 0",
+            "readers plain 1 1216",
+            "readers plain 2 18",
+        ],
+    };
+    assert_one_opens("one-c3dabff.tar.gz", &expected, |_| ());
+}
+
+#[test]
+fn a_stopped_cluster_of_c3dabff_opens_whole() {
+    let expected = Expected {
+        topic_ids: &[
+            "c5390YHGRVeAmAWY_FXF2Q",
+            "yJStZypOR_mpunWyBMGcug",
+            "blQc-Hm7R7qEwrLoYClpeQ",
+            "17I_A_5hS8KMJpCoJdjseA",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 91),
+            ("plain", 2, 1909),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 110",
+            "auditors ledger 1 98",
+            "readers plain 0 0",
+            "readers plain 2 1234",
+        ],
+    };
+    assert_three_open("three-c3dabff.tar.gz", &expected, |_| ());
+}
+
+#[test]
+fn a_killed_broker_of_da0f3e6_opens_whole() {
+    let expected = Expected {
+        topic_ids: &[
+            "TD4Fh6LQRFq9WLGr9FJjCg",
+            "PxKTTltCTGaPC8JQM8rARg",
+            "39Lh0fbMSUqJ-TYwOYl9RQ",
+            "xTwjhcOkRc6-SLteMOAr6Q",
+            "Cw90BRcDQ2GV9wkb9aAOfA",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("jobs", 0, 50),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 1216),
+            ("plain", 2, 784),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 98",
+            "auditors ledger 1 110",
+            "readers plain 0 0",
+            "readers plain 1 1216",
+            "readers plain 2 18",
+        ],
+    };
+    assert_one_opens("one-da0f3e6.tar.gz", &expected, assert_share_group_resumes);
+}
+
+#[test]
+fn a_stopped_cluster_of_da0f3e6_opens_whole() {
+    let expected = Expected {
+        topic_ids: &[
+            "c5390YHGRVeAmAWY_FXF2Q",
+            "yJStZypOR_mpunWyBMGcug",
+            "blQc-Hm7R7qEwrLoYClpeQ",
+            "A47KulMeQ3qGegagJekRXg",
+            "reW7F6M2S8Ohhx8JqNgN4g",
+        ],
+        settings: SETTINGS_OF_C3DABFF,
+        partitions: &[
+            ("compacted", 0, 321),
+            ("compacted", 1, 279),
+            ("jobs", 0, 50),
+            ("ledger", 0, 110),
+            ("ledger", 1, 110),
+            ("plain", 0, 0),
+            ("plain", 1, 91),
+            ("plain", 2, 1909),
+            ("set", 0, 3000),
+        ],
+        committed: &[
+            "auditors ledger 0 110",
+            "auditors ledger 1 98",
+            "readers plain 0 0",
+            "readers plain 2 1234",
+        ],
+    };
+    assert_three_open(
+        "three-da0f3e6.tar.gz",
+        &expected,
+        assert_share_group_resumes,
+    );
+}

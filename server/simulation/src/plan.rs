@@ -109,6 +109,14 @@ impl Plan {
         has_share_group(self.seed)
     }
 
+    pub(crate) fn has_large_offsets(&self) -> bool {
+        self.seed % 11 < 2
+    }
+
+    pub(crate) fn has_few_descriptors(&self) -> bool {
+        self.seed % 13 == 4 && !self.grows
+    }
+
     pub(crate) fn aims_at_quorum(&self) -> bool {
         self.seed % 4 == 3
     }

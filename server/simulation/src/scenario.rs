@@ -1,6 +1,6 @@
 //! One seed from start to end.
 
-use std::sync::Arc;
+use std::sync::{Arc, Barrier};
 
 use simulation_machine::disk::Disk;
 use simulation_machine::network::Interface;
@@ -8,7 +8,9 @@ use simulation_machine::{Halt, Machine, Process, now_ms, rng, try_run};
 use tokio::sync::mpsc;
 
 use crate::acts::everyday::{self, Event};
-use crate::acts::{clone, growth, lone_leader, recovery, second_history};
+use crate::acts::{
+    clone, few_descriptors, growth, large_offsets, lone_leader, recovery, second_history,
+};
 use crate::cluster::Cluster;
 use crate::faults::Faults;
 use crate::load::Load;
@@ -79,8 +81,15 @@ fn play(seed: u64, options: Options) {
         stop_and_compare(&cluster);
         return story::end();
     }
+    if cluster.plan.has_few_descriptors() {
+        few_descriptors::play(&cluster, rng);
+    }
 
-    let (clients, pause) = start_clients(&cluster);
+    let (clients, pause) = start_clients(&cluster, || {
+        if cluster.plan.has_large_offsets() {
+            large_offsets::play(&cluster, rng);
+        }
+    });
     let set_paused = |is_paused| pause.send(is_paused).expect("the clients run");
     let end_ms = (options.hours.unwrap_or(0.0) * 3_600_000.0) as u64;
     loop {
@@ -123,10 +132,16 @@ fn stop_and_compare(cluster: &Cluster) {
     cluster.observer.check_stopped(&dirs.collect());
 }
 
-/// Starts the load. The sender pauses and resumes it; once that is dropped, it reads everything back and ends.
-fn start_clients(cluster: &Cluster) -> (Process, mpsc::UnboundedSender<bool>) {
+/// Starts the load, which waits for `on_topics` once it has created its topics. The sender pauses and resumes it; once
+/// that is dropped, it reads everything back and ends.
+fn start_clients(
+    cluster: &Cluster,
+    on_topics: impl FnOnce(),
+) -> (Process, mpsc::UnboundedSender<bool>) {
     let (pause, mut pauses) = mpsc::unbounded_channel();
     let (on_started, started) = std::sync::mpsc::channel();
+    let topics_turn = Arc::new(Barrier::new(2));
+    let turn = Arc::clone(&topics_turn);
     let (plan, exposure) = (cluster.plan.clone(), cluster.exposure.clone());
     let machine = Machine {
         disk: Disk::new("clients".into(), rng()),
@@ -136,7 +151,8 @@ fn start_clients(cluster: &Cluster) -> (Process, mpsc::UnboundedSender<bool>) {
         let _entered = highwater_host::enter(Arc::new(machine));
         let runtime = highwater_host::task::build_timer_runtime().expect("a runtime");
         runtime.block_on(async {
-            let load = Load::start(&plan, exposure).await;
+            let wait_for_turn = || (0..2).for_each(|_| _ = turn.wait());
+            let load = Load::start(&plan, exposure, wait_for_turn).await;
             on_started.send(()).expect("the scenario waits");
             while let Some(is_paused) = pauses.recv().await {
                 load.set_paused(is_paused);
@@ -144,6 +160,9 @@ fn start_clients(cluster: &Cluster) -> (Process, mpsc::UnboundedSender<bool>) {
             load.finish().await;
         });
     });
+    topics_turn.wait();
+    on_topics();
+    topics_turn.wait();
     started.recv().expect("the load starts");
     (process, pause)
 }

@@ -3,8 +3,10 @@
 
 pub(crate) mod clone;
 pub(crate) mod everyday;
+pub(crate) mod few_descriptors;
 pub(crate) mod growth;
 mod images;
+pub(crate) mod large_offsets;
 pub(crate) mod lone_leader;
 pub(crate) mod recovery;
 pub(crate) mod second_history;

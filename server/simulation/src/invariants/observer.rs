@@ -57,6 +57,11 @@ impl Observer {
         sample.is_some_and(|sample| sample.metadata_offset >= offset)
     }
 
+    /// Whether the node has completed its start.
+    pub(crate) fn is_up(&self, id: i32) -> bool {
+        self.cluster.lock().sample(id).is_some()
+    }
+
     /// Whether a controller takes itself for the leader of the quorum, even if it refuses changes.
     pub(crate) fn leads_quorum(&self, id: i32) -> bool {
         self.cluster.lock().quorum.has_elected_itself(id)

@@ -60,6 +60,8 @@ pub(super) struct PartitionHistory {
     /// Nodes that a reassignment has ever taken it from.
     removed_from: BTreeSet<i32>,
     lack: Option<Lack>,
+    /// Whether `cleanup.policy` is `compact` alone.
+    keeps_log_start: bool,
 }
 
 impl PartitionHistory {
@@ -80,6 +82,7 @@ impl PartitionHistory {
             replicas: BTreeMap::new(),
             removed_from: BTreeSet::new(),
             lack: None,
+            keeps_log_start: false,
         }
     }
 
@@ -110,6 +113,7 @@ impl PartitionHistory {
         let configs = image.topic_configs(&self.name.topic);
         let policy = configs.and_then(|configs| configs.get("cleanup.policy"));
         self.committed.is_compacted |= policy.is_some_and(|policy| policy.contains("compact"));
+        self.keeps_log_start = policy.is_some_and(|policy| &**policy == "compact");
         self.leaderships
             .on_leadership(&Leadership::from(&**state))?;
         let before = std::mem::replace(&mut self.state, Arc::clone(state));
@@ -142,6 +146,12 @@ impl PartitionHistory {
     ) -> Verdict {
         let log_dirs = disks.get(&node).map_or(&[][..], |disk| &disk.log_dirs);
         self.copies.on_sample(node, &sample, log_dirs);
+        let sample_of = |node| self.replicas.get(&node)?.sample.as_ref();
+        if let Some(before) = sample_of(node).filter(|_| self.keeps_log_start && !sample.is_first)
+            && let Some(leader) = sample.view.leader.and_then(|id| sample_of(id.0))
+        {
+            replica::check_copied_epochs(before, &sample, leader)?;
+        }
         let replica = self.replicas.entry(node).or_default();
         let before = replica.sample.take().filter(|_| !sample.is_first);
         if sample.view.role != RoleView::None

@@ -45,8 +45,8 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Creates the first topics and starts the clients.
-    pub(crate) async fn start(plan: &Plan, exposure: Exposure) -> Load {
+    /// Creates the first topics, calls `on_topics`, and starts the clients.
+    pub(crate) async fn start(plan: &Plan, exposure: Exposure, on_topics: impl FnOnce()) -> Load {
         let mut rng = simulation_machine::rng();
         let context = Arc::new(Context::new(
             plan,
@@ -55,6 +55,7 @@ impl Load {
         ));
         let mut admin = Admin::new(&context);
         admin.create_first_topics().await;
+        on_topics();
         let mut clients = JoinSet::new();
         let mut share_group = None;
         if plan.has_share_group() {

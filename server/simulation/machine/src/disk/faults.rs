@@ -65,6 +65,8 @@ pub(super) struct Faults {
     pub(super) stalls: Vec<(String, u64)>,
     /// Calls on paths that contain the text wait.
     pub(super) hung: Option<String>,
+    /// Paths that contain the text cannot be opened.
+    pub(super) refused_opens: Option<(String, rustix::io::Errno)>,
     /// Each with the number of calls that it still lets pass. No operation stands for all but reads.
     armed: Vec<(Option<Operation>, u32, Fault)>,
     /// Armed when a path that contains the text is changed.

@@ -86,6 +86,11 @@ impl Disk {
         self.state().faults.hung = part;
     }
 
+    /// Makes the opening of paths that contain the text fail with the error, until this is called with `None`.
+    pub fn refuse_opens(&self, refusal: Option<(String, rustix::io::Errno)>) {
+        self.state().faults.refused_opens = refusal;
+    }
+
     /// Lets `skip` such calls pass and fails the next with EIO.
     pub fn fail_next(&self, operation: Operation, skip: u32) {
         self.state().faults.arm(operation, skip, Fault::IoError);

@@ -81,6 +81,11 @@ impl State {
         now: SystemTime,
     ) -> io::Result<File> {
         let real = self.real_path(path)?;
+        if let Some((part, errno)) = &self.faults.refused_opens
+            && path.to_string_lossy().contains(&**part)
+        {
+            return Err((*errno).into());
+        }
         let was_unwatched = self.has_unwatched_write(path)?;
         let file = options.open(&real)?;
         if was_unwatched && file.metadata()?.len() > 0 {

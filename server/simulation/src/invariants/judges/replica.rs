@@ -10,6 +10,7 @@ use crate::verdict::{Verdict, ensure};
 const CHECKS: &[fn(&Step<'_>) -> Verdict] = &[
     offsets_are_ordered,
     batches_are_ordered,
+    indexes_reach_batches,
     epochs_fit_batches,
     nothing_goes_back,
     commits_need_min_isr,
@@ -102,6 +103,44 @@ fn batches_are_ordered(step: &Step<'_>) -> Verdict {
         "the batches end at {end}, the log at {}",
         log.end_offset
     );
+    Ok(())
+}
+
+/// An index has 31 bits for the distance from the start of its segment.
+fn indexes_reach_batches(step: &Step<'_>) -> Verdict {
+    let segments = &step.now.status.segments;
+    for batch in step.now.contents.reaching(step.unchanged_below()) {
+        let begun = segments.partition_point(|(base, _)| *base <= batch.base_offset);
+        let base_offset = segments[..begun].last().map(|(base, _)| *base);
+        ensure!(
+            base_offset.is_none_or(|base| batch.last_offset() - base <= i32::MAX.into()),
+            "offset-index",
+            "the segment that begins at {base_offset:?} has {batch:?}"
+        );
+    }
+    Ok(())
+}
+
+/// A follower that copies an epoch from `leader` takes it to begin no later than the leader does, although compaction
+/// may have removed its first batches. Only for a topic whose log start never moves, since that moves the epochs too.
+pub(crate) fn check_copied_epochs(
+    before: &ReplicaSample,
+    now: &ReplicaSample,
+    leader: &ReplicaSample,
+) -> Verdict {
+    let epoch = leader.view.leader_epoch;
+    if !leader.view.is_leader() || [before, now].iter().any(|it| it.view.leader_epoch != epoch) {
+        return Ok(());
+    }
+    let own = now.status.epochs.iter();
+    for (epoch, start) in own.filter(|(_, start)| *start > before.status.log_end_offset) {
+        let theirs = leader.status.epochs.iter().find(|(it, _)| it == epoch);
+        ensure!(
+            theirs.is_none_or(|(_, theirs)| start <= theirs),
+            "leader-epochs",
+            "it has copied epoch {epoch} with the start {start} from a leader that has {theirs:?}"
+        );
+    }
     Ok(())
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use highwater_host::disk_calls::DiskCalls;
 use highwater_host::{fs, system};
 use parking_lot::Mutex;
 
@@ -91,6 +92,7 @@ pub(crate) struct LogDir {
     is_full: AtomicBool,
     failure_listener: OnceLock<FailureListener>,
     pub(crate) upkeep: DirUpkeep,
+    pub(crate) calls: Arc<DiskCalls>,
 }
 
 /// A file or directory that is to be removed.
@@ -132,6 +134,7 @@ impl LogDir {
             is_full: AtomicBool::new(false),
             failure_listener: OnceLock::new(),
             upkeep: DirUpkeep::default(),
+            calls: DiskCalls::new(path),
         })
     }
 

@@ -169,6 +169,7 @@ impl MappedFile {
         let advice = Advice::Random;
         let map = with_room(|| self.new_map(&file, end.max(capacity), advice))?;
         read_errors::set_source(map.bytes(), &file);
+        read_errors::set_folder(map.bytes(), &self.dir);
         self.open.map.store(Some(Arc::clone(&map)));
         self.open.note_opened();
         Ok(map)

@@ -321,6 +321,7 @@ impl Partition {
         if target < 0 || target > high_watermark {
             return Err(self.out_of_range(before_offset));
         }
+        let _call = log.begin_call();
         log.increment_log_start_offset(target)?;
         let low_watermark = self.low_watermark()?;
         let wait =

@@ -136,7 +136,7 @@ impl Work {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
-        let image = self.controller.image();
+        let image = self.controller.committed().image();
         self.sessions.with(epoch, &image, |liveness, now_ms| {
             liveness.on_controllers_gone(&image, gone, now_ms);
         });
@@ -147,7 +147,7 @@ impl Work {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
-        let image = self.controller.image();
+        let image = self.controller.committed().image();
         let suspects = self
             .sessions
             .with(epoch, &image, |liveness, _| liveness.suspects(&image));
@@ -162,7 +162,7 @@ impl Work {
     /// Fences the brokers whose sessions are over, one after the other, so that each sees what the one before changed.
     async fn fence_silent_brokers(&self) {
         while let Some(epoch) = self.controller.active_epoch() {
-            let image = self.controller.image();
+            let image = self.controller.committed().image();
             let is_silent = self.sessions.with(epoch, &image, |liveness, now_ms| {
                 liveness.expired_broker(&image, now_ms).is_some()
             });
@@ -170,7 +170,7 @@ impl Work {
                 return;
             }
             let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
-            let fenced = self.controller.submit(move |image, _| {
+            let fenced = self.controller.commit(move |image, _| {
                 // Asked again: it may have been heard of since.
                 let silent = sessions.with(epoch, image, |liveness, now_ms| {
                     liveness.expired_broker(image, now_ms)
@@ -201,7 +201,7 @@ impl Work {
         let Some(epoch) = self.controller.active_epoch() else {
             return;
         };
-        let image = self.controller.image();
+        let image = self.controller.committed().image();
         let liveness = self
             .sessions
             .with(epoch, &image, |liveness, _| liveness.clone());
@@ -213,7 +213,7 @@ impl Work {
             return;
         }
         let defaults = self.defaults();
-        let replaced = self.controller.submit(move |image, _| {
+        let replaced = self.controller.commit(move |image, _| {
             let records = replace_stalled_leaders(image, &defaults, &liveness, MAX_ELECTIONS);
             Decision {
                 response: records.len(),
@@ -235,10 +235,12 @@ impl Work {
     async fn recover_partitions(self) {
         let reports = self.sessions.log_ends();
         let mut arrivals = reports.arrivals();
-        let mut published = self.controller.publisher().published_offset();
+        let mut published = self.controller.committed().published_offset();
         loop {
             let has_work = self.controller.is_active()
-                && !reports.with(&self.controller.image(), |recovery| recovery.is_empty());
+                && !reports.with(&self.controller.committed().image(), |recovery| {
+                    recovery.is_empty()
+                });
             let due_ms = match has_work {
                 true => self.elect_most_complete().await,
                 false => None,
@@ -262,7 +264,7 @@ impl Work {
         let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
         let timeout_ms = self.config.current().unclean_recovery_timeout_ms;
         let epoch = self.controller.active_epoch()?;
-        let submitted = self.controller.submit(move |image, _| {
+        let submitted = self.controller.commit(move |image, _| {
             // A copy, so that heartbeats need not wait for the pass.
             let (liveness, now_ms) =
                 sessions.with(epoch, image, |liveness, now_ms| (liveness.clone(), now_ms));
@@ -308,7 +310,7 @@ impl Work {
     /// Turns on the features that an earlier release lacked, when the last node has registered with them.
     async fn finalize_features(self) {
         let quorum = self.controller.quorum();
-        let mut published = self.controller.publisher().published_offset();
+        let mut published = self.controller.committed().published_offset();
         let mut active = self.controller.active_controller();
         let mut voter_set = quorum.voter_set();
         loop {
@@ -322,8 +324,9 @@ impl Work {
                 };
                 finalize_added_features(image, controllers)
             };
-            if self.controller.is_active() && !due(&self.controller.image()).is_empty() {
-                let submitted = self.controller.submit(move |image, _| {
+            if self.controller.is_active() && !due(&self.controller.committed().image()).is_empty()
+            {
+                let submitted = self.controller.commit(move |image, _| {
                     let response = due(image);
                     let records = response.iter().cloned().map(Into::into).collect();
                     Decision { records, response }
@@ -354,7 +357,7 @@ impl Work {
     async fn run_elections(self, kind: &'static str, elections: Elections) {
         while self.controller.active_epoch().is_some() {
             let defaults = self.defaults();
-            let elected = self.controller.submit(move |image, _| {
+            let elected = self.controller.commit(move |image, _| {
                 let (records, may_be_more) = elections(image, &defaults, MAX_ELECTIONS);
                 Decision {
                     response: (records.len(), may_be_more),
@@ -376,7 +379,7 @@ impl Work {
 
     async fn sweep_tokens(self) {
         while self.controller.is_active() {
-            let swept = self.controller.submit(|image, now_ms| {
+            let swept = self.controller.commit(|image, now_ms| {
                 let records = sweep_tokens(image, MAX_SWEPT_TOKENS, now_ms);
                 Decision {
                     response: records.len(),

@@ -21,7 +21,7 @@ const PARTITIONS_PER_LINE: usize = 100;
 
 /// Logs and counts the risky elections from now on, and then forgets the log ends that they were decided by.
 pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSessions>) {
-    let first = controller.image();
+    let first = controller.committed().image();
     let previous = Mutex::new(Arc::clone(&first));
     let (quorum, sessions) = (Arc::clone(controller.quorum()), Arc::clone(sessions));
     let subscriber: MetadataSubscriber = Box::new(move |image, delta| {
@@ -42,7 +42,7 @@ pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSession
         let follows = quorum.leader_id().is_some_and(|id| id != quorum.node_id());
         log(if follows { Level::INFO } else { Level::WARN }, elections);
     });
-    controller.publisher().join(&first, vec![subscriber]);
+    controller.committed().join(&first, vec![subscriber]);
 }
 
 /// One line for each election with known log ends. The others share lines: a lone broker's crash has one in every partition.

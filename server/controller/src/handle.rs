@@ -38,6 +38,9 @@ pub struct ControllerHandle {
     /// `None` without the controller role.
     requests: Option<mpsc::Sender<Box<dyn ChangeRequest>>>,
     publisher: Arc<MetadataPublisher>,
+    committed: Arc<MetadataPublisher>,
+    /// Whether `publisher` has been behind `committed` for longer than responses wait.
+    is_overdue: watch::Receiver<bool>,
     quorum: Arc<QuorumView>,
     broker_epoch: Arc<watch::Sender<BrokerEpoch>>,
     server: Option<Arc<QuorumServer>>,
@@ -50,6 +53,8 @@ impl ControllerHandle {
     pub fn without_controller(publisher: Arc<MetadataPublisher>, quorum: Arc<QuorumView>) -> Self {
         Self {
             requests: None,
+            committed: Arc::clone(&publisher),
+            is_overdue: watch::channel(false).1,
             publisher,
             quorum,
             broker_epoch: Arc::new(watch::Sender::new(BrokerEpoch(-1))),
@@ -61,19 +66,23 @@ impl ControllerHandle {
     pub(super) fn new(
         requests: mpsc::Sender<Box<dyn ChangeRequest>>,
         publisher: Arc<MetadataPublisher>,
+        committed: Arc<MetadataPublisher>,
+        is_overdue: watch::Receiver<bool>,
         quorum: Arc<QuorumView>,
         server: Arc<QuorumServer>,
         initial_credentials: Arc<InitialCredentials>,
     ) -> Self {
         Self {
             requests: Some(requests),
+            committed,
+            is_overdue,
             server: Some(server),
             initial_credentials,
             ..Self::without_controller(publisher, quorum)
         }
     }
 
-    /// The latest image.
+    /// The latest image that this node has acted on.
     pub fn image(&self) -> Arc<ClusterImage> {
         self.publisher.image()
     }
@@ -86,6 +95,30 @@ impl ControllerHandle {
     /// Who acts on changes of the image.
     pub fn publisher(&self) -> &Arc<MetadataPublisher> {
         &self.publisher
+    }
+
+    /// The metadata as the controller decides by them. They are ahead of [`publisher`](Self::publisher) while this node's
+    /// broker acts on a change.
+    #[doc(hidden)]
+    pub fn committed(&self) -> &MetadataPublisher {
+        &self.committed
+    }
+
+    /// Waits until this node has published all that is committed when the wait begins, unless its broker is stuck.
+    #[doc(hidden)]
+    pub fn until_published(&self) -> impl Future<Output = ()> + Send + use<> {
+        let committed = self.committed.published_offset();
+        let mut published = self.publisher.published_offset();
+        let mut is_overdue = self.is_overdue.clone();
+        async move {
+            let offset = *committed.borrow();
+            // A closed channel means that nothing more is published.
+            tokio::select! {
+                biased;
+                _ = published.wait_for(|published| *published >= offset) => {}
+                _ = is_overdue.wait_for(|is_overdue| *is_overdue) => {}
+            }
+        }
     }
 
     /// This node as a broker.
@@ -144,14 +177,32 @@ impl ControllerHandle {
     }
 
     /// Runs `decide` on the latest image and the time in ms, on the controller's thread and in the order of submission;
-    /// waits until its records are durable and published, then returns its response. A node that is not the active
-    /// controller refuses with [`ControllerError::NotController`].
+    /// waits until its records are durable and published, then returns its response. It does not wait for a subscriber that
+    /// has been stuck for seconds. A node that is not the active controller refuses with [`ControllerError::NotController`].
     ///
     /// Dropping the future does not take the request back.
     pub fn submit<R, F>(
         &self,
         decide: F,
     ) -> impl Future<Output = Result<R, ControllerError>> + Send + 'static
+    where
+        R: Send + 'static,
+        F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send + 'static,
+    {
+        let (committed, published) = (self.commit(decide), self.until_published());
+        async move {
+            let response = committed.await?;
+            published.await;
+            Ok(response)
+        }
+    }
+
+    /// As [`submit`](Self::submit), but does not wait for this node's broker: for what keeps the cluster alive.
+    #[doc(hidden)]
+    pub fn commit<R, F>(
+        &self,
+        decide: F,
+    ) -> impl Future<Output = Result<R, ControllerError>> + Send + use<R, F>
     where
         R: Send + 'static,
         F: FnOnce(&ClusterImage, i64) -> Decision<R> + Send + 'static,
@@ -199,7 +250,7 @@ pub(super) trait ChangeRequest: Send {
     fn refuse(self: Box<Self>, error: ControllerError);
 }
 
-/// Sends a request's response once its records are published, or the error if they are not.
+/// Sends a request's response once its records are committed, or the error if they are not.
 pub(super) type Release = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
 
 struct Submitted<F, R> {

@@ -24,6 +24,7 @@ mod initial_credentials;
 mod initial_features;
 mod log_end_reports;
 mod process_probe;
+mod publishing;
 mod quorum;
 mod quorum_state;
 mod quorum_view;

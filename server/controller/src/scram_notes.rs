@@ -88,12 +88,15 @@ fn lacks_salt_secret(image: &ClusterImage) -> bool {
 
 /// Has the active controller write the secret as soon as it is needed. Ends when the metadata has it.
 pub(crate) async fn provide_salt_secret(controller: ControllerHandle) {
-    let mut published = controller.publisher().published_offset();
+    let mut published = controller.committed().published_offset();
     let mut active = controller.active_controller();
-    while ScramNotes::of(&controller.image()).salt_secret().is_none() {
-        if controller.is_active() && lacks_salt_secret(&controller.image()) {
+    while ScramNotes::of(&controller.committed().image())
+        .salt_secret()
+        .is_none()
+    {
+        if controller.is_active() && lacks_salt_secret(&controller.committed().image()) {
             let secret = String::from_utf8_lossy(&random_salt()).into_owned();
-            let submitted = controller.submit(move |image, _| Decision {
+            let submitted = controller.commit(move |image, _| Decision {
                 records: Vec::from_iter(
                     lacks_salt_secret(image).then(|| record(SALT_SECRET.to_owned(), secret)),
                 ),

@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, watch};
 use super::handle::ControllerHandle;
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
+use super::publishing::Publishing;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
 use super::{ControllerError, Decision, QuorumView};
@@ -72,12 +73,17 @@ impl Controller {
         );
         let view = Arc::new(view);
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&image), subscribers));
+        let committed = Arc::new(MetadataPublisher::new(Arc::clone(&image), Vec::new()));
+        let failed = |error| StorageError::io("start a thread for", &dir, error);
+        let publishing = Publishing::start(Arc::clone(&publisher)).map_err(failed)?;
         let (events, received_events) = mpsc::unbounded_channel();
         let quorum = Quorum::start(replica, &view, &settings, events.clone())?;
         let (requests, received_requests) = mpsc::channel(REQUEST_QUEUE);
         let handle = ControllerHandle::new(
             requests,
-            Arc::clone(&publisher),
+            publisher,
+            Arc::clone(&committed),
+            publishing.is_overdue(),
             Arc::clone(&view),
             Arc::clone(quorum.server()),
             Arc::clone(&initial_credentials),
@@ -87,7 +93,8 @@ impl Controller {
         let writer = Writer {
             quorum,
             view,
-            publisher,
+            committed,
+            publishing,
             image,
             min_insync_replicas,
             initial_features,
@@ -95,7 +102,6 @@ impl Controller {
             activation,
             state: WriterState::default(),
         };
-        let failed = |error| StorageError::io("start a thread for", &dir, error);
         let runtime = task::build_timer_runtime().map_err(failed)?;
         let thread = task::spawn_thread("controller", move || {
             runtime.block_on(writer.run(received_requests, received_events))
@@ -128,7 +134,7 @@ impl Controller {
         let mut activation = self.activation.clone();
         let until_decided =
             activation.wait_for(|activation| !matches!(activation, Activation::Inactive));
-        match tokio::time::timeout(ACTIVATION_TIMEOUT, until_decided).await {
+        let decided = match tokio::time::timeout(ACTIVATION_TIMEOUT, until_decided).await {
             Ok(Ok(activation)) => match &*activation {
                 Activation::Failed(reason) => Err(ControllerError::Failed(reason.clone())),
                 Activation::Active | Activation::Inactive => Ok(()),
@@ -137,7 +143,9 @@ impl Controller {
             Err(_) => Err(ControllerError::NotController {
                 leader: self.handle.quorum().leader_id(),
             }),
-        }
+        };
+        self.handle.until_published().await;
+        decided
     }
 
     /// Waits until the controller has failed, and says why: it writes nothing and votes no more before a restart.

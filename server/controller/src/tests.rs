@@ -292,6 +292,53 @@ fn subscribers_have_seen_a_change_before_its_response() {
 }
 
 #[test]
+fn the_controller_decides_on_while_a_subscriber_is_stuck() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (_logs, recovered) = open(dir.path());
+    let gate = Arc::new(parking_lot::Mutex::new(0));
+    let seen = Arc::clone(&gate);
+    let subscriber: MetadataSubscriber =
+        Box::new(move |_, delta| *seen.lock() += delta.created_topics.len());
+    let controller = start_with(recovered, settings(), vec![subscriber], true);
+    let (handle, held) = (controller.handle().clone(), gate.lock());
+    block_on(async {
+        for name in ["a", "b", "c"] {
+            create(&handle, name, 1).await.expect("created");
+        }
+        let decided = handle.commit(|image, _| Decision::unchanged(image.topic_count()));
+        assert_eq!(decided.await.expect("decided"), 3);
+    });
+    assert_eq!(handle.committed().image().topic_count(), 3);
+    assert_eq!(handle.image().topic_count(), 0);
+    drop(held);
+    controller.stop();
+    assert_eq!((*gate.lock(), handle.image().topic_count()), (3, 3));
+}
+
+#[test]
+fn a_controller_whose_subscriber_panics_has_failed() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (_logs, recovered) = open(dir.path());
+    let subscriber: MetadataSubscriber =
+        Box::new(|_, delta| assert!(delta.created_topics.is_empty()));
+    let controller = start_with(recovered, settings(), vec![subscriber], true);
+    let topic = highwater_replication::cluster::records::TopicRecord {
+        name: "a".to_owned(),
+        topic_id: Uuid::new_v4(),
+    };
+    block_on(async {
+        let submitted = controller.handle().submit(|_, _| Decision {
+            records: vec![topic.into()],
+            response: (),
+        });
+        // The commit and the panic may be noticed in either order.
+        let _ = submitted.await;
+        controller.until_failed().await;
+    });
+    controller.stop();
+}
+
+#[test]
 fn a_snapshot_replaces_the_log_before_it() {
     let dir = tempfile::tempdir().expect("a directory");
     let (logs, recovered) = open(dir.path());

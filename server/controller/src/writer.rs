@@ -1,5 +1,5 @@
 //! The controller's thread: decides requests in order while this node is active, proposes their records as one entry for
-//! all that were waiting, and releases the responses when the entry is agreed on, applied and published.
+//! all that were waiting, and releases the responses when the entry is agreed on and applied.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use super::bootstrap::first_records;
 use super::handle::{ChangeRequest, Release};
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
+use super::publishing::Publishing;
 use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
 
@@ -39,8 +40,10 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Writer {
     pub(super) quorum: Quorum,
     pub(super) view: Arc<QuorumView>,
-    pub(super) publisher: Arc<MetadataPublisher>,
-    /// The newest image that was agreed on; it is published.
+    /// Has `image` for the controller's other parts. Its subscribers run on this thread, and must not wait.
+    pub(super) committed: Arc<MetadataPublisher>,
+    pub(super) publishing: Publishing,
+    /// The newest image that was agreed on.
     pub(super) image: Arc<ClusterImage>,
     /// `min.insync.replicas` for a new cluster.
     pub(super) min_insync_replicas: i32,
@@ -187,6 +190,7 @@ impl Writer {
                     }
                     None => break,
                 },
+                () = self.publishing.until_ended() => break,
                 count = requests.recv_many(&mut received, MAX_GROUP), if takes_requests => {
                     if count == 0 {
                         break;
@@ -210,14 +214,15 @@ impl Writer {
         }
         let offset = self.image.offset();
         self.quorum.stop();
+        self.publishing.stop();
         tracing::debug!(offset, "controller stopped");
     }
 
     fn on_event(&mut self, event: QuorumEvent) {
         match event {
             QuorumEvent::Image { image, delta } => {
-                let publish = || self.publisher.publish(&image, &delta);
-                self.quorum.while_publishing(publish);
+                self.committed.publish(&image, &delta);
+                self.publishing.hand_over(Arc::clone(&image), delta);
                 self.image = image;
             }
             QuorumEvent::Role(role) => self.on_role(role),

@@ -52,6 +52,7 @@ impl PieceWriter for Channel {
             Self::Tls(tls) => tls,
         };
         ready!(tls.poll_send(cx))?;
+        let _call = highwater_host::read_errors::begin_sending(slices);
         let taken = tls.encrypt(slices)?;
         // It is this thread that reads the map, and finds zeros in place of a page that fails. An error ends the
         // connection with the encrypted bytes unsent.

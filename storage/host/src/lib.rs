@@ -7,6 +7,8 @@
 #[doc(hidden)]
 pub mod aside;
 pub mod clock;
+#[doc(hidden)]
+pub mod disk_calls;
 pub mod fs;
 mod host;
 #[doc(hidden)]

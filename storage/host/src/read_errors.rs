@@ -9,12 +9,16 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
+
+use crate::disk_calls::{Call, DiskCalls};
+use crate::system::MIN_SENDFILE_BYTES;
 
 /// How long the handler waits for writes that are under way, which may hang on the same disk.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,6 +38,7 @@ struct Map {
     source: Option<Arc<Source>>,
     /// Whether the map still shows nothing but its file.
     may_have_source: bool,
+    calls: Option<Arc<DiskCalls>>,
 }
 
 /// The descriptor of a map's file. It is closed as if the map did not know it.
@@ -80,6 +85,7 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
         is_file_unreadable: Arc::clone(is_file_unreadable),
         source: None,
         may_have_source: true,
+        calls: None,
     };
     maps().insert(start, map);
 }
@@ -102,6 +108,36 @@ pub fn forbid_source(map: &[u8]) {
     if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
         (map.source, map.may_have_source) = (None, false);
     }
+}
+
+/// Has the page faults of a registered map count as calls in the log directory that holds `folder`.
+#[doc(hidden)]
+pub fn set_folder(map: &[u8], folder: &Path) {
+    let calls = DiskCalls::around(folder);
+    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+        map.calls = calls;
+    }
+}
+
+/// Begins a call for reading `bytes`, if they are part of a map.
+#[doc(hidden)]
+pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
+    let address = bytes.as_ptr().addr();
+    match maps().range(..=address).next_back() {
+        Some((_, map)) if address < map.end => Some(map.calls.as_ref()?.begin()),
+        _ => None,
+    }
+}
+
+/// Begins a call for sending `slices`, in the log directory of the largest. Their pages were in the cache when the
+/// response was made, so only one that is large enough to wait for its socket can have lost any.
+#[doc(hidden)]
+#[inline]
+pub fn begin_sending(slices: &[IoSlice<'_>]) -> Option<Call> {
+    if slices.iter().map(|slice| slice.len()).sum::<usize>() < MIN_SENDFILE_BYTES {
+        return None;
+    }
+    begin_reading(slices.iter().max_by_key(|slice| slice.len())?)
 }
 
 /// The file and the position from which `sendfile` can send `bytes`, if they are part of a map.
@@ -192,6 +228,7 @@ pub fn write_intact(
     slices: &[IoSlice<'_>],
     write: impl FnOnce() -> Poll<io::Result<usize>>,
 ) -> Poll<io::Result<usize>> {
+    let _call = begin_sending(slices);
     let writing = Writing::begin();
     slices.iter().try_for_each(|slice| check_intact(slice))?;
     let written = write();

@@ -187,6 +187,20 @@ impl Log {
         self.location().log_dir.path().to_owned()
     }
 
+    /// Begins a call that somebody waits for, which the watchdog of the log directory sees.
+    #[doc(hidden)]
+    #[inline]
+    pub fn begin_call(&self) -> highwater_host::disk_calls::Call {
+        self.location.load().log_dir.calls.begin()
+    }
+
+    /// Whether the watchdog has found that the log directory hangs.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_disk_hung(&self) -> bool {
+        self.location.load().log_dir.calls.hangs()
+    }
+
     /// The id of the partition's topic, if it has been told.
     pub fn topic_id(&self) -> Option<TopicId> {
         *self.topic_id.lock()

@@ -70,6 +70,7 @@ impl Log {
         upper_bound_offset: i64,
         at_least_one_batch: bool,
     ) -> Result<LogRead, ReadError> {
+        let _call = self.begin_call();
         loop {
             let segments = self.segments.load_full();
             let read = self.read_in(
@@ -102,6 +103,7 @@ impl Log {
         upper_bound_offset: i64,
     ) -> Result<LogRead, ReadError> {
         let read = self.read_from_disk(fetch_offset, max_bytes, upper_bound_offset, true)?;
+        let _call = self.begin_call();
         let records = Bytes::copy_from_slice(&read.records);
         check_intact(&read.records).map_err(|error| {
             self.fail_if_unreadable();
@@ -139,6 +141,7 @@ impl Log {
         upper_bound_offset: i64,
         at_least_one_batch: bool,
     ) -> Result<LogRead, ReadError> {
+        let _call = self.begin_call();
         let segments = self.segments.load_full();
         if fetch_offset < self.log_end_offset().min(upper_bound_offset)
             && let Some(segment) = segments.as_slice().get(segments.floor(fetch_offset))

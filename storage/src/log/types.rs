@@ -54,6 +54,7 @@ impl LogRead {
     /// # Errors
     /// When the disk cannot be read.
     pub fn prefault(&self) -> Result<(), StorageError> {
+        let _call = highwater_host::read_errors::begin_reading(&self.records);
         mapped_file::prefault(&self.records)
             .map_err(|error| StorageError::io("read", "a log segment", error))
     }

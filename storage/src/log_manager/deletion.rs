@@ -68,6 +68,7 @@ impl LogManager {
         }
         // Before any rename: a recovery point without a directory tells the next start that the log is lost.
         for log_dir in &self.dirs {
+            let _call = log_dir.calls.begin();
             // On a full disk the deletion must go on. This is tried again below, and reported there.
             if let Err(error) = log_dir.recovery_points.remove_all(partitions) {
                 log_dir.note_error(&error);

@@ -53,7 +53,9 @@ pub(super) fn rename_away(
     delay_ms: i64,
 ) -> Result<(), StorageError> {
     let to = log_dir.path().join(unique_dir_name(topic_partition, fate));
+    let call = log_dir.calls.begin();
     fs::rename(dir, &to).map_err(|error| StorageError::io("rename", dir, error))?;
+    drop(call);
     log_dir.note_change();
     if fate == Fate::Stray {
         return Ok(());

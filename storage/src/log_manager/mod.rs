@@ -173,6 +173,15 @@ impl LogManager {
         }
     }
 
+    /// One look of the watchdog at each directory. Returns those that have begun (true) or ceased to hang, which is to
+    /// have a call that has outlasted `max_looks` intervals between looks. Does not touch the disk.
+    #[doc(hidden)]
+    pub fn look_at_calls(&self, max_looks: u64) -> Vec<(&Path, bool)> {
+        let dirs = self.data_dirs().iter();
+        dirs.filter_map(|dir| Some((dir.path(), dir.calls.look(max_looks)?)))
+            .collect()
+    }
+
     /// Puts back the marks of a clean stop that were found, for a start that ends after logs were opened and before
     /// anything was written to them. The manager must not be used afterwards.
     ///
@@ -314,6 +323,7 @@ impl LogManager {
         config: LogConfig,
         now_ms: i64,
     ) -> Result<Log, StorageError> {
+        let _call = log_dir.calls.begin();
         let dir = log_dir.path().join(topic_partition.to_string());
         // A new partition must not begin where an old one of the same name did.
         log_dir.forget(std::slice::from_ref(topic_partition))?;

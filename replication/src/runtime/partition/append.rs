@@ -145,6 +145,8 @@ impl Partition {
     pub async fn until_free(self: &Arc<Self>) {
         let _turn = self.turnstile.lock().await;
         if self.role.is_locked() {
+            // A follower may hold the lock for long, while it cuts its log.
+            let _call = self.view.load().is_leader().then(|| self.log.begin_call());
             let this = Arc::clone(self);
             // It fails only when the runtime ends.
             let _ = task::spawn_blocking(move || drop(this.role.lock())).await;
@@ -160,6 +162,7 @@ impl Partition {
     ) -> Result<(T, Progress), PartitionError> {
         // Before the lock, which a replica that follows may hold while it cuts its log.
         self.check_leader(leader_epoch)?;
+        let _call = self.log.begin_call();
         let role = aside::lock(&self.role);
         let leader = self.leader_of(&role)?;
         // What all in-sync replicas have is safe whoever leads by now: they follow another leader then, and this

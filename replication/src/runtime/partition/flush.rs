@@ -35,13 +35,10 @@ struct Queue {
 /// Where a partition's flushes stand.
 #[derive(Debug, Default)]
 pub(super) struct Flushing {
-    /// Since when it waits for a turn to succeed, by the context's clock. While this is set, the partition is in a
-    /// queue, has its turn, or rests before another try.
-    since_ms: Option<i64>,
+    /// The partition is in a queue, has its turn, or rests before another try.
+    is_under_way: bool,
     /// Somebody has asked for a turn since the last one began.
     is_wanted: bool,
-    /// As leader, it has waited for longer than a follower may lag.
-    is_stalled: bool,
     /// Why the last turn has failed.
     error: Option<StorageError>,
 }
@@ -90,8 +87,7 @@ impl Partition {
     pub(in crate::runtime) fn flush_soon(self: &Arc<Self>) {
         let mut flushing = self.flushing.lock();
         flushing.is_wanted = true;
-        if flushing.since_ms.is_none() {
-            flushing.since_ms = Some(self.context.now_ms());
+        if !std::mem::replace(&mut flushing.is_under_way, true) {
             drop(flushing);
             self.context.flushes().push(self);
         }
@@ -107,14 +103,11 @@ impl Partition {
         let mut flushing = self.flushing.lock();
         // A flush does not count if retention or compaction has taken one of its segments meanwhile.
         let is_wanted = flushing.is_wanted || self.log.is_flush_owed();
-        let next = Flushing {
-            since_ms: is_wanted.then(|| self.context.now_ms()),
+        *flushing = Flushing {
+            is_under_way: is_wanted,
             is_wanted,
-            ..Flushing::default()
+            error: None,
         };
-        if std::mem::replace(&mut *flushing, next).is_stalled {
-            self.context.on_places_changed();
-        }
         is_wanted
     }
 
@@ -128,7 +121,7 @@ impl Partition {
         self.on_storage_error(&error);
         self.wake_all();
         if has_ended || Handle::try_current().is_err() {
-            self.flushing.lock().since_ms = None;
+            self.flushing.lock().is_under_way = false;
             return;
         }
         let this = Arc::downgrade(self);
@@ -147,6 +140,7 @@ impl Partition {
 
     /// Makes the flush that is owed on this thread, and wakes those who wait for it.
     pub(super) fn flush_now(self: &Arc<Self>) -> Result<(), StorageError> {
+        let _call = self.log.begin_call();
         self.log.flush_owed()?;
         self.move_high_watermark();
         self.flush_watch.advance(self.log.synced_offset());
@@ -169,24 +163,5 @@ impl Partition {
             return Some(offset);
         }
         Some(offset.min(self.log.synced_offset())).filter(|next| *next > self.log.high_watermark())
-    }
-
-    /// A leader whose disk hangs still answers heartbeats and fetches, so nobody else would notice. It lets another
-    /// replica lead after the time for which a follower may lag.
-    pub(super) fn check_flush_lag(&self) {
-        let mut flushing = self.flushing.lock();
-        let lag_ms = (flushing.since_ms).map_or(0, |since_ms| self.context.now_ms() - since_ms);
-        if lag_ms > self.context.settings().replica_lag_time_max_ms && !flushing.is_stalled {
-            flushing.is_stalled = true;
-            drop(flushing);
-            let topic_partition = &self.topic_partition;
-            tracing::warn!(%topic_partition, lag_ms, "a flush does not end: another in-sync replica shall lead, if there is one");
-            self.context.on_places_changed();
-        }
-    }
-
-    /// Whether it has waited for too long for a flush as leader, and still does.
-    pub(in crate::runtime) fn is_flush_stalled(&self) -> bool {
-        self.flushing.lock().is_stalled
     }
 }

@@ -180,6 +180,7 @@ impl Partition {
                 aside::run(|| self.log.truncate_fully_and_start_at(sent.fetch_offset))?;
             }
             self.maybe_restart_at_batch(records, leader_log_start_offset)?;
+            let _call = self.log.begin_call();
             let follow_log_start = || {
                 follower_log_start_offset(leader_log_start_offset, self.offsets())
                     .map(|offset| self.log.follow_log_start_offset(offset))

@@ -171,6 +171,13 @@ impl Partition {
         self.is_out_of_space.store(false, Ordering::Relaxed);
     }
 
+    /// Whether its disk hangs and another in-sync replica can take its place. It serves nobody then, because the
+    /// metadata that end its leadership may never get past that disk.
+    pub(in crate::runtime) fn gives_way(&self) -> bool {
+        let is_other = |id: &BrokerId| *id != self.context.local_broker();
+        self.log.is_disk_hung() && self.view.load().isr.iter().any(is_other)
+    }
+
     /// What it is, as of now.
     pub fn view(&self) -> Arc<PartitionView> {
         self.view.load_full()
@@ -211,6 +218,7 @@ impl Partition {
     pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
+            let _call = self.log.begin_call();
             let changed = self.change_role(&mut role, next);
             drop(role);
             changed.inspect_err(|_| self.wake_all())?
@@ -360,6 +368,7 @@ impl Partition {
         let view = self.view.load();
         check_leader_epoch(view.leader_epoch, requested_epoch)?;
         match view.role {
+            _ if self.gives_way() => Err(view.not_leader()),
             RoleView::Leader { .. } => Ok(view),
             // A reader would skip records that the leader may have.
             RoleView::Follower if !leader_only && self.log.first_hole().is_none() => Ok(view),

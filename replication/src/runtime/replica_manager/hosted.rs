@@ -25,7 +25,7 @@ pub(super) struct HostedTopic {
 
 #[derive(Debug, Clone)]
 pub(super) enum Replica {
-    /// Another broker's.
+    /// Another broker's, or one whose log waits in the backlog.
     Elsewhere,
     /// Ours, with an open log, which may have failed since.
     Online(Arc<Partition>),

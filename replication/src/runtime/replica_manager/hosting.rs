@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use highwater_storage::{StorageError, TopicId, TopicPartition};
+use tokio::time::Instant;
 
 use super::ReplicaManager;
+use super::backlog::is_over;
 use super::hosted::{HostedTopic, Replica};
 use crate::cluster::image::{ClusterImage, PartitionImage, TopicImage};
+use crate::cluster::topic_name::is_internal;
 use crate::runtime::error::PartitionError;
 use crate::runtime::partition::{FetcherChange, Leadership, Partition};
 use crate::runtime::topic_settings::TopicSettings;
@@ -16,6 +19,8 @@ impl ReplicaManager {
     /// The topic is gone, and with it our replicas. Returns the logs to delete.
     pub(super) fn give_up_topic(&self, topic: &TopicImage) -> Vec<TopicPartition> {
         self.leaderless.on_deleted(topic.id);
+        self.backlog
+            .send_if_modified(|backlog| backlog.roles.remove(&topic.name).is_some());
         let gone = self.hosted.write().remove(&topic.name, topic.id);
         let replicas = (0..).zip(gone.iter().flat_map(|gone| &gone.replicas));
         replicas
@@ -43,20 +48,15 @@ impl ReplicaManager {
         }
     }
 
-    pub(super) fn delete_logs(&self, partitions: &[TopicPartition], now_ms: i64) {
-        for (topic_partition, error) in self.logs.delete_all(partitions, now_ms) {
-            tracing::error!(%topic_partition, %error, "cannot delete the log");
-        }
-    }
-
     /// Takes up `partitions` of a topic: new ones get a log, known ones hear who leads, and those
-    /// that went elsewhere are given up.
+    /// that went elsewhere are given up. What has to wait goes to the backlog.
     pub(super) fn host(
         &self,
         image: &ClusterImage,
         topic: &TopicImage,
         partitions: &BTreeSet<i32>,
         now_ms: i64,
+        deadline: Option<Instant>,
     ) {
         let known = self.hosted.read().by_id.get(&topic.id).cloned();
         let mut hosted = known.map_or_else(
@@ -72,28 +72,56 @@ impl ReplicaManager {
             .resize(topic.partitions.len(), Replica::Elsewhere);
         let settings = self.topic_settings(image, &topic.name);
         let mut is_place_unknown = false;
-        let mut given_up = Vec::new();
+        let (mut given_up, mut later) = (Vec::new(), BTreeSet::new());
         for index in partitions {
             let at = usize::try_from(*index).ok();
             let slot = at.and_then(|at| hosted.replicas.get_mut(at));
             let (Some(partition), Some(slot)) = (topic.partition(*index), slot) else {
                 continue;
             };
-            if partition.replicas.contains(&self.local_broker()) {
+            if !partition.replicas.contains(&self.local_broker()) {
+                let gone = std::mem::replace(slot, Replica::Elsewhere);
+                given_up.extend(self.give_up(topic, *index, &gone));
+            } else if self.has_to_wait(topic, partition, slot, deadline) {
+                later.insert(*index);
+            } else {
                 is_place_unknown |= !self.is_place_known(partition, slot);
                 let leadership = Leadership::from(&**partition);
                 self.take_role(topic, *index, slot, leadership, &settings, now_ms);
-            } else {
-                let gone = std::mem::replace(slot, Replica::Elsewhere);
-                given_up.extend(self.give_up(topic, *index, &gone));
             }
         }
-        self.delete_logs(&given_up, now_ms);
+        self.delete_logs(&given_up, now_ms, deadline);
         self.hosted.write().insert(hosted);
-        self.leaderless
-            .on_hosted(self.local_broker(), topic, partitions.iter().copied());
+        let done = partitions.difference(&later).copied();
+        self.leaderless.on_hosted(self.local_broker(), topic, done);
+        self.backlog.send_modify(|backlog| {
+            let earlier = backlog.roles.remove(&topic.name).unwrap_or_default();
+            later.extend(earlier.difference(partitions));
+            if !later.is_empty() {
+                backlog.roles.insert(Arc::clone(&topic.name), later);
+            }
+        });
         if is_place_unknown {
             self.context.on_places_changed();
+        }
+    }
+
+    /// Whether the replica in `slot` gets its role later, so that it holds up no other. A coordinator needs its partition
+    /// as soon as the metadata make this broker the leader.
+    fn has_to_wait(
+        &self,
+        topic: &TopicImage,
+        partition: &PartitionImage,
+        slot: &Replica,
+        deadline: Option<Instant>,
+    ) -> bool {
+        match slot {
+            Replica::Elsewhere => !is_internal(&topic.name) && is_over(deadline),
+            Replica::Online(online) => {
+                let leads = partition.leader == Some(self.local_broker());
+                !leads && online.gives_way() && online.is_held_up()
+            }
+            Replica::Offline { .. } => false,
         }
     }
 
@@ -152,6 +180,7 @@ impl ReplicaManager {
             topic: Arc::clone(&topic.name),
             partition: index,
         };
+        self.delete_predecessor(&topic_partition, now_ms);
         let new = topic
             .partition(index)
             .filter(|_| !self.logs.lies_here(&topic_partition));

@@ -52,11 +52,11 @@ impl ReplicaManager {
                 tracing::error!(%topic_partition, %error, "cannot set the log aside");
             }
         }
-        self.delete_logs(&deleted, now_ms);
+        self.delete_logs(&deleted, now_ms, None);
         self.logs.resume_moves();
         for topic in image.topics() {
             let all = (0..).take(topic.partitions.len()).collect();
-            self.host(image, topic, &all, now_ms);
+            self.host(image, topic, &all, now_ms, None);
         }
         self.clean_up_moves();
     }

@@ -1,5 +1,6 @@
 //! The partitions that this broker hosts, kept as the cluster's metadata says.
 
+mod backlog;
 mod directories;
 mod failure_reports;
 mod hosted;
@@ -19,11 +20,12 @@ use arc_swap::ArcSwap;
 use highwater_storage::{BrokerId, LogManager, TopicId};
 use parking_lot::{Mutex, RwLock};
 pub use peers::Peers;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
+use self::backlog::Backlog;
 use self::failure_reports::FailedLogs;
 use self::hosted::Hosted;
 use self::leaderless::Leaderless;
@@ -49,6 +51,8 @@ pub struct ReplicaManager {
     hosted: RwLock<Hosted>,
     /// Held while what is hosted changes; no request takes it.
     changes: Mutex<()>,
+    backlog: watch::Sender<Backlog>,
+    backlog_due: Notify,
     /// Once there is a way to other brokers.
     fetchers: OnceLock<ReplicaFetcherManager>,
     tasks: Mutex<JoinSet<()>>,
@@ -74,6 +78,8 @@ impl ReplicaManager {
             log_defaults: ArcSwap::from_pointee(log_defaults),
             hosted: RwLock::default(),
             changes: Mutex::new(()),
+            backlog: watch::Sender::default(),
+            backlog_due: Notify::new(),
             fetchers: OnceLock::new(),
             tasks: Mutex::default(),
             directory_ids: OnceLock::new(),
@@ -88,13 +94,26 @@ impl ReplicaManager {
 
     /// Follows a change of the metadata: deletes, creates, changes configurations and leaders.
     pub fn apply(&self, image: &Arc<ClusterImage>, delta: &ClusterDelta, now_ms: i64) {
+        self.apply_until(image, delta, now_ms, None);
+    }
+
+    /// As [`apply`](Self::apply), but from `deadline` on it leaves logs to be created and deleted by
+    /// [`work_on_backlog`](Self::work_on_backlog).
+    #[doc(hidden)]
+    pub fn apply_until(
+        &self,
+        image: &Arc<ClusterImage>,
+        delta: &ClusterDelta,
+        now_ms: i64,
+        deadline: Option<Instant>,
+    ) {
         let _changes = self.changes.lock();
         self.context.set_image(Arc::clone(image));
         let deleted = delta
             .deleted_topics
             .iter()
             .flat_map(|topic| self.give_up_topic(topic));
-        self.delete_logs(&Vec::from_iter(deleted), now_ms);
+        self.delete_logs(&Vec::from_iter(deleted), now_ms, deadline);
         // Before the partitions: a leader that heard of a smaller ISR first, and then of a higher
         // min.insync.replicas, would commit in between what eligible leader replicas do not have.
         for resource in &delta.changed_configs {
@@ -104,7 +123,7 @@ impl ReplicaManager {
         }
         for (id, partitions) in &delta.changed_partitions {
             if let Some(topic) = image.topic_by_id(*id) {
-                self.host(image, topic, partitions, now_ms);
+                self.host(image, topic, partitions, now_ms, deadline);
             }
         }
         self.clean_up_moves();
@@ -112,6 +131,9 @@ impl ReplicaManager {
             for partition in self.partitions() {
                 partition.on_brokers_changed();
             }
+        }
+        if !self.backlog.borrow().is_empty() {
+            self.backlog_due.notify_one();
         }
     }
 
@@ -132,7 +154,7 @@ impl ReplicaManager {
             .filter(|(_, partitions)| !partitions.is_empty())
         {
             if let Some(topic) = image.topic_by_id(*id) {
-                self.host(&image, topic, partitions, now_ms);
+                self.host(&image, topic, partitions, now_ms, None);
             }
         }
     }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use highwater_controller::{ControllerHandle, Decision};
 use highwater_error_code::ErrorCode;
+use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
 use kafka_protocol::ResponseError;
 
 use crate::api::refusal::Refusal;
+use crate::node::ClusterPart;
 
 /// What a rule returns: the records to write and the response, or why the request is rejected.
 type RuleResult<R> = Result<(Vec<MetadataRecord>, R), ClusterError>;
@@ -18,7 +20,17 @@ pub(super) async fn submit<R: Send + 'static>(
     controller: &ControllerHandle,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
-    let submitted = controller.submit(|image, _| match rule(image) {
+    let response = commit(controller, rule).await;
+    controller.until_published().await;
+    response
+}
+
+/// [`submit`] for the requests of other nodes, which must not wait until this node's broker has acted on anything.
+pub(super) async fn commit<R: Send + 'static>(
+    controller: &ControllerHandle,
+    rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
+) -> Result<R, ChangeError> {
+    let submitted = controller.commit(|image, _| match rule(image) {
         Ok((records, response)) => Decision {
             records,
             response: Ok(response),
@@ -43,6 +55,27 @@ pub(super) async fn submit_within<R: Send + 'static>(
     tokio::time::timeout(Duration::from_millis(timeout_ms), submit(controller, rule))
         .await
         .unwrap_or(Err(timed_out))
+}
+
+/// Waits, at most for the client's timeout, until this broker has created or deleted its logs of `topics`, which the
+/// client's next request may need. A forwarded request does not wait: others are behind it on its connection.
+pub(super) async fn until_hosted(
+    part: &ClusterPart,
+    ctx: &RequestContext,
+    timeout_ms: i32,
+    topics: Vec<&str>,
+) {
+    if ctx.not_controller.is_some() {
+        return;
+    }
+    let settled = async {
+        for topic in topics {
+            part.replicas.until_settled(topic).await;
+        }
+    };
+    let timeout = Duration::from_millis(timeout_ms.unsigned_abs().into());
+    // The change is committed, so the answer is the same.
+    let _ = tokio::time::timeout(timeout, settled).await;
 }
 
 /// Why a submitted change has no response.

@@ -12,12 +12,12 @@ const OFFSET_TAG: i32 = 0x4857;
 /// The change is committed, so a broker that lags answers all the same.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `response` with the offset that `controller` has published.
+/// `response` with the offset that `controller` has committed.
 pub(super) fn with_offset(
     response: EnvelopeResponse,
     controller: &ControllerHandle,
 ) -> EnvelopeResponse {
-    let offset = controller.image().offset().to_be_bytes();
+    let offset = controller.committed().image().offset().to_be_bytes();
     response.with_unknown_tagged_field(OFFSET_TAG, offset.to_vec().into())
 }
 

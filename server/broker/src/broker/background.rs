@@ -1,7 +1,7 @@
 //! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
 //! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig};
@@ -17,6 +17,11 @@ use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(5);
 /// How long stopping waits for work that is running; compaction of a large log is cut off safely by the next start.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the watchdog looks at the unfinished calls of each log directory.
+const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
+/// A directory hangs when a call takes this long, or a whole session if that is longer. If the node is also the active
+/// controller, an election and a session may pass after that before other replicas lead.
+const MAX_CALL: Duration = Duration::from_secs(15);
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The periodic work of a broker.
@@ -24,6 +29,8 @@ pub(super) struct Background {
     replicas: Arc<ReplicaManager>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
+    /// The watchdog ends when this is dropped.
+    _watchdog: mpsc::Sender<()>,
 }
 
 impl Background {
@@ -34,6 +41,7 @@ impl Background {
             replicas: Arc::clone(replicas),
             stop: watch::Sender::new(false),
             tasks: JoinSet::new(),
+            _watchdog: start_watchdog(replicas, config),
         };
         let first = millis(config.log_initial_task_delay_ms);
         let interval = millis(config.log_retention_check_interval_ms);
@@ -59,6 +67,11 @@ impl Background {
         let started = |replicas: Arc<ReplicaManager>| async move { replicas.move_started().await };
         background.every_and_on("moves", Duration::ZERO, YEAR, started, |replicas| {
             replicas.run_moves()
+        });
+        let due = |replicas: Arc<ReplicaManager>| async move { replicas.backlog_due().await };
+        let stop = background.stop.subscribe();
+        background.every_and_on("backlog of logs", YEAR, YEAR, due, move |replicas| {
+            while !*stop.borrow() && replicas.work_on_backlog(now_ms()) {}
         });
         background.start_upkeep(config);
         let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
@@ -173,6 +186,25 @@ impl Background {
             tracing::warn!("periodic work is still running, stopping without it");
         }
     }
+}
+
+/// Watches for log directories that hang, on a thread of its own: every thread of the runtime may be stuck in one.
+fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc::Sender<()> {
+    let max_call = MAX_CALL.max(millis(config.broker_session_timeout_ms.into()));
+    let max_looks = max_call.as_secs() / WATCHDOG_INTERVAL.as_secs();
+    let (running, ended) = mpsc::channel();
+    let replicas = Arc::downgrade(replicas);
+    let started = task::spawn_thread("watchdog", move || {
+        while ended.recv_timeout(WATCHDOG_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout)
+            && let Some(replicas) = replicas.upgrade()
+        {
+            replicas.look_at_disks(max_looks);
+        }
+    });
+    if let Err(error) = started {
+        tracing::error!(%error, "no thread for the watchdog: a disk that hangs will not be noticed");
+    }
+    running
 }
 
 async fn cleaner_rest(config: Arc<DynamicConfig>, changed: Arc<Notify>) {

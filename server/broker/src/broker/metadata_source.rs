@@ -205,6 +205,9 @@ async fn on_caught_up(
         _ = registered => {}
         true = async { active.wait_for(is_own).await.is_ok() } => {}
     }
+    let offset = controller.committed().image().offset();
+    let publisher = controller.publisher();
+    publisher.wait_for(|image| image.offset() >= offset).await;
     authorizer.on_metadata_loaded();
     // A node with both roles does it as a broker.
     if !config.current().quorum.roles.broker {

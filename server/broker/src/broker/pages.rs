@@ -52,7 +52,7 @@ impl Pages for BrokerPages {
         let answer = self
             .broker
             .controller
-            .submit(|_, _| Decision::unchanged(()));
+            .commit(|_, _| Decision::unchanged(()));
         Box::pin(async move {
             match answer.await {
                 Ok(()) | Err(ControllerError::NotController { .. }) => Ok(()),

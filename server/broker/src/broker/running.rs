@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::task;
+use highwater_host::{clock, task};
 use highwater_network::{Listener, SocketServer};
 use highwater_storage::{LogManager, StorageError};
 
@@ -93,15 +93,17 @@ impl RunningBroker {
         if let Some(membership) = membership {
             membership.end().await;
         }
-        let logs = Arc::clone(broker.replicas.logs());
+        let replicas = Arc::clone(&broker.replicas);
         let broker_epoch = broker.controller.broker_epoch();
         let publisher = Arc::clone(broker.controller.publisher());
         let closed = task::spawn_blocking(move || {
             metadata.stop();
             publisher.close();
+            replicas.finish_deletions(clock::now_ms());
+            let logs = replicas.logs();
             match is_catching_up {
                 true => logs.close_unloaded(),
-                false => LogManager::close(&logs, broker_epoch.0),
+                false => LogManager::close(logs, broker_epoch.0),
             }
         });
         match closed.await {

@@ -3,13 +3,14 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, SecurityProtocol};
 use highwater_controller::supported_features;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
-use highwater_host::{fs, random};
+use highwater_host::{clock, fs, random};
 use highwater_metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition,
@@ -29,6 +30,9 @@ use highwater_transactions::TransactionCoordinator;
 
 use super::start_error::StartError;
 use crate::security::NodeSecurity;
+
+/// For so long, one change of the metadata creates and deletes logs before it is published. The rest follows later.
+const MAX_WORK_ON_LOGS: Duration = Duration::from_millis(500);
 
 /// What this run of the broker says of itself.
 pub(super) struct BrokerRegistration {
@@ -267,7 +271,10 @@ pub(super) fn broker_subscribers(
     let (replicas, groups) = (Arc::clone(replicas), Arc::clone(groups));
     let (transactions, share) = (Arc::clone(transactions), Arc::clone(share_coordinator));
     vec![
-        Box::new(move |image, delta| replicas.apply(image, delta, now_ms())),
+        Box::new(move |image, delta| {
+            let deadline = clock::now() + MAX_WORK_ON_LOGS;
+            replicas.apply_until(image, delta, now_ms(), Some(deadline));
+        }),
         // Before the groups, which may at once ask it for the state of a new partition.
         Box::new(move |image, delta| share.on_metadata(image, delta, id)),
         Box::new(move |image, delta| groups.on_metadata(image, delta, id)),

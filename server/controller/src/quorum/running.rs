@@ -64,9 +64,15 @@ impl Quorum {
         self.roster.address(self.roster.voter(id))
     }
 
-    /// Reserves space for an entry of so many bytes.
+    /// Reserves space for an entry of so many bytes. The thread of the consensus does it: if the disk hangs, that thread
+    /// falls silent and another controller is elected, whereas nobody would notice that only the caller is stuck.
     pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
-        self.disk_space.reserve(bytes, may_use_reserve)
+        let disk_space = Arc::clone(&self.disk_space);
+        let (sender, reserved) = std::sync::mpsc::channel();
+        let reserve = async move { sender.send(disk_space.reserve(bytes, may_use_reserve)) };
+        self.runtime.spawn(reserve);
+        // A consensus that has ended takes no entry that would need the space.
+        reserved.recv().unwrap_or(Ok(()))
     }
 
     /// Whether space is kept back for the day the disk is full.

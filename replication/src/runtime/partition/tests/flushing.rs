@@ -9,7 +9,6 @@ use highwater_storage::{AppendOrigin, TxnCheck};
 
 use super::*;
 use crate::runtime::commit_wait::CommitWait;
-use crate::runtime::settings::ReplicaSettings;
 
 /// Appends a record as the handler of Produce does.
 fn produce(fixture: &Fixture, acks: Acks) -> CommitWait {
@@ -114,25 +113,20 @@ async fn a_leader_that_is_deposed_during_the_sync_acknowledges_nothing() {
 }
 
 #[tokio::test]
-async fn a_leader_whose_sync_hangs_asks_to_be_replaced_until_it_ends() {
+async fn a_sync_that_a_producer_waits_for_is_a_call_for_the_watchdog() {
     let fixture = leading(&[B1, B2]);
     let (disk, _entered) = fixture.flush_on_gated_disk();
     let held = disk.gate.lock().await;
     let wait = produce(&fixture, Acks::Leader);
-    fixture.partition.on_lag_check();
-    assert!(!fixture.partition.is_flush_stalled());
-    fixture.context.configure(ReplicaSettings {
-        replica_lag_time_max_ms: 1,
-        ..ReplicaSettings::default()
-    });
-    tokio::time::sleep(Duration::from_millis(5)).await;
-    fixture.partition.on_lag_check();
-    assert!(fixture.partition.is_flush_stalled());
-    fixture.context.places_changed().await;
+    until(|| disk.syncs.load(SeqCst) > 0).await;
+    for _ in 0..2 {
+        fixture.logs.look_at_calls(1);
+    }
+    assert!(fixture.partition.gives_way());
     drop(held);
     wait.committed().await.unwrap();
-    fixture.context.places_changed().await;
-    assert!(!fixture.partition.is_flush_stalled());
+    until(|| !fixture.logs.look_at_calls(1).is_empty()).await;
+    assert!(!fixture.partition.gives_way());
 }
 
 #[test]

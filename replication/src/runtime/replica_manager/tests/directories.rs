@@ -77,6 +77,110 @@ async fn a_leader_whose_log_fails_hands_over_and_nothing_committed_is_lost() {
     ));
 }
 
+/// Stops the first write until the test has met it at the barrier twice.
+struct HangingWrite(std::sync::Barrier);
+
+impl highwater_host::Host for HangingWrite {
+    fn write_vectored_at(
+        &self,
+        file: &std::fs::File,
+        parts: &[std::io::IoSlice<'_>],
+        position: u64,
+    ) -> std::io::Result<usize> {
+        self.0.wait();
+        self.0.wait();
+        std::os::unix::fs::FileExt::write_at(file, &parts[0], position)
+    }
+}
+
+/// So many looks of the watchdog that it finds a call which is under way.
+fn watch(replicas: &ReplicaManager) {
+    replicas.look_at_disks(1);
+    replicas.look_at_disks(1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_whose_append_hangs_hands_over_and_comes_back() {
+    let cluster = Cluster::start();
+    cluster.name_directories();
+    cluster.create_topic(&ALL);
+    cluster.produce_all(B1).await;
+    let replicas = cluster.replicas(B1);
+    watch(replicas);
+    assert_eq!(cluster.tell_directories(B1), 0);
+
+    let disk = Arc::new(HangingWrite(std::sync::Barrier::new(2)));
+    let (host, partition) = (Arc::clone(&disk), cluster.partition(B1));
+    let append = std::thread::spawn(move || {
+        let _entered = highwater_host::enter(host);
+        let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
+        drop(partition.append_as_leader(&records, Acks::All, origin, clock::now_ms()));
+    });
+    disk.0.wait();
+    watch(replicas);
+    // None of this may wait for the partition's lock.
+    assert_eq!(cluster.tell_directories(B1), 1);
+    assert_eq!(cluster.isr(), [B2, B3]);
+    replicas.run_lag_check();
+    assert!(!replicas.work_on_backlog(clock::now_ms()));
+    let refused = cluster.produce(B1, Acks::Leader);
+    assert!(matches!(refused, Err(PartitionError::NotLeader { .. })));
+
+    disk.0.wait();
+    append.join().unwrap();
+    cluster.produce_all(B2).await;
+    watch(replicas);
+    replicas.backlog_due().await;
+    while replicas.work_on_backlog(clock::now_ms()) {}
+    assert_eq!(cluster.tell_directories(B1), 1);
+    cluster.until("it is back", || cluster.isr() == ALL).await;
+    cluster.until_same_logs(&ALL).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_whose_disk_hangs_is_not_waited_for() {
+    let cluster = Cluster::start();
+    cluster.name_directories();
+    cluster.create_topic(&ALL);
+    let _call = cluster.partition(B3).log().begin_call();
+    watch(cluster.replicas(B3));
+    assert_eq!(cluster.tell_directories(B3), 1);
+    assert_eq!(cluster.isr(), [B1, B2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_in_sync_replica_serves_on_while_one_call_hangs() {
+    for replicas in [&ALL[..1], &ALL[..2]] {
+        let cluster = Cluster::start();
+        cluster.name_directories();
+        cluster.create_topic(replicas);
+        cluster.fence(B2);
+        let _call = cluster.partition(B1).log().begin_call();
+        watch(cluster.replicas(B1));
+        assert_eq!(cluster.tell_directories(B1), 0);
+        assert!(cluster.produce(B1, Acks::Leader).is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sending_a_large_answer_is_a_call_in_the_directory_of_its_log() {
+    let cluster = Cluster::start();
+    cluster.create_topic(&[B1]);
+    let partition = cluster.partition(B1);
+    let (records, origin) = (batch(0, -1, 10_000), AppendOrigin::Client);
+    let appended = partition.append_as_leader(&records, Acks::Leader, origin, clock::now_ms());
+    appended.unwrap();
+    let records = cluster.log(B1).2;
+    let slices = [b"header".as_slice(), &records].map(std::io::IoSlice::new);
+    let _ = highwater_host::read_errors::write_intact(&slices, || {
+        watch(cluster.replicas(B1));
+        std::task::Poll::Pending
+    });
+    assert!(partition.log().is_disk_hung());
+    watch(cluster.replicas(B1));
+    assert!(!partition.log().is_disk_hung());
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_only_replica_leads_on_although_its_log_has_failed() {
     let cluster = Cluster::start();

@@ -73,9 +73,9 @@ async fn until_reported(
 ) {
     let reports = part.broker_sessions.log_ends();
     let mut arrivals = reports.arrivals();
-    let mut published = part.controller.publisher().published_offset();
+    let mut published = part.controller.committed().published_offset();
     while part.controller.is_active() {
-        let image = part.controller.image();
+        let image = part.controller.committed().image();
         if reports.with(&image, |known| {
             known.has_live_reports(&image, defaults, partitions)
         }) {

@@ -32,7 +32,8 @@ pub(super) async fn handle(
             topics.map(|topic| (topic.name.to_string(), topic.partition_indexes.clone())),
         )
     });
-    let ongoing = list_partition_reassignments(&part.controller.image(), asked.as_deref());
+    let ongoing =
+        list_partition_reassignments(&part.controller.committed().image(), asked.as_deref());
     let topics = ongoing.into_iter().map(|(name, _, partitions)| {
         let partitions = partitions.into_iter().map(|ongoing| {
             OngoingPartitionReassignment::default()

@@ -265,7 +265,7 @@ fn check_broker_change(
             "Unexpected broker id, expected {own}, but received {name}"
         )));
     }
-    let image = part.controller.image();
+    let image = part.controller.committed().image();
     let current = image.configs(resource).cloned().unwrap_or_default();
     let entries: BTreeMap<String, String> = match change {
         Change::Replace(configs) => configs

@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, ProducerId,
 };
 
-use crate::api::metadata_change::submit;
+use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -19,7 +19,7 @@ pub(super) async fn handle(
 ) -> Result<AllocateProducerIdsResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
     let epoch = BrokerEpoch(request.broker_epoch);
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = commit(&part.controller, move |image| {
         allocate_producer_ids(image, id, epoch)
     });
     let block = submitted.await?;

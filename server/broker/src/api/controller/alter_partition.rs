@@ -14,7 +14,7 @@ use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
 
 use super::broker_requests::{count_refusal, refuse};
 use crate::api::cluster_nodes::broker_ids;
-use crate::api::metadata_change::submit;
+use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -35,7 +35,7 @@ pub(super) async fn handle(
     }));
     let sound = Vec::from_iter(proposals.iter().flatten().cloned());
     let defaults = replication_defaults(&part.config.current());
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = commit(&part.controller, move |image| {
         alter_partition(image, &defaults, sender, sender_epoch, &sound)
     });
     let decided = submitted.await.map_err(|error| {

@@ -11,7 +11,7 @@ use kafka_protocol::messages::assign_replicas_to_dirs_response::{
 use kafka_protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
 
 use super::broker_requests::{count_refusal, refuse};
-use crate::api::metadata_change::submit;
+use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -39,7 +39,7 @@ pub(super) async fn handle(
         }
     }
     let defaults = replication_defaults(&part.config.current());
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = commit(&part.controller, move |image| {
         assign_replicas_to_dirs(image, &defaults, id, epoch, &assignments)
     });
     let refused = |error| refuse(part, error, "log directories", id);

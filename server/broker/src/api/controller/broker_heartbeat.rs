@@ -14,7 +14,7 @@ use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use kafka_protocol::ResponseError;
 
 use super::broker_requests::{refuse, with_sessions};
-use crate::api::metadata_change::{active_epoch, submit};
+use crate::api::metadata_change::{active_epoch, commit};
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -51,7 +51,7 @@ pub(super) async fn handle(
     })?;
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = commit(&part.controller, move |image| {
         sessions.log_ends().add(image, id, epoch, reports);
         let (mut records, reply) = sessions.with(controller_epoch, image, |liveness, _| {
             broker_heartbeat(image, &defaults, liveness, &heartbeat)

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResp
 use tokio::sync::oneshot;
 
 use super::broker_requests::{refuse, with_sessions};
-use crate::api::metadata_change::{active_epoch, submit};
+use crate::api::metadata_change::{active_epoch, commit};
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -47,7 +47,7 @@ async fn register(
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let (decided, was_decided) = oneshot::channel();
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = commit(&part.controller, move |image| {
         sessions.with(epoch, image, |liveness, now_ms| {
             if let Some(predecessor) = registration.predecessor(image) {
                 liveness.on_successor(id, predecessor);

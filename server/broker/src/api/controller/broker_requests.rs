@@ -43,7 +43,7 @@ pub(super) fn with_sessions<R>(
     act: impl FnOnce(&mut BrokerLiveness, &ClusterImage, i64) -> R,
 ) -> Result<R, ResponseError> {
     let epoch = active_epoch(&part.controller)?;
-    let image = part.controller.image();
+    let image = part.controller.committed().image();
     let sessions = &part.broker_sessions;
     Ok(sessions.with(epoch, &image, |liveness, now_ms| {
         act(liveness, &image, now_ms)

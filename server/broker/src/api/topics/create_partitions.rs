@@ -13,7 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 use super::authorization::take_denied;
 use super::mutation_quota;
 use crate::api::coordinator_answer::text;
-use crate::api::metadata_change::{submit_within, unless_validating};
+use crate::api::metadata_change::{submit_within, unless_validating, until_hosted};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
@@ -43,6 +43,8 @@ pub(super) async fn handle(
         unless_validating(validate_only, decided)
     });
     let results = submitted.await?;
+    let names = results.iter().map(|(name, _)| &**name);
+    until_hosted(part, ctx, request.timeout_ms, names.collect()).await;
     let errors = results
         .iter()
         .filter_map(|(_, result)| result.as_ref().err());

@@ -21,7 +21,7 @@ use super::authorization::take_denied;
 use super::mutation_quota;
 use crate::api::config_entries::topic_config_entries;
 use crate::api::coordinator_answer::text;
-use crate::api::metadata_change::{submit_within, unless_validating};
+use crate::api::metadata_change::{submit_within, unless_validating, until_hosted};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
@@ -60,11 +60,13 @@ pub(super) async fn handle(
         unless_validating(validate_only, decided)
     });
     let results = submitted.await?;
+    let names = results.iter().map(|(name, _)| &**name);
+    until_hosted(part, ctx, request.timeout_ms, names.collect()).await;
     let errors = results
         .iter()
         .filter_map(|(_, result)| result.as_ref().err());
     let throttle_ms = mutation_quota::throttle(ctx, QUOTA_REFUSALS_FROM, errors);
-    let image = part.controller.image();
+    let image = part.controller.committed().image();
     let by_name: HashMap<&str, &NewTopic> = topics
         .iter()
         .map(|topic| (topic.name.as_str(), topic))

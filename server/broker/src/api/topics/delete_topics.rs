@@ -12,7 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::authorization::take_denied;
 use super::mutation_quota;
-use crate::api::metadata_change::submit_within;
+use crate::api::metadata_change::{submit_within, until_hosted};
 use crate::api::refusal::{Refusable, Refusal, outcome};
 use crate::node::ClusterPart;
 
@@ -46,6 +46,8 @@ pub(super) async fn handle(
         delete_topics_within(image, &requested, &mut admit)
     });
     let results = submitted.await?;
+    let names = results.iter().filter_map(|topic| topic.name.as_deref());
+    until_hosted(part, ctx, request.timeout_ms, names.collect()).await;
     let errors = results
         .iter()
         .filter_map(|topic| topic.result.as_ref().err());
@@ -73,7 +75,7 @@ fn denial(
     ctx: &RequestContext,
     topic: &TopicToDelete,
 ) -> Option<(TopicToDelete, ResponseError)> {
-    let (authorizer, image) = (&part.authorizer, part.controller.image());
+    let (authorizer, image) = (&part.authorizer, part.controller.committed().image());
     let mut told = topic.clone();
     let error = match (&topic.name, topic.id.is_zero()) {
         (Some(name), true) => match authorizer.require(ctx, Purpose::See, Resource::Topic(name)) {

@@ -176,8 +176,8 @@ impl Connection {
         self.within_limit(api, pin!(sending)).await
     }
 
-    /// Waits no longer than a request may take once the node reads again; then nothing is to be had from this connection
-    /// any more.
+    /// Waits no longer than a request may take once the node reads again, or after the last part of a response that is
+    /// still arriving over a slow link; then nothing is to be had from this connection any more.
     async fn within_limit<T>(
         &self,
         api: &'static str,
@@ -190,7 +190,8 @@ impl Connection {
                 return result;
             }
             let muted_until = *self.muted_until.lock();
-            left = muted_until.map_or(Duration::ZERO, |end| {
+            let last_part_at = self.state.lock().last_part_at;
+            left = muted_until.max(last_part_at).map_or(Duration::ZERO, |end| {
                 (end + limit).saturating_duration_since(clock::now())
             });
             if left.is_zero() {

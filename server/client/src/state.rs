@@ -7,6 +7,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Buf, Bytes, BytesMut};
+use highwater_host::clock::{self, Instant};
 use highwater_host::net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWrite};
 use tokio::sync::OwnedSemaphorePermit;
@@ -46,6 +47,8 @@ pub(super) struct State {
     /// Who waits until the socket has taken a frame, by the number of frames up to it.
     writers: Vec<(u64, Waker)>,
     read_buffer: BytesMut,
+    /// When the socket last gave a part of a response whose rest was still on its way.
+    pub(super) last_part_at: Option<Instant>,
     /// Space for the next response: more than the last one took, so that one read gets it and finds the socket empty.
     expected_bytes: usize,
     /// In the order they were sent; their correlation ids are consecutive.
@@ -68,6 +71,7 @@ impl State {
             written: 0,
             writers: Vec::new(),
             read_buffer: BytesMut::new(),
+            last_part_at: None,
             expected_bytes: READ_BYTES,
             exchanges: VecDeque::new(),
             answered: 0,
@@ -249,6 +253,7 @@ impl State {
         let closed = |reason: String| endpoint.closed_error(&reason);
         let max_bytes = endpoint.config.max_response_bytes;
         self.flush(cx).map_err(|error| endpoint.io_error(&error))?;
+        let mut has_read = false;
         loop {
             while let Some(frame) = self.next_frame(max_bytes).map_err(closed)? {
                 self.deliver(frame, correlation_id).map_err(closed)?;
@@ -271,11 +276,15 @@ impl State {
                     return Err(endpoint.closed_error(reason));
                 }
                 Poll::Ready(Ok(0)) => return Err(endpoint.closed_error("the node closed it")),
-                Poll::Ready(Ok(_)) => {}
+                Poll::Ready(Ok(_)) => has_read = true,
                 Poll::Ready(Err(error)) => return Err(endpoint.io_error(&error)),
-                Poll::Pending => return Ok(()),
+                Poll::Pending => break,
             }
         }
+        if has_read && !self.read_buffer.is_empty() {
+            self.last_part_at = Some(clock::now());
+        }
+        Ok(())
     }
 
     fn flush(&mut self, cx: &mut Context<'_>) -> io::Result<()> {

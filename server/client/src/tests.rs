@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
     ProduceRequest,
 };
 use kafka_protocol::protocol::StrBytes;
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
@@ -229,6 +229,36 @@ async fn a_late_response_closes_the_connection_and_the_next_request_makes_anothe
     assert!(silent.unwrap_err().is_retriable());
     let answered = client.call(&BrokerHeartbeatRequest::default()).await;
     assert_eq!(answered.unwrap().error_code, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_is_still_arriving_is_not_late_and_one_that_stops_halfway_is() {
+    const LIMIT: Duration = Duration::from_secs(2);
+    let frame = [&100_u32.to_be_bytes()[..], &[0; 100]].concat();
+    for sent in [frame.len(), frame.len() / 2] {
+        let (near, mut far) = tokio::io::duplex(1024);
+        let config = Arc::new(ClientConfig {
+            request_timeout: LIMIT,
+            ..config()
+        });
+        let address = "slow".into();
+        let stream = highwater_host::net::Stream::custom(near);
+        let connection = Connection::over(stream, endpoint::Endpoint { address, config });
+        let answer = async {
+            for byte in &frame[..sent] {
+                tokio::time::sleep(LIMIT / 2).await;
+                far.write_u8(*byte).await.unwrap();
+            }
+        };
+        let request = BrokerHeartbeatRequest::default();
+        match tokio::join!(connection.exchange(&request, 0), answer).0 {
+            Ok(response) => assert_eq!(response, frame[4..]),
+            Err(error) => {
+                assert!(matches!(error, ClientError::TimedOut { .. }), "{error}");
+                assert!(sent < frame.len());
+            }
+        }
+    }
 }
 
 #[tokio::test]

@@ -131,8 +131,7 @@ impl MappedFile {
         }
         system::detach_page(&file, &self.path(), len)?;
         let shortened = fs::set_len(&file, len);
-        self.note_written(file);
-        shortened
+        self.note_written(file).and(shortened)
     }
 }
 

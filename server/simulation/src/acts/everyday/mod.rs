@@ -23,8 +23,6 @@ use crate::story::announce;
 
 /// One of so many seeds has an event. It shares no factor with the periods of the seeds' clients and settings.
 const PERIOD: u64 = 11;
-/// The events that the seeds take in turn.
-const TURNS: &[Event] = &[Event::Distance];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Event {
@@ -44,7 +42,8 @@ pub(crate) enum Event {
 
 impl Event {
     pub(crate) fn of_seed(seed: u64) -> Option<Self> {
-        (seed % PERIOD == PERIOD - 1).then(|| TURNS[(seed / PERIOD) as usize % TURNS.len()])
+        let turns = Self::value_variants();
+        (seed % PERIOD == PERIOD - 1).then(|| turns[(seed / PERIOD) as usize % turns.len()])
     }
 
     /// Those of the nodes' settings that differ from the shipped ones.
@@ -120,8 +119,8 @@ mod tests {
     #[test]
     fn each_event_has_its_turn_within_66_seeds() {
         assert_eq!(
-            Vec::from_iter((0..66).filter_map(Event::of_seed))[..TURNS.len()],
-            *TURNS
+            Vec::from_iter((0..66).filter_map(Event::of_seed)),
+            Event::value_variants()
         );
     }
 }

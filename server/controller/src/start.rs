@@ -85,7 +85,7 @@ impl Controller {
             Arc::clone(&committed),
             publishing.is_overdue(),
             Arc::clone(&view),
-            Arc::clone(quorum.server()),
+            Arc::clone(&quorum.server),
             Arc::clone(&initial_credentials),
         );
         let (activation, watched) = watch::channel(Activation::Inactive);

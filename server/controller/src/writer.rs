@@ -20,7 +20,7 @@ use super::handle::{ChangeRequest, Release};
 use super::initial_credentials::InitialCredentials;
 use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
-use super::quorum::{Applied, MetadataEntry, ProposalError, Quorum, QuorumEvent, Role};
+use super::quorum::{Applied, MetadataEntry, Quorum, QuorumEvent, Role};
 use super::{ControllerError, ControllerNode, QuorumView, quorum_state};
 
 /// Requests that share one entry.
@@ -202,8 +202,8 @@ impl Writer {
                     self.state.begin_due = None;
                     self.advance();
                 }
-                () = tokio::time::sleep_until(reserve_due), if !self.quorum.holds_reserve() => {
-                    self.quorum.hold_reserve();
+                () = tokio::time::sleep_until(reserve_due), if !self.quorum.disk_space().holds_reserve() => {
+                    self.quorum.disk_space().hold_reserve();
                     reserve_due = clock::now() + RESERVE_PAUSE;
                 }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
@@ -271,7 +271,7 @@ impl Writer {
         self.view.voters().iter().map(|voter| voter.id).collect()
     }
 
-    fn on_proposed(&mut self, number: u64, result: Result<Applied, ProposalError>) {
+    fn on_proposed(&mut self, number: u64, result: Result<Applied, ControllerError>) {
         let Some(in_flight) = self
             .state
             .in_flight
@@ -293,8 +293,7 @@ impl Writer {
                 tracing::warn!(number, "an entry was agreed on that no longer fits the log");
                 Err(ControllerError::NotController { leader: None })
             }
-            Err(ProposalError::NotLeader(leader)) => Err(ControllerError::NotController { leader }),
-            Err(ProposalError::Failed(reason)) => Err(ControllerError::Failed(reason.into())),
+            Err(error) => Err(error),
         };
         for release in in_flight.releases {
             release(outcome.clone());

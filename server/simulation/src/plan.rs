@@ -1,9 +1,11 @@
 //! The shape of a seed's cluster.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use fastrand::Rng;
+use parking_lot::Mutex;
 
 use crate::acts::everyday::Event;
 
@@ -14,9 +16,25 @@ pub(crate) const CLIENTS: i32 = 100;
 /// Relative to the root of a disk.
 pub(crate) const METADATA_LOG: &str = "data0/__cluster_metadata-0";
 
-/// The address of a machine in the simulated network.
+/// The machines that are at their second address. A process runs one seed.
+static MOVED: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
+
+/// The two addresses that a machine can have in the simulated network.
+pub(crate) fn ips(id: i32) -> [IpAddr; 2] {
+    [[192, 0, 2, id as u8], [198, 51, 100, id as u8]].map(IpAddr::from)
+}
+
+/// The present address of a machine.
 pub(crate) fn ip(id: i32) -> IpAddr {
-    IpAddr::from([192, 0, 2, id as u8])
+    ips(id)[usize::from(MOVED.lock().contains(&id))]
+}
+
+/// Gives a machine that does not run its other address.
+pub(crate) fn change_ip(id: i32) {
+    let mut moved = MOVED.lock();
+    if !moved.remove(&id) {
+        moved.insert(id);
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -193,8 +211,6 @@ impl<T: Clone> Weights<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     #[test]

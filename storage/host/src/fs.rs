@@ -144,7 +144,8 @@ pub fn cache_id(file: &File) -> Option<String> {
 }
 
 /// Tells a file from its copies: it lasts through renames and reboots, and a file that is created later has another.
-/// A copy of the whole device has the same.
+/// A copy of the whole device has the same. Fails with `Unsupported` on a file system without creation times: an inode
+/// number would not do, since some file systems number their inodes anew at each mount.
 pub fn birth(path: impl AsRef<Path>) -> io::Result<String> {
     host::with(|host| host.birth(path.as_ref()))
 }

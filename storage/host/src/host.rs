@@ -6,7 +6,7 @@ use std::io::{self, IoSlice, Read as _, Write as _};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::ops::Range;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -176,14 +176,13 @@ pub trait Host: Send + Sync + 'static {
 
     /// See [`crate::fs::birth`].
     fn birth(&self, path: &Path) -> io::Result<String> {
-        let file = std::fs::metadata(path)?;
-        // Some file systems number their inodes anew at each mount, so the time is preferred.
-        let born = file.created().ok();
-        let born = born.and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
-        Ok(match born.filter(|since| !since.is_zero()) {
-            Some(since) => since.as_nanos().to_string(),
-            None => file.ino().to_string(),
-        })
+        let born = std::fs::metadata(path)?.created()?;
+        let born = born.duration_since(SystemTime::UNIX_EPOCH).ok();
+        let born = born.filter(|since| !since.is_zero());
+        Ok(born
+            .ok_or(io::ErrorKind::Unsupported)?
+            .as_nanos()
+            .to_string())
     }
 
     /// The size of the file system that holds `path`.

@@ -1,44 +1,45 @@
-//! A controller without a [seat](super::seat) asks the others until it has one.
+//! A controller that nobody calls asks the others: for a [seat](super::seat) until it has one, and later for the leader,
+//! which may have removed it or not know its address.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::clock;
 use highwater_metadata::{MetadataError, RECOVERY_HINT};
-use tokio::time::timeout;
+use openraft::ServerState;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, sleep_until, timeout};
 
-use super::announce::ping_all;
-use super::election::Electorate;
-use super::network::QuorumNetwork;
-use super::origin::Origin;
-use super::place::{Change, Place};
-use super::seat::{Admission, Awaited, Seat, decide};
-use super::types::{node_id, raft_id};
+use super::message::ANY_NODE;
+use super::network::QuorumClient;
+use super::node::Node;
+use super::origin::has_nobody_to_ask;
+use super::place::Place;
+use super::roster::{Roster, listed, own_address};
+use super::seat::{Admission, Awaited, Round, Seat, decide};
+use super::types::{Raft, node_id, node_ids, raft_id};
 
-/// Leases after which the log says what is waited for.
+/// Rounds without a leader after which the log says what is waited for.
+const ROUNDS_BEFORE_WARNING: u64 = 10;
+/// The same in leases, without a seat.
 const LEASES_BEFORE_WARNING: u32 = 3;
 /// The most that passes between two rounds.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// Returns when this node has a seat, on disk.
-pub(super) async fn until_seated(
-    electorate: &Electorate,
-    network: &QuorumNetwork,
-    place: &mut Place,
-    origin: &Origin,
-) -> Result<(), MetadataError> {
-    let Electorate { roster, store, .. } = electorate;
-    let change = origin.change;
+pub(super) async fn until_seated(node: &Arc<Node>, place: &mut Place) -> Result<(), MetadataError> {
+    let Node { roster, store, .. } = &**node;
+    let is_copy = store.seat().is_some();
     // Time for a leader to call that is newer than the copy.
-    let listens = change == Some(Change::Copied);
-    let listens_until = clock::now() + electorate.leader_lease * u32::from(listens);
-    let warning_due = clock::now() + electorate.leader_lease * LEASES_BEFORE_WARNING;
-    let (mut pause, mut explained) = (network.retry_backoff, None);
+    let listens_until = clock::now() + node.lease.limit() * u32::from(is_copy);
+    let warning_due = clock::now() + node.lease.limit() * LEASES_BEFORE_WARNING;
+    let (mut pauses, mut explained) = (node.pauses(MAX_PAUSE), None);
     let (id, floor, term) = loop {
-        let own = electorate.standing(None);
+        let own = node.standing(None);
         let has_listened = clock::now() >= listens_until;
-        let mut round = ping_all(network).await;
-        (round.is_declared_new, round.change) = (origin.is_declared_new, change);
-        round.has_silent_server &= !origin.has_nobody_to_ask;
+        let mut round = ping_all(node).await;
+        round.has_silent_server &= !has_nobody_to_ask(&roster.settings);
         match decide(&own, &round) {
             Admission::Join => {
                 tracing::info!("the other controllers have taken this one in as an observer");
@@ -56,31 +57,26 @@ pub(super) async fn until_seated(
             }
             Admission::Wait(awaited) => {
                 if clock::now() >= warning_due && explained.as_ref() != Some(&awaited) {
-                    explain(&awaited, change.map(|_| &*place));
+                    explain(&awaited, is_copy.then_some(place));
                     explained = Some(awaited);
                 }
             }
         }
         // Either way the next round decides.
-        let _ = timeout(pause, roster.news.notified()).await;
-        pause = (pause * 2).min(MAX_PAUSE);
+        let _ = timeout(pauses.next().unwrap_or(MAX_PAUSE), roster.news.notified()).await;
     };
-    let seat = Seat {
-        id: (id != raft_id(node_id(id))).then_some(id),
-        floor,
-    };
-    store.take_seat(seat, term)?;
+    let stored = (id != raft_id(node_id(id))).then_some(id);
+    store.take_seat(Seat { id: stored, floor }, term)?;
     place.adopt()?;
     roster.set_seat(id);
     Ok(())
 }
 
-/// `changed` is the place of a log that was used in another one.
-fn explain(awaited: &Awaited, changed: Option<&Place>) {
-    let vouch = changed.map_or_else(String::new, |place| {
+/// `copy` is the place of a log that is a copy.
+fn explain(awaited: &Awaited, copy: Option<&Place>) {
+    let vouch = copy.map_or_else(String::new, |place| {
         format!(
-            ". This directory is a copy, or has a new address: if it is complete and the original never runs again, \
-             remove {} and restart",
+            ". This directory is a copy: if it is complete and the original never runs again, remove {} and restart",
             place.pattern().display()
         )
     });
@@ -110,5 +106,91 @@ fn explain(awaited: &Awaited, changed: Option<&Place>) {
             "no active controller found through controller.quorum.bootstrap.servers. A new cluster needs \
              controller.quorum.voters, or directories formatted with --standalone or --initial-controllers"
         ),
+    }
+}
+
+/// Pings the others whenever no leader is heard, until the consensus ends on this node.
+pub(super) async fn announce(raft: Raft, node: Arc<Node>) {
+    let lease = node.lease.limit();
+    let mut metrics = raft.server_metrics();
+    let mut rounds = 0;
+    loop {
+        let follows = metrics.wait_for(|now| now.state != ServerState::Leader);
+        if follows.await.is_err() {
+            return;
+        }
+        let silent_from = node.silent_for(1);
+        if silent_from > clock::now() {
+            rounds = 0;
+            sleep_until(silent_from).await;
+            continue;
+        }
+        ping_all(&node).await;
+        rounds += 1;
+        if rounds == ROUNDS_BEFORE_WARNING {
+            explain_silence(&node.roster);
+        }
+        sleep(lease / 2).await;
+    }
+}
+
+/// Pings every controller that this one knows of, and those that they know of.
+async fn ping_all(node: &Arc<Node>) -> Round {
+    let roster = &node.roster;
+    let ping = |id, address| {
+        let client = QuorumClient::new(node, id, address);
+        async move { (id, client.ping().await) }
+    };
+    let mut pings = JoinSet::new();
+    let mut asked = BTreeSet::from([own_address(&roster.settings)]);
+    for id in roster.others() {
+        asked.extend(roster.address(id));
+        pings.spawn(ping(id, None));
+    }
+    if roster.settings.voters.is_empty() {
+        for address in &roster.settings.bootstrap_servers {
+            pings.spawn(ping(ANY_NODE, Some(address.clone())));
+        }
+    }
+    let mut round = Round {
+        listed: node_ids(&listed(&roster.settings)),
+        ..Round::default()
+    };
+    let mut named = roster.addresses();
+    loop {
+        for (id, address) in named.drain(..) {
+            // A list says how its nodes are reached from here, but not where another one with this node's id is.
+            let node = node_id(id);
+            let is_listed = node != roster.settings.node_id && round.listed.contains(&node);
+            if !is_listed && asked.insert(address.clone()) {
+                pings.spawn(ping(id, Some(address)));
+            }
+        }
+        let Some(Ok((id, answer))) = pings.join_next().await else {
+            return round;
+        };
+        // The client logs who does not answer.
+        let Ok(answer) = answer else {
+            round.has_silent_server |= id == ANY_NODE;
+            continue;
+        };
+        named.extend(answer.leader);
+        if let Some(standing) = answer.standing.filter(|it| it.id != roster.id()) {
+            named.extend(standing.addresses.iter().cloned());
+            round.answers.push(standing);
+        }
+    }
+}
+
+fn explain_silence(roster: &Roster) {
+    let voters = node_ids(roster.membership().get_joint_config().iter().flatten());
+    let listed = node_ids(&listed(&roster.settings));
+    if !listed.is_empty() && listed != voters {
+        tracing::warn!(
+            ?voters,
+            ?listed,
+            "no active controller: a majority of the present voters has to run, whatever controller.quorum.voters \
+             says. If they are gone for good, {RECOVERY_HINT}"
+        );
     }
 }

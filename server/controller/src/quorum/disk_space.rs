@@ -1,5 +1,8 @@
 //! Space on disk for an entry, before anyone is asked to agree on it: afterwards it cannot be refused any more.
 
+#[cfg(test)]
+pub(super) mod tests;
+
 use std::sync::Arc;
 
 use highwater_host::fs;
@@ -20,7 +23,7 @@ pub(crate) struct DiskSpace {
     reserve: Arc<Mutex<Reserve>>,
     room: Room,
     #[cfg(test)]
-    full_disk: full_disk::FullDisk,
+    pub(super) full_disk: tests::FullDisk,
 }
 
 impl DiskSpace {
@@ -32,7 +35,7 @@ impl DiskSpace {
             reserve,
             room,
             #[cfg(test)]
-            full_disk: full_disk::FullDisk::default(),
+            full_disk: tests::FullDisk::default(),
         }
     }
 
@@ -71,24 +74,6 @@ impl DiskSpace {
         }
     }
 
-    /// How much of the quorum's log is on disk for sure.
-    #[cfg(test)]
-    pub(super) fn synced(&self) -> u64 {
-        self.store.synced()
-    }
-
-    /// Has every write to the quorum's log fail from now on.
-    #[cfg(test)]
-    pub(super) fn fail_writes(&self) {
-        self.store.fail_writes();
-    }
-
-    /// The disk as it is to seem to those who reserve space.
-    #[cfg(test)]
-    pub(super) fn full_disk(&self) -> &full_disk::FullDisk {
-        &self.full_disk
-    }
-
     /// Whether space is kept back for the day the disk is full.
     pub(crate) fn holds_reserve(&self) -> bool {
         self.reserve.lock().is_held()
@@ -97,40 +82,5 @@ impl DiskSpace {
     /// Keeps space back again for the day the disk is full, if there is enough.
     pub(crate) fn hold_reserve(&self) {
         self.reserve.lock().hold();
-    }
-}
-
-/// A disk that is full for as long as a test wants it.
-#[cfg(test)]
-pub(super) mod full_disk {
-    use std::io::ErrorKind;
-    use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-
-    use highwater_metadata::MetadataError;
-    use highwater_storage::StorageError;
-
-    #[derive(Default)]
-    pub(in crate::quorum) struct FullDisk {
-        is_full: AtomicBool,
-        refusals: AtomicUsize,
-    }
-
-    impl FullDisk {
-        pub(in crate::quorum) fn set(&self, is_full: bool) {
-            self.is_full.store(is_full, Ordering::SeqCst);
-        }
-
-        /// How often space was asked for in vain.
-        pub(in crate::quorum) fn refusals(&self) -> usize {
-            self.refusals.load(Ordering::SeqCst)
-        }
-
-        pub(super) fn refuse(&self) -> Result<(), MetadataError> {
-            if !self.is_full.load(Ordering::SeqCst) {
-                return Ok(());
-            }
-            self.refusals.fetch_add(1, Ordering::SeqCst);
-            Err(StorageError::io("reserve space for", "quorum-log", ErrorKind::StorageFull).into())
-        }
     }
 }

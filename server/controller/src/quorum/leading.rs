@@ -1,51 +1,38 @@
 //! What the leader does by itself: it sends signs of life, and steps down when it should not lead.
 
+use std::sync::Arc;
+
 use highwater_replication::log_at;
 use openraft::ServerState;
 use openraft::raft::VoteRequest;
 use tokio::time::sleep;
 use tracing::Level;
 
-use super::election::Electorate;
 use super::member::{Ids, is_alone, is_majority};
+use super::node::Node;
 use super::types::{Metrics, Raft, is_handing_over, vote_for_nobody};
 
 /// Signs of life of a leader while one of them counts: some may be late or lost. A leader steps down when as many in a
 /// row have not brought its lease back.
-const HEARTBEATS_IN_LEASE: u32 = 4;
+pub(super) const HEARTBEATS_IN_LEASE: u32 = 4;
 
-/// What a leader knows after a round of heartbeats.
-#[derive(Debug, Clone, Copy)]
-struct LeaderHealth {
-    /// Rounds in a row after which it had no lease.
+/// Why a leader steps down after a round of heartbeats, if it does, and at which level that is logged. `unanswered` are the
+/// rounds in a row after which it had no lease.
+fn reason_to_step_down(
     unanswered: u32,
-    /// It is being removed from the voters, and one that stays can be elected.
     is_replaced: bool,
-    may_write: bool,
-    others_can_write: bool,
-}
-
-impl LeaderHealth {
-    /// With the level at which it is logged.
-    fn reason_to_step_down(self) -> Option<(Level, &'static str)> {
-        if self.unanswered >= HEARTBEATS_IN_LEASE {
-            // Also when the whole cluster stops.
-            Some((Level::INFO, "no majority follows it"))
-        } else if self.is_replaced {
-            Some((Level::INFO, "it is being removed"))
-        } else if !self.may_write && self.others_can_write {
-            Some((
-                Level::WARN,
-                "its disk is full, or its broker has waited too long for one",
-            ))
-        } else {
-            None
-        }
+    alone_is_full: bool,
+) -> Option<(Level, &'static str)> {
+    match unanswered {
+        // Also when the whole cluster stops.
+        HEARTBEATS_IN_LEASE.. => Some((Level::INFO, "no majority follows it")),
+        _ if is_replaced => Some((Level::INFO, "it is being removed")),
+        _ => alone_is_full.then_some((Level::WARN, "its disk is full")),
     }
 }
 
 /// Runs until the consensus ends on this node.
-pub(super) async fn lead(raft: Raft, electorate: Electorate) {
+pub(super) async fn lead(raft: Raft, node: Arc<Node>) {
     let mut metrics = raft.metrics();
     let (mut term, mut unanswered, mut could_write) = (0, 0, true);
     loop {
@@ -57,42 +44,34 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
         if has_ended {
             return;
         }
-        sleep(electorate.leader_lease / HEARTBEATS_IN_LEASE).await;
+        sleep(node.lease.limit() / HEARTBEATS_IN_LEASE).await;
         let now = metrics.borrow().clone();
         let is_new_term = std::mem::replace(&mut term, now.current_term) != term;
-        unanswered = match is_new_term || electorate.lease.is_valid() {
+        unanswered = match is_new_term || !node.lease_left().is_zero() {
             true => 0,
             false => unanswered + 1,
         };
         // A round later, since a disk that all nodes share has filled for the others too.
-        let can_write = electorate.can_write();
+        let can_write = node.disk_space.has_room();
         let may_write = std::mem::replace(&mut could_write, can_write) || can_write;
         if now.state != ServerState::Leader {
             continue;
         }
-        let health = LeaderHealth {
-            unanswered,
-            is_replaced: is_handing_over(&now) && has_successor(&now, |_| true),
-            may_write,
-            others_can_write: others_can_write(&now, &electorate),
-        };
-        let Some((level, reason)) = health.reason_to_step_down() else {
+        let is_replaced = is_handing_over(&now) && has_successor(&now, |_| true);
+        let alone_is_full = !may_write && others_can_write(&now, &node);
+        let Some((level, reason)) = reason_to_step_down(unanswered, is_replaced, alone_is_full)
+        else {
             if !may_write {
-                electorate.disk_space.measure_room();
+                node.disk_space.measure_room();
             }
             continue;
         };
         if step_down(&raft, &now).await {
-            log_at!(
-                level,
-                epoch = term,
-                reason,
-                "the active controller steps down"
-            );
-            electorate.roster.on_stepped_down();
+            let epoch = term;
+            log_at!(level, epoch, reason, "the active controller steps down");
             if unanswered == 0 {
                 // The others go first.
-                electorate.contact.touch();
+                node.on_contact();
             }
         }
     }
@@ -100,13 +79,10 @@ pub(super) async fn lead(raft: Raft, electorate: Electorate) {
 
 /// Whether the others can go on without this node's disk. If not, it stays: a leader releases its reserve only for a
 /// deletion or a new epoch, while a follower releases it for whatever the leader writes.
-fn others_can_write(metrics: &Metrics, electorate: &Electorate) -> bool {
+fn others_can_write(metrics: &Metrics, node: &Node) -> bool {
     let membership = metrics.membership_config.membership();
-    let writers = Ids::from_iter(
-        membership
-            .voter_ids()
-            .filter(|id| electorate.roster.can_write(*id)),
-    );
+    let mut writers = Ids::from_iter(membership.voter_ids());
+    writers.retain(|id| node.roster.can_write(*id));
     is_majority(membership.get_joint_config(), &writers)
         && has_successor(metrics, |id| writers.contains(&id))
 }
@@ -137,28 +113,15 @@ mod tests {
 
     #[test]
     fn a_leader_steps_down_only_where_another_can_do_better() {
-        for (unanswered, is_replaced, may_write, others_can_write, reason) in [
-            (3, false, true, true, None),
-            (4, false, true, true, Some("no majority follows it")),
-            (4, false, false, false, Some("no majority follows it")),
-            (0, true, true, true, Some("it is being removed")),
-            (
-                0,
-                false,
-                false,
-                true,
-                Some("its disk is full, or its broker has waited too long for one"),
-            ),
-            (0, false, false, false, None),
+        for (unanswered, is_replaced, alone_is_full, reason) in [
+            (3, false, false, None),
+            (4, false, false, Some("no majority follows it")),
+            (4, true, true, Some("no majority follows it")),
+            (0, true, false, Some("it is being removed")),
+            (0, false, true, Some("its disk is full")),
         ] {
-            let health = LeaderHealth {
-                unanswered,
-                is_replaced,
-                may_write,
-                others_can_write,
-            };
-            let given = health.reason_to_step_down().map(|(_, reason)| reason);
-            assert_eq!(given, reason, "{health:?}");
+            let given = reason_to_step_down(unanswered, is_replaced, alone_is_full);
+            assert_eq!(given.map(|(_, reason)| reason), reason);
         }
     }
 }

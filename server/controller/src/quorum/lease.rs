@@ -14,8 +14,6 @@ use super::types::{LogId, node_id};
 #[derive(Debug)]
 pub(super) struct Lease {
     limit: Duration,
-    /// This node, and the sets of voters: two during a change.
-    voters: Mutex<(u64, Vec<Ids>)>,
     acks: Mutex<Acks>,
 }
 
@@ -31,29 +29,10 @@ struct Acks {
     is_void: bool,
 }
 
-impl Acks {
-    fn on_term(&mut self, term: u64) {
-        if term > self.term {
-            *self = Self {
-                term,
-                ..Self::default()
-            };
-        }
-    }
-}
-
 impl Lease {
-    /// The lease of `node`.
-    pub(super) fn new(limit: Duration, node: u64, voters: Vec<Ids>) -> Self {
-        Self {
-            limit,
-            voters: Mutex::new((node, voters)),
-            acks: Mutex::default(),
-        }
-    }
-
-    pub(super) fn set_voters(&self, node: u64, voters: Vec<Ids>) {
-        *self.voters.lock() = (node, voters);
+    pub(super) fn new(limit: Duration) -> Self {
+        let acks = Mutex::default();
+        Self { limit, acks }
     }
 
     /// How long the last word of a majority counts.
@@ -63,8 +42,8 @@ impl Lease {
 
     /// Another one follows this node in `term`, by its answer to what was sent at `sent`.
     pub(super) fn on_ack(&self, other: u64, term: u64, sent: Instant) {
+        self.on_term(term);
         let mut acks = self.acks.lock();
-        acks.on_term(term);
         if term == acks.term {
             let last = acks.sent.entry(other).or_insert(sent);
             *last = sent.max(*last);
@@ -96,18 +75,21 @@ impl Lease {
 
     /// There is a term as new as this; what was answered in older ones counts no more.
     pub(super) fn on_term(&self, term: u64) {
-        self.acks.lock().on_term(term);
+        let mut acks = self.acks.lock();
+        if term > acks.term {
+            *acks = Acks::default();
+            acks.term = term;
+        }
     }
 
-    /// What is left of the lease; zero when it is over.
-    pub(super) fn remaining(&self) -> Duration {
-        let (voters, acks) = (self.voters.lock(), self.acks.lock());
-        let (node, voters) = &*voters;
+    /// What is left of the lease of `node`; zero when it is over. During a change there are two sets of `voters`.
+    pub(super) fn remaining(&self, node: u64, voters: &[Ids]) -> Duration {
+        let acks = self.acks.lock();
         if acks.is_void {
             return Duration::ZERO;
         }
         let of_voter = |id: &u64| match acks.sent.get(id) {
-            _ if id == node => Duration::MAX,
+            _ if *id == node => Duration::MAX,
             Some(sent) => self.limit.saturating_sub(sent.elapsed()),
             None => Duration::ZERO,
         };
@@ -118,11 +100,6 @@ impl Lease {
         };
         voters.iter().map(of_majority).min().unwrap_or_default()
     }
-
-    /// Whether a majority was heard from not long ago.
-    pub(super) fn is_valid(&self) -> bool {
-        !self.remaining().is_zero()
-    }
 }
 
 #[cfg(test)]
@@ -131,8 +108,29 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(500);
 
-    fn first_of(voters: u64) -> Lease {
-        Lease::new(LIMIT, 1, vec![(1..=voters).collect()])
+    /// The lease of node 1 among these voters.
+    struct Leader(Lease, Vec<Ids>);
+
+    impl std::ops::Deref for Leader {
+        type Target = Lease;
+
+        fn deref(&self) -> &Lease {
+            &self.0
+        }
+    }
+
+    impl Leader {
+        fn remaining(&self) -> Duration {
+            self.0.remaining(1, &self.1)
+        }
+
+        fn is_valid(&self) -> bool {
+            !self.remaining().is_zero()
+        }
+    }
+
+    fn first_of(voters: u64) -> Leader {
+        Leader(Lease::new(LIMIT), vec![(1..=voters).collect()])
     }
 
     fn ago(seconds: u64) -> Instant {
@@ -170,8 +168,7 @@ mod tests {
 
     #[test]
     fn during_a_change_both_majorities_count_and_learners_never() {
-        let lease = first_of(1);
-        lease.set_voters(1, vec![[1].into(), [2, 3, 4].into()]);
+        let lease = Leader(Lease::new(LIMIT), vec![[1].into(), [2, 3, 4].into()]);
         lease.on_ack(2, 5, ago(0));
         lease.on_ack(9, 5, ago(0));
         assert!(!lease.is_valid());

@@ -9,13 +9,14 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use bytes::{Buf, BufMut};
 use highwater_host::fs::{self, PRIVATE_MODE};
 use highwater_metadata::MetadataError;
+use highwater_metadata::snapshot::write_durably;
 use highwater_storage::StorageError;
 
-/// Begins the file: its kind, and the version of the format.
-const MAGIC: &[u8; 8] = b"hwquorum";
-const VERSION: u32 = 1;
+/// Begins the file: its kind, and in four bytes the version of the format.
+const HEADER: &[u8; HEADER_BYTES as usize] = b"hwquorum\0\0\0\x01";
 const HEADER_BYTES: u64 = highwater_storage::log_manager::QUORUM_LOG_HEADER_BYTES;
 /// Length, checksum and durable position before each record's content.
 const FRAME_BYTES: usize = 16;
@@ -61,25 +62,9 @@ impl LogFile {
         mut on_record: impl FnMut(&[u8], Extent) -> Result<(), MetadataError>,
     ) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("open", path, error);
-        let file = fs::open_with(
-            path,
-            OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .mode(PRIVATE_MODE),
-        )
-        .map_err(failed)?;
-        let len = file.metadata().map_err(failed)?.len();
-        let mut log = Self {
-            path: path.to_owned(),
-            file,
-            end: HEADER_BYTES,
-            synced: 0,
-            needs_dir_sync: true,
-            reserved: len,
-        };
+        let mut log = Self::open_file(path)?;
+        let len = log.file.metadata().map_err(failed)?.len();
+        log.reserved = len;
         if len < HEADER_BYTES {
             // New, or the write of the header was cut off: nothing was ever appended.
             log.write_header()?;
@@ -91,40 +76,35 @@ impl LogFile {
         }
         fs::drop_cache(&log.file, 0).map_err(failed)?;
         log.check_header()?;
-        while log.end < len {
-            match log.read_frame(log.end, len)? {
-                Some((content, _)) => {
-                    let extent = Extent {
-                        position: log.end,
-                        len: content.len() as u32,
-                    };
-                    on_record(&content, extent)?;
-                    log.end += extent.size_bytes();
-                }
-                None => {
-                    log.truncate_torn_tail(len)?;
-                    break;
-                }
-            }
+        while let Some(content) = log.read_frame(log.end, len)? {
+            let (position, len) = (log.end, content.len() as u32);
+            let extent = Extent { position, len };
+            on_record(&content, extent)?;
+            log.end += extent.size_bytes();
+        }
+        if log.end < len {
+            log.truncate_torn_tail(len)?;
         }
         Ok(log)
+    }
+
+    fn open_file(path: &Path) -> Result<Self, MetadataError> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).mode(PRIVATE_MODE);
+        let file = fs::open_with(path, options.create(true).truncate(false));
+        Ok(Self {
+            path: path.to_owned(),
+            file: file.map_err(|error| StorageError::io("open", path, error))?,
+            end: HEADER_BYTES,
+            synced: 0,
+            needs_dir_sync: true,
+            reserved: 0,
+        })
     }
 
     /// Where the next record will be.
     pub(super) fn end(&self) -> u64 {
         self.end
-    }
-
-    /// How much of the file is on disk for sure.
-    #[cfg(test)]
-    pub(super) fn synced(&self) -> u64 {
-        self.synced.max(HEADER_BYTES)
-    }
-
-    /// Has every write from now on fail, as on a disk that is gone.
-    #[cfg(test)]
-    pub(super) fn fail_writes(&mut self) {
-        self.file = fs::open(&self.path).expect("the file opens");
     }
 
     /// Appends records with one write; they are not forced to disk yet. After an error the file is as before.
@@ -137,13 +117,16 @@ impl LogFile {
                 position: self.end + buffer.len() as u64,
                 len: content.len() as u32,
             });
-            put_frame(&mut buffer, self.synced, content);
+            buffer.put_u32(content.len() as u32);
+            buffer.put_u32(checksum(self.synced, content));
+            buffer.put_u64(self.synced);
+            buffer.put_slice(content);
         }
         if let Err(error) = fs::write_all_at(&self.file, &buffer, self.end) {
             // What is left behind the end is overwritten by the next append, or truncated at the next start.
             let _ = fs::set_len(&self.file, self.end);
             self.reserved = self.end;
-            return Err(StorageError::io("append to", &self.path, error).into());
+            return Err(self.failed("append to")(error));
         }
         self.end += buffer.len() as u64;
         Ok(extents)
@@ -154,7 +137,7 @@ impl LogFile {
         if self.synced == self.end {
             return Ok(());
         }
-        fs::sync_data(&self.file).map_err(|error| StorageError::io("flush", &self.path, error))?;
+        fs::sync_data(&self.file).map_err(self.failed("flush"))?;
         if self.needs_dir_sync {
             self.sync_dir()?;
             self.needs_dir_sync = false;
@@ -166,10 +149,8 @@ impl LogFile {
     /// The content of a record.
     pub(super) fn read(&self, extent: Extent) -> Result<Vec<u8>, MetadataError> {
         let limit = extent.position + extent.size_bytes();
-        match self.read_frame(extent.position, limit)? {
-            Some((content, _)) => Ok(content),
-            None => Err(self.corrupt(format!("the record at {} is damaged", extent.position))),
-        }
+        let content = self.read_frame(extent.position, limit)?;
+        content.ok_or_else(|| self.corrupt(format!("the record at {} is damaged", extent.position)))
     }
 
     /// Reserves space for `bytes` more, and a step beyond, so that appends of so much do not fail on a full disk. A
@@ -181,51 +162,23 @@ impl LogFile {
         }
         let target = needed.next_multiple_of(RESERVE_STEP_BYTES);
         match fs::reserve(&self.file, target) {
-            Err(error) if error.kind() == ErrorKind::Unsupported => Ok(()),
-            Err(error) => Err(StorageError::io("reserve space for", &self.path, error).into()),
-            Ok(()) => {
-                self.reserved = target;
-                Ok(())
-            }
+            Err(error) if error.kind() == ErrorKind::Unsupported => {}
+            result => result.map_err(self.failed("reserve space for"))?,
         }
+        self.reserved = target;
+        Ok(())
     }
 
     /// Puts a new file with these records in place of this one: whole, or not at all.
     pub(super) fn rewrite(&mut self, contents: &[Vec<u8>]) -> Result<Vec<Extent>, MetadataError> {
         let temporary = self.path.with_extension("tmp");
-        let create = || -> io::Result<File> {
-            match fs::remove_file(&temporary) {
-                Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-            fs::open_with(
-                &temporary,
-                OpenOptions::new()
-                    .read(true)
-                    .write(true)
-                    .create_new(true)
-                    .mode(PRIVATE_MODE),
-            )
-        };
-        let mut new = Self {
-            file: create().map_err(|error| StorageError::io("create", &temporary, error))?,
-            path: temporary.clone(),
-            end: HEADER_BYTES,
-            synced: 0,
-            needs_dir_sync: false,
-            reserved: 0,
-        };
-        let written = new
-            .write_header()
-            .and_then(|()| new.append(contents))
-            .and_then(|extents| new.sync().map(|()| extents));
-        let extents = match written {
-            Ok(extents) => extents,
-            Err(error) => {
-                let _ = fs::remove_file(&temporary);
-                return Err(error);
-            }
-        };
+        let mut new = Self::open_file(&temporary)?;
+        // Its name is synced once it is the log's.
+        new.needs_dir_sync = false;
+        let written = new.write_header().and_then(|()| new.append(contents));
+        let written = written.and_then(|extents| new.sync().map(|()| extents));
+        // A file that stays is emptied by the next attempt.
+        let extents = written.inspect_err(|_| drop(fs::remove_file(&temporary)))?;
         fs::rename(&temporary, &self.path)
             .map_err(|error| StorageError::io("rename", &temporary, error))?;
         new.path.clone_from(&self.path);
@@ -238,80 +191,54 @@ impl LogFile {
     /// Copies the file and returns the path of the copy.
     pub(super) fn back_up(&self) -> Result<PathBuf, MetadataError> {
         let backup = self.path.with_extension("backup");
-        let copy = || {
-            let (source, target) = (fs::open(&self.path)?, fs::create_private(&backup)?);
-            target.set_permissions(source.metadata()?.permissions())?;
-            fs::copy(&source, &target, u64::MAX)?;
-            fs::sync_all(&target)
-        };
-        copy().map_err(|error| StorageError::io("write", &backup, error))?;
+        let bytes = fs::read(&self.path).map_err(self.failed("read"))?;
+        write_durably(&backup, "tmp", &bytes)?;
         Ok(backup)
     }
 
     fn write_header(&mut self) -> Result<(), MetadataError> {
-        let mut header = MAGIC.to_vec();
-        header.extend_from_slice(&VERSION.to_be_bytes());
         fs::set_len(&self.file, 0)
-            .and_then(|()| fs::write_all_at(&self.file, &header, 0))
-            .map_err(|error| StorageError::io("write", &self.path, error).into())
+            .and_then(|()| fs::write_all_at(&self.file, HEADER, 0))
+            .map_err(self.failed("write"))
     }
 
     fn check_header(&self) -> Result<(), MetadataError> {
         let mut header = [0; HEADER_BYTES as usize];
-        fs::read_exact_at(&self.file, &mut header, 0)
-            .map_err(|error| StorageError::io("read", &self.path, error))?;
-        if header[..MAGIC.len()] != MAGIC[..] {
-            return Err(self.corrupt("it is no log of a quorum".to_owned()));
+        fs::read_exact_at(&self.file, &mut header, 0).map_err(self.failed("read"))?;
+        match &header == HEADER {
+            true => Ok(()),
+            false => Err(self.corrupt("it is no quorum's log, or of another release".to_owned())),
         }
-        if header[MAGIC.len()..] != VERSION.to_be_bytes() {
-            return Err(self.corrupt("its format is of another release".to_owned()));
-        }
-        Ok(())
     }
 
-    /// The record at `position` and the durable position in it, if it checks out and ends before `limit`.
-    fn read_frame(
-        &self,
-        position: u64,
-        limit: u64,
-    ) -> Result<Option<(Vec<u8>, u64)>, MetadataError> {
-        let failed = |error| StorageError::io("read", &self.path, error);
-        let rest = limit.saturating_sub(position);
-        if rest < FRAME_BYTES as u64 {
+    /// The content of the record at `position`, if it checks out and ends before `limit`.
+    fn read_frame(&self, position: u64, limit: u64) -> Result<Option<Vec<u8>>, MetadataError> {
+        let failed = self.failed("read");
+        let Some(rest) = limit.checked_sub(position + FRAME_BYTES as u64) else {
+            return Ok(None);
+        };
+        let mut bytes = [0; FRAME_BYTES];
+        fs::read_exact_at(&self.file, &mut bytes, position).map_err(failed)?;
+        let (size, stored, durable) = parse_frame(&bytes);
+        if size > MAX_RECORD_BYTES || size as u64 > rest {
             return Ok(None);
         }
-        let mut frame = [0; FRAME_BYTES];
-        fs::read_exact_at(&self.file, &mut frame, position).map_err(failed)?;
-        let len = be_u32(&frame[..4]) as usize;
-        if len > MAX_RECORD_BYTES || (len + FRAME_BYTES) as u64 > rest {
-            return Ok(None);
-        }
-        let mut content = vec![0; len];
-        fs::read_exact_at(&self.file, &mut content, position + FRAME_BYTES as u64)
-            .map_err(failed)?;
-        let checksum = crc32c::crc32c_append(crc32c::crc32c(&frame[8..]), &content);
-        let durable = u64::from(be_u32(&frame[8..12])) << 32 | u64::from(be_u32(&frame[12..]));
-        Ok((checksum == be_u32(&frame[4..8])).then_some((content, durable)))
+        let mut content = vec![0; size];
+        let start = position + FRAME_BYTES as u64;
+        fs::read_exact_at(&self.file, &mut content, start).map_err(failed)?;
+        Ok((stored == checksum(durable, &content)).then_some(content))
     }
 
     /// Truncates a record that was not written whole, unless a later one says that it had been on disk.
     fn truncate_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
-        fs::read_exact_at(&self.file, &mut rest, self.end)
-            .map_err(|error| StorageError::io("read", &self.path, error))?;
-        for position in 1..rest.len() {
-            let Some(frame) = rest[position..].first_chunk::<FRAME_BYTES>() else {
-                break;
-            };
-            let content_len = be_u32(&frame[..4]) as usize;
-            let Some(content) = rest[position + FRAME_BYTES..].get(..content_len) else {
-                continue;
-            };
-            let durable = u64::from(be_u32(&frame[8..12])) << 32 | u64::from(be_u32(&frame[12..]));
-            if durable <= self.end || durable > len {
-                continue;
-            }
-            if crc32c::crc32c_append(crc32c::crc32c(&frame[8..]), content) == be_u32(&frame[4..8]) {
+        fs::read_exact_at(&self.file, &mut rest, self.end).map_err(self.failed("read"))?;
+        for (position, bytes) in rest.windows(FRAME_BYTES).enumerate().skip(1) {
+            let (size, stored, durable) = parse_frame(bytes);
+            if (self.end + 1..=len).contains(&durable)
+                && let Some(content) = rest[position + FRAME_BYTES..].get(..size)
+                && stored == checksum(durable, content)
+            {
                 return Err(self.corrupt(format!(
                     "the record at {} is damaged, and was whole when later ones were written",
                     self.end
@@ -319,8 +246,7 @@ impl LogFile {
             }
         }
         tracing::warn!(path = %self.path.display(), position = self.end, bytes = rest.len(), "cutting off a record that was not written whole");
-        fs::set_len(&self.file, self.end)
-            .map_err(|error| StorageError::io("truncate", &self.path, error))?;
+        fs::set_len(&self.file, self.end).map_err(self.failed("truncate"))?;
         self.reserved = self.end;
         Ok(())
     }
@@ -333,25 +259,22 @@ impl LogFile {
         Ok(())
     }
 
+    fn failed(&self, action: &'static str) -> impl Fn(io::Error) -> MetadataError + Copy {
+        move |error| StorageError::io(action, &self.path, error).into()
+    }
+
     fn corrupt(&self, reason: String) -> MetadataError {
         MetadataError::corrupt(&self.path, reason)
     }
 }
 
-fn put_frame(buffer: &mut Vec<u8>, synced: u64, content: &[u8]) {
-    let durable = synced.to_be_bytes();
-    let checksum = crc32c::crc32c_append(crc32c::crc32c(&durable), content);
-    buffer.extend_from_slice(&(content.len() as u32).to_be_bytes());
-    buffer.extend_from_slice(&checksum.to_be_bytes());
-    buffer.extend_from_slice(&durable);
-    buffer.extend_from_slice(content);
+/// The length, the checksum and the durable position that precede the content of a record.
+fn parse_frame(mut bytes: &[u8]) -> (usize, u32, u64) {
+    (bytes.get_u32() as usize, bytes.get_u32(), bytes.get_u64())
 }
 
-/// The first four bytes as a number; zeros where there are fewer.
-fn be_u32(bytes: &[u8]) -> u32 {
-    bytes
-        .first_chunk::<4>()
-        .map_or(0, |bytes| u32::from_be_bytes(*bytes))
+fn checksum(durable: u64, content: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(&durable.to_be_bytes()), content)
 }
 
 #[cfg(test)]
@@ -359,6 +282,18 @@ mod tests {
     use highwater_host::testing::Syncs;
 
     use super::*;
+
+    impl LogFile {
+        /// How much of the file is on disk for sure.
+        pub(in crate::quorum) fn synced(&self) -> u64 {
+            self.synced.max(HEADER_BYTES)
+        }
+
+        /// Has every write from now on fail, as on a disk that is gone.
+        pub(in crate::quorum) fn fail_writes(&mut self) {
+            self.file = fs::open(&self.path).expect("the file opens");
+        }
+    }
 
     fn open(path: &Path) -> Result<(LogFile, Vec<Vec<u8>>), MetadataError> {
         let mut records = Vec::new();

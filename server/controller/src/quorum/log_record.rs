@@ -1,16 +1,17 @@
 //! What the file of the quorum's log holds, and the state that it makes.
 
 use std::collections::VecDeque;
-use std::path::Path;
 
 use highwater_metadata::MetadataError;
+use highwater_storage::record_batch::BATCH_HEADER_BYTES;
 use openraft::EntryPayload;
+use openraft::entry::RaftPayload as _;
 use serde::{Deserialize, Serialize};
 
-use super::log_file::Extent;
+use super::log_file::{Extent, LOG_FILE};
 use super::member::{DetailsById, StoredMembership, details_of, restore, restore_stored};
 use super::seat::Seat;
-use super::types::{Entry, LogId, Vote};
+use super::types::{Entry, LogId, Vote, records_of};
 
 /// One change of the log, as it is in the file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,81 +37,101 @@ pub(super) struct AppliedState {
     pub(super) membership: StoredMembership,
 }
 
+/// What is kept in memory of an entry.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slot {
     pub(super) log_id: LogId,
     pub(super) extent: Extent,
     /// Where the metadata log ends after this entry, if it is applied; -1 when no entry said yet.
     pub(super) end_offset: i64,
+    /// See [`records_of`].
+    pub(super) has_records: bool,
+    /// See [`checksum`].
+    pub(super) checksum: u32,
 }
 
 /// The state that the records of the file make.
 #[derive(Default)]
-pub(super) struct Replayed {
+pub(super) struct Contents {
     pub(super) vote: Option<Vote>,
     pub(super) purged: Option<LogId>,
+    /// All entries after `purged`, without a gap.
     pub(super) slots: VecDeque<Slot>,
     pub(super) applied: AppliedState,
     pub(super) is_unseated: bool,
     pub(super) seat: Seat,
 }
 
-impl Replayed {
-    pub(super) fn take(
-        &mut self,
-        path: &Path,
-        record: Record,
-        extent: Extent,
-    ) -> Result<(), MetadataError> {
+impl Contents {
+    /// Takes the record that is at `extent` of the file.
+    pub(super) fn take(&mut self, record: Record, extent: Extent) -> Result<(), MetadataError> {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Applied(applied) => self.applied = applied,
             Record::Unseated(is_unseated) => self.is_unseated = is_unseated,
             Record::Seat(seat) => self.seat = seat,
-            Record::Truncate(from) => self.slots.retain(|slot| slot.log_id.index < from),
-            Record::Purge(upto) => {
-                self.slots.retain(|slot| slot.log_id.index > upto.index);
-                self.purged = Some(upto);
-            }
+            Record::Truncate(from) => self.slots.truncate(self.count_before(from)),
+            Record::Purge(upto) => self.purge(upto),
             Record::Entry(entry) => {
-                let last = self.slots.back().map(|slot| slot.log_id).or(self.purged);
-                let expected = last.map_or(0, |last| last.index + 1);
                 // A log may begin anywhere when nothing was purged from it.
-                if entry.log_id.index != expected && last.is_some() {
-                    return Err(MetadataError::corrupt(
-                        path,
-                        format!(
-                            "entry {} follows where {expected} is expected",
-                            entry.log_id.index
-                        ),
-                    ));
+                let (index, last) = (entry.log_id.index, self.last_log_id());
+                if let Some(last) = last.filter(|last| last.index + 1 != index) {
+                    return Err(corrupt(format!(
+                        "entry {index} follows entry {}",
+                        last.index
+                    )));
                 }
-                let before = self.slots.back().map_or(-1, |slot| slot.end_offset);
-                self.slots.push_back(slot(&entry, extent, before));
+                let end_offset = match &entry.payload {
+                    EntryPayload::Normal(entry) => entry.end_offset,
+                    _ => self.slots.back().map_or(-1, |slot| slot.end_offset),
+                };
+                self.slots.push_back(Slot {
+                    log_id: entry.log_id,
+                    extent,
+                    end_offset,
+                    has_records: records_of(&entry).is_some(),
+                    checksum: checksum(&entry),
+                });
             }
         }
         Ok(())
     }
+
+    pub(super) fn purge(&mut self, upto: LogId) {
+        self.slots.drain(..self.count_before(upto.index + 1));
+        self.purged = Some(upto);
+    }
+
+    pub(super) fn last_log_id(&self) -> Option<LogId> {
+        self.slots.back().map(|slot| slot.log_id).or(self.purged)
+    }
+
+    pub(super) fn slot(&self, index: u64) -> Option<Slot> {
+        let slot = self.slots.get(self.count_before(index));
+        slot.filter(|slot| slot.log_id.index == index).copied()
+    }
+
+    /// How many slots are before the entry `index`.
+    pub(super) fn count_before(&self, index: u64) -> usize {
+        self.slots.partition_point(|slot| slot.log_id.index < index)
+    }
 }
 
-pub(super) fn slot(entry: &Entry, extent: Extent, end_offset_before: i64) -> Slot {
-    let end_offset = match &entry.payload {
-        EntryPayload::Normal(entry) => entry.end_offset,
-        _ => end_offset_before,
+/// Tells entries of two histories apart. The header of the first batch is enough: it holds that batch's time and checksum.
+pub(super) fn checksum(entry: &Entry) -> u32 {
+    let EntryPayload::Normal(entry) = &entry.payload else {
+        return 0;
     };
-    Slot {
-        log_id: entry.log_id,
-        extent,
-        end_offset,
-    }
+    crc32c::crc32c(entry.batches.get(..BATCH_HEADER_BYTES).unwrap_or_default())
+}
+
+pub(super) fn corrupt(reason: String) -> MetadataError {
+    MetadataError::corrupt(LOG_FILE, reason)
 }
 
 pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
     let details = match record {
-        Record::Entry(Entry {
-            payload: EntryPayload::Membership(membership),
-            ..
-        }) => details_of(membership),
+        Record::Entry(entry) => entry.get_membership().map(details_of).unwrap_or_default(),
         Record::Applied(applied) => details_of(applied.membership.membership()),
         _ => DetailsById::new(),
     };
@@ -118,18 +139,10 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
         true => postcard::to_stdvec(record),
         false => postcard::to_stdvec(&(record, details)),
     };
-    encoded.map_err(|error| {
-        MetadataError::corrupt("quorum log", format!("a record cannot be encoded: {error}"))
-    })
+    encoded.map_err(|error| corrupt(format!("a record cannot be encoded: {error}")))
 }
 
-/// As [`encode`] of a [`Record::Entry`], without a copy of the entry.
-pub(super) fn encode_entry(entry: &Entry) -> Result<Vec<u8>, MetadataError> {
-    // Cloning an entry shares its batches.
-    encode(&Record::Entry(entry.clone()))
-}
-
-pub(super) fn decode(path: &Path, content: &[u8]) -> Result<Record, MetadataError> {
+pub(super) fn decode(content: &[u8]) -> Result<Record, MetadataError> {
     let decoded = postcard::take_from_bytes(content).and_then(|(mut record, rest)| {
         match &mut record {
             _ if rest.is_empty() => {}
@@ -144,6 +157,5 @@ pub(super) fn decode(path: &Path, content: &[u8]) -> Result<Record, MetadataErro
         }
         Ok(record)
     });
-    decoded
-        .map_err(|error| MetadataError::corrupt(path, format!("a record does not parse: {error}")))
+    decoded.map_err(|error| corrupt(format!("a record does not parse: {error}")))
 }

@@ -3,6 +3,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
+use openraft::entry::RaftPayload as _;
 use openraft::error::SnapshotMismatch;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -11,11 +12,9 @@ use openraft::raft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::member::{
-    Address, DetailsById, Ids, Membership, Profile, details_of, restore, restore_stored,
-};
+use super::member::{Address, DetailsById, Ids, Profile, details_of, restore, restore_stored};
 use super::seat::Standing;
-use super::types::{LogId, QuorumTypes};
+use super::types::{Entry, LogId, QuorumTypes};
 
 /// The api key of messages between controllers: none of Kafka's.
 pub const QUORUM_API_KEY: i16 = 0x4857;
@@ -55,14 +54,8 @@ impl Message {
     pub(super) fn details(&self) -> Vec<DetailsById> {
         match self {
             Self::AppendEntries(request) => {
-                let details = request
-                    .entries
-                    .iter()
-                    .filter_map(|entry| match &entry.payload {
-                        EntryPayload::Membership(membership) => Some(details_of(membership)),
-                        _ => None,
-                    });
-                details.collect()
+                let memberships = request.entries.iter().filter_map(Entry::get_membership);
+                memberships.map(details_of).collect()
             }
             Self::InstallSnapshot(request) => {
                 vec![details_of(request.meta.last_membership.membership())]
@@ -101,48 +94,36 @@ pub(super) struct SenderInfo {
     pub(super) details: Vec<DetailsById>,
 }
 
-/// Follows an answer, likewise.
-#[derive(Serialize, Deserialize)]
-pub(super) struct ResponderInfo {
-    pub(super) profile: Profile,
-    pub(super) leader: Option<(u64, Address)>,
-}
-
 /// What an answer says of its sender, as far as its release does.
 #[derive(Default)]
 pub(super) struct Responder {
     pub(super) profile: Option<Profile>,
     pub(super) leader: Option<(u64, Address)>,
-    /// Follows the [`ResponderInfo`].
     pub(super) standing: Option<Standing>,
 }
 
-impl Responder {
-    pub(super) fn decode(bytes: &[u8]) -> postcard::Result<Self> {
-        let (info, rest) = take_optional::<ResponderInfo>(bytes)?;
-        let (profile, leader) = info.map(|it| (it.profile, it.leader)).unzip();
-        Ok(Self {
-            profile,
-            leader: leader.flatten(),
-            standing: take_optional(rest)?.0,
-        })
-    }
+/// Each release reads as many parts of an answer as it knows, so a new part goes to the end.
+pub(super) fn encode_answer(
+    answer: &Answer,
+    profile: &Profile,
+    leader: Option<(u64, Address)>,
+    standing: &Standing,
+) -> postcard::Result<Vec<u8>> {
+    postcard::to_stdvec(&(answer, (profile, leader), standing, standing.stored_seat))
+}
 
-    /// The standing of the controller that was asked as `id`. One of an earlier release says only whether it is empty,
-    /// and is taken to begin with the same `membership`.
-    pub(super) fn into_standing(self, id: u64, membership: &Membership) -> Option<Standing> {
-        let is_seated = self.profile.is_none_or(|profile| profile.may_vote);
-        self.standing.or_else(|| {
-            (id != ANY_NODE).then(|| Standing {
-                id,
-                is_seated,
-                has_data: is_seated,
-                leads: self.leader.is_some_and(|(leader, _)| leader == id),
-                voters: membership.get_joint_config().clone(),
-                ..Standing::default()
-            })
-        })
-    }
+pub(super) fn decode_answer(bytes: &[u8]) -> postcard::Result<(Answer, Responder)> {
+    let (answer, rest) = postcard::take_from_bytes(bytes)?;
+    let (sender, rest) = take_optional::<(Profile, Option<(u64, Address)>)>(rest)?;
+    let (standing, rest) = take_optional::<Standing>(rest)?;
+    let stored_seat = take_optional(rest)?.0.flatten();
+    let (profile, leader) = sender.unzip();
+    let responder = Responder {
+        profile,
+        leader: leader.flatten(),
+        standing: standing.map(|it| Standing { stored_seat, ..it }),
+    };
+    Ok((answer, responder))
 }
 
 /// Decodes a part that earlier releases do not send, and returns what follows it.
@@ -171,24 +152,15 @@ pub(super) enum Answer {
 }
 
 /// The frame of a message, with its length.
-pub(super) fn request_frame(correlation_id: i32, body: &[u8]) -> Bytes {
-    // Key, version, correlation id, and a client id that is null.
+pub(super) fn request_frame(body: &[u8]) -> Bytes {
+    // Key, version, a correlation id that one request at a time does not need, and a client id that is null.
     const HEADER_BYTES: usize = 10;
     let mut frame = BytesMut::with_capacity(4 + HEADER_BYTES + body.len());
     frame.put_u32((HEADER_BYTES + body.len()) as u32);
     frame.put_i16(QUORUM_API_KEY);
     frame.put_i16(QUORUM_API_VERSION);
-    frame.put_i32(correlation_id);
+    frame.put_i32(0);
     frame.put_i16(-1);
     frame.put_slice(body);
     frame.freeze()
-}
-
-/// The outcome of a pre-vote.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PreVote {
-    Granted,
-    Refused,
-    /// The candidate lacks committed entries. One veto outweighs a majority, which must have lost them too.
-    Vetoed,
 }

@@ -4,11 +4,9 @@
 //! of it goes to the controller's thread as [`QuorumEvent`]s, in the order in which it happened.
 
 mod admission;
-mod announce;
 mod dialer;
 mod disk_space;
 mod election;
-mod event;
 mod history_check;
 mod leading;
 mod lease;
@@ -18,6 +16,7 @@ mod log_store;
 mod member;
 mod message;
 mod network;
+mod node;
 mod origin;
 mod place;
 mod plan;
@@ -29,9 +28,9 @@ mod rpc;
 mod running;
 mod seat;
 mod snapshot_meta;
-mod stall;
 mod start;
 mod state_machine;
+mod transfer;
 mod types;
 mod watch;
 
@@ -40,11 +39,10 @@ mod cluster_tests;
 #[cfg(test)]
 mod tests;
 
-pub(super) use event::{Events, ProposalError, QuorumEvent, Role};
 pub use highwater_config::settings::QuorumSettings;
 pub use message::QUORUM_API_KEY;
 pub use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use rpc::QuorumServer;
-pub(super) use running::Quorum;
+pub(super) use running::{Events, Quorum, QuorumEvent, Role};
 pub use types::QuorumVote;
 pub(super) use types::{Applied, MetadataEntry, node_id};

@@ -13,8 +13,9 @@ use openraft::entry::RaftEntry;
 use super::log_file::LOG_FILE;
 use super::log_store::LogStore;
 use super::member::{Details, Ids, Membership, is_alone, is_dynamic, restore};
-use super::place::{Change, Place};
+use super::place::Place;
 use super::rebuild::{adopt_rebuilt, is_rebuilt};
+use super::roster::listed;
 use super::seat::has_only_begun;
 use super::snapshot_meta::SnapshotMetaFile;
 use super::types::{Entry, LogId, node_id, node_ids, raft_id, vote_for_nobody};
@@ -22,35 +23,15 @@ use crate::error::ControllerError;
 use crate::initial_controllers::InitialControllers;
 use crate::quorum_state;
 
-/// What a controller starts from.
-pub(super) struct Origin {
-    pub(super) membership: Membership,
-    /// Its id in the consensus; `None` for a log that is new or a copy.
-    pub(super) seat: Option<u64>,
-    /// Neither the log nor the list knows another controller: nobody is asked, and nothing ticks.
-    pub(super) is_alone: bool,
-    /// No list names the voters. If the log begins with any, the directory was formatted for a new cluster of them, so
-    /// none of them has an older history.
-    pub(super) is_declared_new: bool,
-    /// How its place differs from the one where it had its seat.
-    pub(super) change: Option<Change>,
-    /// Whether the settings name no other controller.
-    pub(super) has_nobody_to_ask: bool,
-}
-
-/// Makes `store`, which was opened with lazy durability, ready for the consensus. Blocks on the disk.
+/// Makes `store`, which was opened with lazy durability, ready for the consensus. Returns its newest membership, and its
+/// id in the consensus unless the log is new or a copy. Blocks on the disk.
 pub(super) fn prepare(
     store: &LogStore,
     replica: &MetadataReplica,
     settings: &QuorumSettings,
     place: &mut Place,
-) -> Result<Origin, ControllerError> {
-    let id = raft_id(settings.node_id);
+) -> Result<(Membership, Option<u64>), ControllerError> {
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
-    // Without a list, only a directory that was formatted so, or one of a single node, begins with voters.
-    let is_declared_new = settings.voters.is_empty();
-    let has_nobody_to_ask = settings.own.port == 0
-        || (settings.is_quorum_of_one() && foreign_bootstrap_server(settings).is_none());
     if store.is_empty()
         && initial.is_none()
         && let Some((host, port)) = foreign_bootstrap_server(settings)
@@ -69,23 +50,21 @@ pub(super) fn prepare(
         && store.seat().is_none_or(|seat| seat == Default::default())
         && replica.image().offset() < 0;
     if store.is_empty() || (is_unused && newest_membership(store, None)? != first) {
-        begin(store, replica, id, &first, has_nobody_to_ask)?;
+        begin(store, replica, settings, &first)?;
     }
     let snapshot = SnapshotMetaFile::read(replica.dir())?;
     let mut membership = newest_membership(store, snapshot.as_ref())?;
-    let stored_seat = || store.seat().map(|seat| seat.id.unwrap_or(id));
-    let is_sole_voter = |membership: &Membership| membership.voter_ids().eq(stored_seat());
+    let stored_seat = || store.seat().map(|seat| seat.id(settings.node_id));
     let last = store.last_log_id();
     let in_snapshot = snapshot.as_ref().and_then(|meta| meta.last_log_id);
-    let mut change = place.change(last.max(in_snapshot).map_or(0, |last| last.index))?;
-    // A copy that has a listener may be called by a leader that it knows nothing of.
-    let is_out_of_reach = settings.own.port == 0 || change == Some(Change::Readdressed);
-    if change.is_some() && has_nobody_to_ask && is_out_of_reach && is_sole_voter(&membership) {
+    let mut is_copy = place.is_copy(last.max(in_snapshot).map_or(0, |last| last.index))?;
+    // With a listener, a copy of the only voter may be called by a leader that it knows nothing of.
+    if is_copy && settings.own.port == 0 && membership.voter_ids().eq(stored_seat()) {
         place.adopt()?;
-        change = None;
+        is_copy = false;
     }
-    let is_alone = change.is_none()
-        && stored_seat().is_some_and(|id| runs_alone(&membership, id, settings, store));
+    let seat = || stored_seat().filter(|_| !is_copy);
+    let is_alone = seat().is_some_and(|id| runs_alone(&membership, id, settings, store));
     if !is_alone {
         store.sync_always()?;
     }
@@ -99,14 +78,13 @@ pub(super) fn prepare(
         membership = newest_membership(store, snapshot.as_ref())?;
     }
     check_settings(&membership, settings)?;
-    Ok(Origin {
-        membership,
-        seat: stored_seat().filter(|_| change.is_none()),
-        is_alone,
-        is_declared_new,
-        change,
-        has_nobody_to_ask,
-    })
+    Ok((membership, seat()))
+}
+
+/// Whether the settings name no other controller.
+pub(super) fn has_nobody_to_ask(settings: &QuorumSettings) -> bool {
+    settings.own.port == 0
+        || (settings.is_quorum_of_one() && foreign_bootstrap_server(settings).is_none())
 }
 
 /// Whether `id` is the only controller that its log and its settings know of, and has all of the log.
@@ -176,10 +154,6 @@ fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&(String, u16)>
     (!is_own).then_some(server)
 }
 
-fn listed(settings: &QuorumSettings) -> Ids {
-    settings.voters.iter().map(|it| raft_id(it.id)).collect()
-}
-
 fn newest_membership(
     store: &LogStore,
     snapshot: Option<&SnapshotMetaFile>,
@@ -196,11 +170,10 @@ fn newest_membership(
 fn begin(
     store: &LogStore,
     replica: &MetadataReplica,
-    id: u64,
+    settings: &QuorumSettings,
     first: &Membership,
-    has_nobody_to_ask: bool,
 ) -> Result<(), ControllerError> {
-    let dir = replica.dir().display();
+    let (id, dir) = (raft_id(settings.node_id), replica.dir().display());
     if first.get_node(&id).is_none() && is_rebuilt(replica)? {
         return Err(ControllerError::Incompatible(format!(
             "{dir} was rebuilt: for this start, controller.quorum.voters has to name the voters of the new quorum"
@@ -209,7 +182,8 @@ fn begin(
     let (is_rebuilt, image) = (adopt_rebuilt(replica, first)?, replica.image());
     let has_metadata = image.offset() >= 0;
     // Others may know better: this may be a new controller, or a voter whose disk was replaced.
-    let is_seated = is_rebuilt || (is_alone(first, id) && (has_nobody_to_ask || has_metadata));
+    let is_seated =
+        is_rebuilt || (is_alone(first, id) && (has_nobody_to_ask(settings) || has_metadata));
     // A broker that is given the controller role has metadata too, but no such file.
     let in_state = match store.is_empty() {
         true => quorum_state::read_leader_epoch(replica.dir())?,
@@ -235,9 +209,7 @@ fn begin(
     }
     // The epochs go on from those of the metadata.
     let in_log = replica.log().latest_epoch().unwrap_or(LeaderEpoch(0)).0;
-    let epoch = in_log
-        .max(in_state.unwrap_or(0))
-        .max(replica.image().epoch());
+    let epoch = in_log.max(in_state.unwrap_or(0)).max(image.epoch());
     replica.log().flush()?;
     let vote = vote_for_nobody(epoch.max(0).unsigned_abs().into());
     let first = Entry::new_membership(LogId::default(), first.clone());

@@ -1,8 +1,8 @@
 //! Tells a controller's own files from a copy of them, which may be old or run beside the original.
 //!
-//! An empty file has in its name its own birth, which no copy of it has, the controller's address, and the index of the
-//! last applied entry. It is made anew whenever that moves on. A backup that is laid over the directory leaves it there,
-//! with an index that is ahead of the log. A name, unlike contents, survives a power cut whole without a sync.
+//! An empty file has in its name its own creation time, which no copy of it has, and the index of the last applied
+//! entry. It is made anew whenever that moves on. A backup that is laid over the directory leaves it there, with an
+//! index that is ahead of the log. A name, unlike contents, survives a power cut whole without a sync.
 //!
 //! Without such a file the directory counts as the original: that is how earlier releases left it, and how an operator
 //! vouches for a copy.
@@ -14,63 +14,42 @@ use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
 
-use super::member::Address;
-
 const PREFIX: &str = "quorum-place.";
 
-/// How the place of a log differs from the one where it was last used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Change {
-    /// The files are the same, or a copy of the whole disk.
-    Readdressed,
-    Copied,
-}
-
-/// What the name of the file says. Birth and address are checksums.
-#[derive(Debug, Clone, Copy)]
+/// One of the files, with what its name says. Earlier releases added a third part, which is ignored.
 struct Note {
+    path: PathBuf,
     index: u64,
     birth: u32,
-    address: u32,
 }
 
 impl Note {
-    fn parse(name: &str) -> Option<Self> {
-        let mut parts = name.strip_prefix(PREFIX)?.split('.');
-        Some(Self {
-            index: parts.next()?.parse().ok()?,
-            birth: u32::from_str_radix(parts.next()?, 16).ok()?,
-            address: u32::from_str_radix(parts.next()?, 16).ok()?,
-        })
-    }
-
-    fn name(self) -> String {
-        format!("{PREFIX}{}.{:x}.{:x}", self.index, self.birth, self.address)
+    fn parse(path: PathBuf) -> Option<Self> {
+        let mut parts = path.file_name()?.to_str()?.strip_prefix(PREFIX)?.split('.');
+        let index = parts.next()?.parse().ok()?;
+        let birth = u32::from_str_radix(parts.next()?, 16).ok()?;
+        Some(Self { path, index, birth })
     }
 }
 
-/// Where a controller's log is, and where the controller listens.
+/// Where a controller's log is.
 pub(super) struct Place {
     dir: PathBuf,
-    address: u32,
     /// The files that are there. A crash or a backup leaves more than one.
-    files: Vec<(Note, PathBuf)>,
+    files: Vec<Note>,
     /// Whether this run has put one of them on disk for sure.
     is_synced: bool,
 }
 
 impl Place {
-    pub(super) fn open(metadata_dir: &Path, (host, port): Address) -> Result<Self, MetadataError> {
+    pub(super) fn open(metadata_dir: &Path) -> Result<Self, MetadataError> {
         let failed = |error| StorageError::io("list", metadata_dir, error);
         let mut files = Vec::new();
         for entry in fs::read_dir(metadata_dir).map_err(failed)? {
-            let entry = entry.map_err(failed)?;
-            let note = entry.file_name().to_str().and_then(Note::parse);
-            files.extend(note.map(|note| (note, entry.path())));
+            files.extend(Note::parse(entry.map_err(failed)?.path()));
         }
         Ok(Self {
             dir: metadata_dir.to_owned(),
-            address: crc32c::crc32c(format!("{host}:{port}").as_bytes()),
             files,
             is_synced: false,
         })
@@ -81,24 +60,21 @@ impl Place {
         self.dir.join(format!("{PREFIX}*"))
     }
 
-    /// For a log whose last entry is `last_index`.
-    pub(super) fn change(&self, last_index: u64) -> Result<Option<Change>, MetadataError> {
-        let mut change = None;
-        for (note, path) in &self.files {
+    /// Whether the log, whose last entry is `last_index`, is known to be a copy. Doubt alone takes no voter's seat.
+    pub(super) fn is_copy(&self, last_index: u64) -> Result<bool, MetadataError> {
+        for note @ Note { path, .. } in &self.files {
             let birth = birth(path).map_err(|error| StorageError::io("read", path, error))?;
-            if note.index > last_index || note.birth != birth {
-                change = Some(Change::Copied);
-            } else if note.address != self.address {
-                change = change.max(Some(Change::Readdressed));
+            if note.index > last_index || birth.is_some_and(|birth| birth != note.birth) {
+                return Ok(true);
             }
         }
-        Ok(change)
+        Ok(false)
     }
 
     /// Notes that the log is used here, and has every entry up to `index` on disk for good. If that fails, as on a full
     /// disk, the note before it stays.
     pub(super) fn advance(&mut self, index: u64) {
-        if self.files.iter().all(|(note, _)| note.index < index)
+        if self.files.iter().all(|note| note.index < index)
             && let Err(error) = self.replace(index)
         {
             tracing::debug!(dir = %self.dir.display(), %error, "the place of the quorum's log is not noted");
@@ -108,15 +84,11 @@ impl Place {
     fn replace(&mut self, index: u64) -> io::Result<()> {
         let temporary = self.dir.join(format!("{PREFIX}tmp"));
         drop(fs::create_private(&temporary)?);
-        let note = Note {
-            index,
-            birth: birth(&temporary)?,
-            address: self.address,
-        };
-        let path = self.dir.join(note.name());
+        let birth = birth(&temporary)?.unwrap_or(0);
+        let path = self.dir.join(format!("{PREFIX}{index}.{birth:x}"));
         fs::rename(&temporary, &path)?;
         let removed = self.remove_all();
-        self.files.push((note, path));
+        self.files.push(Note { path, index, birth });
         removed?;
         // A later power cut brings an older file back, but not none. The start of a single node does not wait for this.
         if index > 0 && !self.is_synced {
@@ -136,8 +108,8 @@ impl Place {
     }
 
     fn remove_all(&mut self) -> io::Result<()> {
-        while let Some((_, path)) = self.files.last() {
-            match fs::remove_file(path) {
+        while let Some(note) = self.files.last() {
+            match fs::remove_file(&note.path) {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
                 _ => drop(self.files.pop()),
             }
@@ -146,8 +118,12 @@ impl Place {
     }
 }
 
-fn birth(path: &Path) -> io::Result<u32> {
-    Ok(crc32c::crc32c(fs::birth(path)?.as_bytes()))
+/// A checksum of the file's creation time, if its file system has one.
+fn birth(path: &Path) -> io::Result<Option<u32>> {
+    match fs::birth(path) {
+        Err(error) if error.kind() == ErrorKind::Unsupported => Ok(None),
+        birth => Ok(Some(crc32c::crc32c(birth?.as_bytes()))),
+    }
 }
 
 #[cfg(test)]
@@ -156,36 +132,52 @@ mod tests {
 
     use super::*;
 
-    fn place(dir: &Path, port: u16) -> Place {
-        Place::open(dir, ("one".to_owned(), port)).expect("listed")
+    fn place(dir: &Path) -> Place {
+        Place::open(dir).expect("listed")
+    }
+
+    fn is_copy(dir: &Path, last_index: u64) -> bool {
+        place(dir).is_copy(last_index).expect("read")
     }
 
     #[test]
-    fn a_copy_a_log_that_was_set_back_and_another_address_are_changes_and_a_rename_is_none() {
+    fn a_copy_and_a_log_that_was_set_back_are_noticed_and_a_rename_is_not() {
         let root = tempfile::tempdir().expect("a directory");
         let [first, renamed, copy] = ["first", "renamed", "copy"].map(|it| root.path().join(it));
-        let change = |dir, port, last| place(dir, port).change(last).expect("read");
         std::fs::create_dir(&first).expect("made");
-        assert_eq!(
-            change(&first, 1, 0),
-            None,
-            "as an earlier release leaves it"
-        );
-        place(&first, 1).advance(3);
-        place(&first, 1).advance(5);
+        assert!(!is_copy(&first, 0), "as an earlier release leaves it");
+        place(&first).advance(3);
+        place(&first).advance(5);
         assert_eq!(std::fs::read_dir(&first).expect("listed").count(), 1);
         std::fs::rename(&first, &renamed).expect("renamed");
-        assert_eq!(change(&renamed, 1, 5), None);
-        assert_eq!(change(&renamed, 2, 5), Some(Change::Readdressed));
-        assert_eq!(change(&renamed, 1, 4), Some(Change::Copied));
+        assert!(!is_copy(&renamed, 5));
+        assert!(is_copy(&renamed, 4));
 
         // File times move in ticks of the kernel's clock.
         std::thread::sleep(Duration::from_millis(25));
         std::fs::create_dir(&copy).expect("made");
-        let name = place(&renamed, 1).files[0].0.name();
-        std::fs::copy(renamed.join(&name), copy.join(&name)).expect("copied");
-        assert_eq!(change(&copy, 1, 5), Some(Change::Copied));
-        place(&copy, 1).adopt().expect("adopted");
-        assert_eq!(change(&copy, 1, 5), None);
+        let file = place(&renamed).files.remove(0).path;
+        std::fs::copy(&file, copy.join(file.file_name().expect("a name"))).expect("copied");
+        assert_eq!(is_copy(&copy, 5), fs::birth(&file).is_ok());
+        place(&copy).adopt().expect("adopted");
+        assert!(!is_copy(&copy, 5));
+    }
+
+    #[test]
+    fn the_address_in_the_file_of_an_earlier_release_is_ignored() {
+        let dir = tempfile::tempdir().expect("a directory");
+        place(dir.path()).advance(5);
+        let file = place(dir.path()).files.remove(0).path;
+        std::fs::rename(&file, format!("{}.5ad0", file.display())).expect("renamed");
+        assert!(!is_copy(dir.path(), 5) && is_copy(dir.path(), 4));
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_without_a_creation_time_is_no_copy() {
+        let mut place = place(Path::new("/proc/self"));
+        let (path, index, birth) = ("/proc/self/stat".into(), 5, 1);
+        place.files.push(Note { path, index, birth });
+        assert!(!place.is_copy(5).expect("read") && place.is_copy(4).expect("read"));
     }
 }

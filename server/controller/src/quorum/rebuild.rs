@@ -16,8 +16,7 @@ use super::types::{LogId, records_of};
 /// The last entries may never have been committed, so `replica` must be a scratch copy.
 pub fn replay_quorum_log(replica: &mut MetadataReplica) -> Result<(), MetadataError> {
     let store = LogStore::open(&replica.dir().join(LOG_FILE), Durability::WithRequests)?;
-    let mut index = store.purged().map_or(0, |purged| purged.index + 1);
-    while let Some(entry) = store.entry_at(index)? {
+    for entry in store.entries(&.., u64::MAX)? {
         let image = replica.image();
         if let Some(records) = records_of(&entry)
             && records.epoch >= image.epoch()
@@ -25,7 +24,6 @@ pub fn replay_quorum_log(replica: &mut MetadataReplica) -> Result<(), MetadataEr
         {
             replica.append(&missing, records.epoch, now_ms())?;
         }
-        index += 1;
     }
     Ok(())
 }

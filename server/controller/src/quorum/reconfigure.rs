@@ -10,9 +10,9 @@ use openraft::{ChangeMembers, ServerState};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::disk_space::DiskSpace;
 use super::member::{Ids, Member, entry_bytes};
-use super::network::QuorumNetwork;
+use super::network::QuorumClient;
+use super::node::Node;
 use super::plan::{MAX_MEMBERS, Situation, Step, Verdict};
 use super::types::{LogId, Metrics, Raft, is_membership_applied, node_ids, raft_id};
 use crate::voter_set::{VoterChange, VoterChangeError};
@@ -70,8 +70,7 @@ impl Pending {
 
 pub(super) struct Reconfigurer {
     raft: Raft,
-    network: QuorumNetwork,
-    disk_space: Arc<DiskSpace>,
+    node: Arc<Node>,
     pending: Option<Pending>,
     /// The last term in which this node was active, and since when.
     active: (u64, Instant),
@@ -80,11 +79,10 @@ pub(super) struct Reconfigurer {
 }
 
 impl Reconfigurer {
-    pub(super) fn new(raft: Raft, network: QuorumNetwork, disk_space: Arc<DiskSpace>) -> Self {
+    pub(super) fn new(raft: Raft, node: Arc<Node>) -> Self {
         Self {
             raft,
-            network,
-            disk_space,
+            node,
             pending: None,
             active: (0, clock::now()),
             inherited: None,
@@ -94,7 +92,7 @@ impl Reconfigurer {
     /// Runs until the consensus ends on this node. Every heartbeat changes the metrics, so silence needs no timer.
     pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         let mut metrics = self.raft.metrics();
-        let mut active = self.network.view.active_controller();
+        let mut active = self.node.view.active_controller();
         loop {
             let now = metrics.borrow_and_update().clone();
             let situation = self.situation(&now);
@@ -103,7 +101,7 @@ impl Reconfigurer {
                 if let (Step::SetVoters(_), Some(pending)) = (&step, &mut self.pending) {
                     pending.proposed = requested.or(pending.proposed.take());
                 }
-                let lease = self.network.lease.limit();
+                let lease = self.node.lease.limit();
                 // A step that takes longer goes on; the next one waits until it is committed.
                 if let Ok(Err(error)) = timeout(lease, self.take(step, &now)).await {
                     tracing::warn!(%error, "the members of the quorum were not changed");
@@ -117,7 +115,7 @@ impl Reconfigurer {
                 Some(request) = requests.recv() => self.accept(request).await,
                 changed = metrics.changed() => if changed.is_err() { return },
                 Ok(()) = active.changed() => {}
-                () = self.network.roster.news.notified() => {}
+                () = self.node.roster.news.notified() => {}
                 () = sleep_until(deadline.unwrap_or_else(clock::now)), if deadline.is_some() => {}
             }
         }
@@ -125,13 +123,8 @@ impl Reconfigurer {
 
     /// `None` unless this node may take a step.
     fn situation(&mut self, metrics: &Metrics) -> Option<Situation> {
-        let QuorumNetwork {
-            roster,
-            view,
-            lease,
-            ..
-        } = &self.network;
-        let leads = metrics.state == ServerState::Leader && view.is_active();
+        let Node { roster, lease, .. } = &*self.node;
+        let leads = metrics.state == ServerState::Leader && self.node.view.is_active();
         if !leads || !is_membership_applied(metrics) {
             return None;
         }
@@ -186,7 +179,7 @@ impl Reconfigurer {
     }
 
     async fn admit(&self, change: &VoterChange) -> Outcome {
-        if !self.network.view.is_active() {
+        if !self.node.view.is_active() {
             return Err(VoterChangeError::NotLeader);
         }
         if self.pending.is_some() {
@@ -194,13 +187,13 @@ impl Reconfigurer {
             return Err(VoterChangeError::TimedOut(text.to_owned()));
         }
         match change {
-            VoterChange::Add { voter, .. } if !self.network.view.is_voter(voter.id) => {
-                if self.network.roster.settings.own.port == 0 {
+            VoterChange::Add { voter, .. } if !self.node.view.is_voter(voter.id) => {
+                if self.node.roster.settings.own.port == 0 {
                     let text = "The active controller needs a controller listener first.";
                     return Err(VoterChangeError::Invalid(text.to_owned()));
                 }
                 let address = (voter.host.clone(), voter.port);
-                let client = self.network.client(raft_id(voter.id), Some(address));
+                let client = QuorumClient::new(&self.node, raft_id(voter.id), Some(address));
                 client.ping().await.map(drop).map_err(|error| {
                     VoterChangeError::TimedOut(format!(
                         "Controller {voter} cannot be added: {error}"
@@ -255,14 +248,16 @@ impl Reconfigurer {
         let is_done = sets
             .iter()
             .all(|set| node_ids(set).contains(&id) == is_added);
-        let limit = self.network.lease.limit() * RESEND_LEASES;
+        let limit = self.node.lease.limit() * RESEND_LEASES;
         self.inherited
             .take_if(|(ids, at)| is_done && ids.contains(&id) && at.elapsed() < limit)
             .is_some()
     }
 
     async fn take(&mut self, step: Step, before: &Metrics) -> Result<(), StepError> {
-        self.disk_space.reserve(entry_bytes(MAX_MEMBERS), false)?;
+        self.node
+            .disk_space
+            .reserve(entry_bytes(MAX_MEMBERS), false)?;
         let change = match step {
             Step::Compact => return self.compact(before).await,
             Step::SetMembers(details) => {

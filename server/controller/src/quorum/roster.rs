@@ -13,9 +13,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::member::{Address, Ids, Membership, Profile, is_dynamic};
+use super::member::{Address, Details, Ids, Membership, Profile, details_of, is_dynamic};
 use super::message::{ANY_NODE, Responder};
-use super::types::{LogId, new_raft_id, node_id, node_ids, raft_id};
+use super::types::{new_raft_id, node_id, node_ids, raft_id};
 use crate::quorum_view::QuorumView;
 use crate::voter_set::VoterSet;
 
@@ -30,7 +30,7 @@ pub(super) struct Roster {
     live_for: Duration,
     /// From the metadata at the start: the last resort, for the log of an earlier release.
     registered: BTreeMap<i32, Address>,
-    pub(super) view: Arc<QuorumView>,
+    view: Arc<QuorumView>,
     state: Mutex<State>,
 }
 
@@ -43,8 +43,8 @@ struct State {
     /// The members by the newest membership that is known to be committed.
     committed: Ids,
     heard: BTreeMap<u64, Heard>,
-    /// The last leader that called while this node had no seat, and what it had committed.
-    caller: Option<(u64, LogId)>,
+    /// Where each member was, by its own word, when this run first knew of it.
+    first_addresses: BTreeMap<u64, Address>,
 }
 
 struct Heard {
@@ -113,16 +113,6 @@ impl Roster {
         self.state.lock().committed.contains(&id)
     }
 
-    /// Notes what a leader has committed that calls this node before it has a seat.
-    pub(super) fn on_call(&self, leader: u64, committed: Option<LogId>) {
-        self.state.lock().caller = committed.map(|committed| (leader, committed));
-    }
-
-    pub(super) fn committed_by(&self, leader: u64) -> Option<LogId> {
-        let (caller, committed) = self.state.lock().caller?;
-        (caller == leader).then_some(committed)
-    }
-
     /// The newest membership in the log, committed or not.
     pub(super) fn membership(&self) -> Arc<Membership> {
         Arc::clone(&self.state.lock().membership)
@@ -130,14 +120,13 @@ impl Roster {
 
     pub(super) fn set_membership(&self, membership: Membership) {
         let mut state = self.state.lock();
+        let first = |(id, stored): (u64, Details)| {
+            let known = state.first_addresses.get(&id).cloned();
+            (id, known.unwrap_or(stored.address))
+        };
+        state.first_addresses = details_of(&membership).into_iter().map(first).collect();
         state.membership = Arc::new(membership);
         self.publish(&state);
-    }
-
-    /// The ids in `controller.quorum.voters`.
-    pub(super) fn listed(&self) -> Ids {
-        let voters = self.settings.voters.iter();
-        voters.map(|voter| raft_id(voter.id)).collect()
     }
 
     /// The members and the listed voters that are none, without this node.
@@ -145,11 +134,8 @@ impl Roster {
         let mut others = Ids::from_iter(self.membership().nodes().map(|(id, _)| *id));
         let mut known = node_ids(&others);
         known.insert(self.settings.node_id);
-        others.extend(
-            self.listed()
-                .iter()
-                .filter(|id| !known.contains(&node_id(**id))),
-        );
+        let listed = listed(&self.settings).into_iter();
+        others.extend(listed.filter(|id| !known.contains(&node_id(*id))));
         // Nobody else can be at this node's address.
         let own = Some(own_address(&self.settings));
         others.retain(|id| node_id(*id) != self.settings.node_id || self.address(*id) != own);
@@ -160,7 +146,7 @@ impl Roster {
         Profile {
             address: own_address(&self.settings),
             directory_id: self.settings.directory_id.into_bytes(),
-            listed: self.listed(),
+            listed: listed(&self.settings),
             may_vote: self.own().1,
         }
     }
@@ -237,11 +223,6 @@ impl Roster {
         self.state.lock().heard.get(&id).map(|heard| heard.at)
     }
 
-    /// Tells this node's broker that it has no active controller. The controller's thread would, but it may be stalled.
-    pub(super) fn on_stepped_down(&self) {
-        self.view.set_active_controller(None);
-    }
-
     /// Whether `id` is running and can write entries.
     pub(super) fn can_write(&self, id: u64) -> bool {
         let state = self.state.lock();
@@ -293,8 +274,11 @@ impl Roster {
         let stored = || Some(state.membership.get_node(&id)?.0.as_ref()?.address.clone());
         let listed = listed_address(&self.settings, node_id(id));
         let reported = heard().or_else(stored);
-        // The list may name another route to the same node, but nobody maintains that of a dynamic quorum.
-        let address = match is_dynamic(&state.membership) {
+        // The list may name another route to the same node. It is out of date if the node has moved since this one
+        // started, and nobody maintains that of a dynamic quorum.
+        let first = state.first_addresses.get(&id);
+        let has_moved = first.is_some_and(|first| Some(first) != reported.as_ref());
+        let address = match has_moved || is_dynamic(&state.membership) {
             true => reported.or(listed),
             false => listed.or(reported),
         };
@@ -332,6 +316,11 @@ impl Roster {
             directory_ids: directory_ids.collect(),
         });
     }
+}
+
+/// The ids in `controller.quorum.voters`.
+pub(super) fn listed(settings: &QuorumSettings) -> Ids {
+    settings.voters.iter().map(|it| raft_id(it.id)).collect()
 }
 
 fn listed_address(settings: &QuorumSettings, node: i32) -> Option<Address> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::{clock, task};
-use highwater_metadata::{MetadataError, MetadataLog, RECOVERY_HINT};
+use highwater_metadata::RECOVERY_HINT;
 use highwater_replication::log_at;
 use highwater_replication::runtime::outage::Outage;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
@@ -15,18 +15,17 @@ use openraft::{EntryPayload, SnapshotSegmentId};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::disk_space::DiskSpace;
-use super::election::Electorate;
+use super::QuorumEvent;
+use super::election::would_vote;
 use super::history_check::{Trailer, conflict, lacks_committed};
-use super::log_store::LogStore;
 use super::member::entry_bytes;
 use super::message::{
     ANY_NODE, Answer, Envelope, Message, NO_RIGHT_HINT, OTHER_CLUSTER_HINT, QUORUM_API_VERSION,
-    ResponderInfo, SenderInfo, take_optional,
+    SenderInfo, encode_answer, take_optional,
 };
+use super::node::Node;
 use super::reconfigure::Request;
-use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, node_id, quorum_vote};
-use super::{Events, QuorumEvent};
+use super::types::{Entry, LogId, QuorumTypes, QuorumVote, Raft, node_id, quorum_vote, records_of};
 use crate::voter_set::{VoterChange, VoterChangeError};
 
 /// Longest snapshot that is received: more than any cluster's metadata.
@@ -36,11 +35,8 @@ const MAX_SNAPSHOT_BYTES: u64 = 4 << 30;
 pub struct QuorumServer {
     /// The consensus, from when this node has a seat.
     raft: watch::Receiver<Option<Raft>>,
-    electorate: Electorate,
+    pub(super) node: Arc<Node>,
     initial_vote: QuorumVote,
-    cluster_id: Arc<str>,
-    log: Arc<MetadataLog>,
-    events: Events,
     changes: mpsc::Sender<Request>,
     /// The snapshot that is being received, and how much of it is there.
     receiving: Mutex<Option<(String, u64)>>,
@@ -49,28 +45,20 @@ pub struct QuorumServer {
 
 impl std::fmt::Debug for QuorumServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("QuorumServer")
-            .field("node", &self.electorate.roster.settings.node_id)
-            .finish_non_exhaustive()
+        write!(f, "QuorumServer({})", self.node.roster.settings.node_id)
     }
 }
 
 impl QuorumServer {
     pub(super) fn new(
         raft: watch::Receiver<Option<Raft>>,
-        electorate: Electorate,
-        cluster_id: Arc<str>,
-        log: Arc<MetadataLog>,
-        events: Events,
+        node: Arc<Node>,
         changes: mpsc::Sender<Request>,
     ) -> Self {
         Self {
             raft,
-            initial_vote: quorum_vote(electorate.store.vote().unwrap_or_default()),
-            electorate,
-            cluster_id,
-            log,
-            events,
+            initial_vote: quorum_vote(node.vote()),
+            node,
             changes,
             receiving: Mutex::default(),
             no_space: Mutex::default(),
@@ -110,10 +98,8 @@ impl QuorumServer {
             ack_when_committed,
             reply: Some(reply),
         };
-        self.changes
-            .send(request)
-            .await
-            .map_err(|_| VoterChangeError::NotLeader)?;
+        let sent = self.changes.send(request).await;
+        sent.map_err(|_| VoterChangeError::NotLeader)?;
         outcome.await.unwrap_or(Err(VoterChangeError::NotLeader))
     }
 
@@ -125,7 +111,7 @@ impl QuorumServer {
     /// The vote that this node has saved last.
     #[doc(hidden)]
     pub fn saved_vote(&self) -> QuorumVote {
-        quorum_vote(self.electorate.store.vote().unwrap_or_default())
+        quorum_vote(self.node.vote())
     }
 
     /// Waits until a vote other than `known` is saved; `None` once the consensus has ended.
@@ -137,49 +123,13 @@ impl QuorumServer {
         Some(quorum_vote(changed.await.ok()?.vote))
     }
 
-    /// How much of the quorum's log is on disk for sure.
-    #[cfg(test)]
-    pub(super) fn synced(&self) -> u64 {
-        self.electorate.disk_space.synced()
-    }
-
-    /// Index of the first entry in the quorum's log.
-    #[cfg(test)]
-    pub(super) fn first_index(&self) -> Option<u64> {
-        self.electorate.store.first_index()
-    }
-
-    /// The disk as it is to seem to those who reserve space.
-    #[cfg(test)]
-    pub(super) fn full_disk(&self) -> &super::disk_space::full_disk::FullDisk {
-        self.electorate.disk_space.full_disk()
-    }
-
-    /// Has every write to the quorum's log fail from now on.
-    #[cfg(test)]
-    pub(crate) fn fail_writes(&self) {
-        self.electorate.disk_space.fail_writes();
-    }
-
-    /// Does something without a lease, unnoticed by the consensus.
-    #[cfg(test)]
-    pub(super) async fn without_lease<T>(&self, act: impl Future<Output = T>) -> T {
-        let Electorate { lease, roster, .. } = &self.electorate;
-        lease.set_voters(roster.id(), Vec::new());
-        let outcome = act.await;
-        lease.set_voters(roster.id(), roster.membership().get_joint_config().clone());
-        let raft = self.raft().expect("a seat");
-        raft.trigger().heartbeat().await.expect("it runs");
-        outcome
-    }
-
     /// The answer to a message of `principal`, who may not send any.
     ///
     /// # Errors
     /// When it cannot be encoded.
     pub fn unauthorized(principal: &str) -> Result<Vec<u8>, String> {
         let reason = format!("{principal} {NO_RIGHT_HINT}");
-        postcard::to_stdvec(&Answer::Refused(reason)).map_err(|error| error.to_string())
+        postcard::to_stdvec(&Answer::Refused(reason)).map_err(text)
     }
 
     /// Answers the message in `body`, what follows the header of a request.
@@ -190,54 +140,51 @@ impl QuorumServer {
         if api_version != QUORUM_API_VERSION {
             return Err(format!("version {api_version} is of another release"));
         }
-        let (envelope, rest): (Envelope, _) =
-            postcard::take_from_bytes(body).map_err(|error| error.to_string())?;
-        let (trailer, rest) = take_optional(rest).map_err(|error| error.to_string())?;
-        let (sender, _) = take_optional(rest).map_err(|error| error.to_string())?;
+        self.respond(body).await.map_err(text)
+    }
+
+    async fn respond(&self, body: &[u8]) -> postcard::Result<Vec<u8>> {
+        let (envelope, rest) = postcard::take_from_bytes::<Envelope>(body)?;
+        let (trailer, rest) = take_optional(rest)?;
+        let (sender, _) = take_optional(rest)?;
         let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
-        let roster = &self.electorate.roster;
-        let responder = ResponderInfo {
-            profile: roster.profile(),
-            leader: roster.leader(),
-        };
-        let mut standing = self.electorate.standing(Some(asker));
+        let Node { roster, view, .. } = &*self.node;
+        let mut standing = self.node.standing(Some(asker));
         if is_ping {
             standing.addresses = roster.addresses();
         }
-        let response = postcard::to_stdvec(&(answer, responder, standing))
-            .map_err(|error| error.to_string())?;
-        roster.view.counters().on_served(body.len(), response.len());
+        let answer = answer.unwrap_or_else(Answer::Refused);
+        let response = encode_answer(&answer, &roster.profile(), roster.leader(), &standing)?;
+        view.counters().on_served(body.len(), response.len());
         Ok(response)
     }
 
+    /// The answer, or why the message is refused.
     async fn answer(
         &self,
         mut envelope: Envelope,
         trailer: Option<Trailer>,
         sender: Option<SenderInfo>,
-    ) -> Answer {
-        if *envelope.cluster_id != *self.cluster_id {
-            return Answer::Refused(format!(
-                "this is cluster {}, not {}: {OTHER_CLUSTER_HINT}",
-                self.cluster_id, envelope.cluster_id
+    ) -> Result<Answer, String> {
+        let Node {
+            roster, cluster_id, ..
+        } = &*self.node;
+        if *envelope.cluster_id != **cluster_id {
+            let other = envelope.cluster_id;
+            return Err(format!(
+                "this is cluster {cluster_id}, not {other}: {OTHER_CLUSTER_HINT}"
             ));
         }
-        let roster = &self.electorate.roster;
-        let node = roster.settings.node_id;
+        let own = roster.settings.node_id;
         let is_for_any = envelope.target == ANY_NODE && matches!(envelope.message, Message::Ping);
-        if node_id(envelope.target) != node && !is_for_any {
-            return Answer::Refused(format!("this is node {node}"));
+        if node_id(envelope.target) != own && !is_for_any {
+            return Err(format!("this is node {own}"));
         }
-        if let Some(trailer) = trailer {
-            match self.check_history(&envelope, trailer).await {
-                Ok(None) => {}
-                Ok(Some(answer)) => return answer,
-                Err(error) => {
-                    tracing::error!(%error, "the quorum's log cannot be read");
-                    return Answer::Refused(error);
-                }
-            }
+        if let Some(trailer) = trailer
+            && let Some(veto) = self.check_history(&envelope, trailer).await?
+        {
+            return Ok(veto);
         }
         if let Some(sender) = sender {
             envelope.message.restore(sender.details);
@@ -246,191 +193,145 @@ impl QuorumServer {
         // What is meant for another log of this node must not reach the consensus.
         let raft = self.raft().filter(|_| envelope.target == roster.id());
         match (envelope.message, raft) {
-            (Message::Ping, _) => Answer::Ping,
-            (Message::PreVote(last_log_id), raft) => Answer::PreVote(
-                raft.is_some_and(|raft| self.electorate.would_vote(&raft, last_log_id)),
-            ),
-            (Message::AppendEntries(request), Some(raft)) => {
-                self.append_entries(&raft, request).await
-            }
+            (Message::Ping, _) => Ok(Answer::Ping),
+            (Message::PreVote(last), raft) => Ok(Answer::PreVote(
+                raft.is_some_and(|raft| would_vote(&raft, &self.node, last)),
+            )),
+            (_, None) => Err(format!("node {own} runs on a new or copied directory")),
+            (Message::AppendEntries(request), Some(raft)) => self.append(&raft, request).await,
             (Message::Vote(request), Some(raft)) => self.vote(&raft, request).await,
-            (Message::InstallSnapshot(request), Some(raft)) => {
-                self.install_snapshot(&raft, request).await
-            }
-            (message, None) => {
-                if let Message::AppendEntries(request) = message {
-                    roster.on_call(envelope.sender, request.leader_commit);
-                }
-                Answer::Refused(format!("node {node} runs on a new or copied directory"))
-            }
+            (Message::InstallSnapshot(request), Some(raft)) => self.install(&raft, request).await,
         }
     }
 
-    /// The answer to a message that must not reach the consensus.
+    /// Refuses a message of another history, and answers a pre-vote that has to be vetoed.
     async fn check_history(
         &self,
         envelope: &Envelope,
         trailer: Trailer,
     ) -> Result<Option<Answer>, String> {
-        let applied = self.log.history();
+        let applied = self.node.view.metadata_log().history();
         if let Some(offset) = applied.divergence(&trailer.history) {
-            return Ok(Some(
-                self.refuse_history(envelope, &format!("offset {offset}")),
-            ));
+            return Err(self.refuse_history(envelope, &format!("offset {offset}")));
         }
         match &envelope.message {
             Message::AppendEntries(request) => {
                 let request = request.clone();
-                let index = self
-                    .on_disk(move |disk_space, store| {
-                        disk_space.measure_room();
-                        conflict(store, &applied, &request, trailer.previous)
-                    })
-                    .await?;
-                Ok(index.map(|index| self.refuse_history(envelope, &format!("entry {index}"))))
+                let index = self.on_disk(move |node| {
+                    node.disk_space.measure_room();
+                    conflict(&node.store, &applied, &request, trailer.previous)
+                });
+                match index.await? {
+                    Some(index) => Err(self.refuse_history(envelope, &format!("entry {index}"))),
+                    None => Ok(None),
+                }
             }
             &Message::PreVote(last) => {
-                let vetoes = self
-                    .on_disk(move |_, store| lacks_committed(store, &applied, last))
-                    .await?;
-                Ok(vetoes.then_some(Answer::Veto))
+                let vetoes = self.on_disk(move |node| lacks_committed(&node.store, &applied, last));
+                Ok(vetoes.await?.then_some(Answer::Veto))
             }
             Message::Vote(_) | Message::InstallSnapshot(_) | Message::Ping => Ok(None),
         }
     }
 
-    /// Refuses a message of another history. If its sender leads, this node can never follow, and fails.
-    fn refuse_history(&self, envelope: &Envelope, extent: &str) -> Answer {
+    /// Why a message of another history is refused. If its sender leads, this node can never follow, and fails.
+    fn refuse_history(&self, envelope: &Envelope, extent: &str) -> String {
         let reason = format!(
             "controller {} has another history than controller {} from {extent} on. If new nodes have started a cluster \
              of their own, empty them and start them while the old ones run. If controllers were emptied or restored \
              from a backup, {RECOVERY_HINT}",
             node_id(envelope.sender),
-            self.electorate.roster.settings.node_id
+            self.node.roster.settings.node_id
         );
-        if matches!(
-            envelope.message,
-            Message::AppendEntries(_) | Message::InstallSnapshot(_)
-        ) {
-            // Nobody listens once the controller has stopped.
-            let _ = self.events.send(QuorumEvent::Failed(reason.clone()));
+        if let Message::AppendEntries(_) | Message::InstallSnapshot(_) = envelope.message {
+            self.node.report(QuorumEvent::Failed(reason.clone()));
         }
-        Answer::Refused(reason)
+        reason
     }
 
-    async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Answer {
-        let electorate = &self.electorate;
-        if request.last_log_id < electorate.floor() {
-            let vote = electorate.store.vote().unwrap_or_default();
-            return Answer::Vote(VoteResponse::new(vote, electorate.floor(), false));
+    async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Result<Answer, String> {
+        let node = &self.node;
+        if request.last_log_id < node.floor() {
+            let refusal = VoteResponse::new(node.vote(), node.floor(), false);
+            return Ok(Answer::Vote(refusal));
         }
-        match raft.vote(request).await {
-            Ok(response) => {
-                if response.vote_granted {
-                    electorate.contact.touch();
-                    electorate.lease.on_term(response.vote.leader_id().term);
-                }
-                Answer::Vote(response)
-            }
-            Err(error) => Answer::Refused(error.to_string()),
+        let response = raft.vote(request).await.map_err(text)?;
+        if response.vote_granted {
+            node.on_contact();
+            node.lease.on_term(response.vote.leader_id().term);
         }
+        Ok(Answer::Vote(response))
     }
 
     /// Does on a thread that may wait for the disk what must not be done on those of the network.
     async fn on_disk<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&DiskSpace, &LogStore) -> Result<T, MetadataError> + Send + 'static,
+        work: impl FnOnce(&Node) -> T + Send + 'static,
     ) -> Result<T, String> {
-        let (disk_space, store) = (
-            Arc::clone(&self.electorate.disk_space),
-            self.electorate.store.clone(),
-        );
-        let done = task::spawn_blocking(move || work(&disk_space, &store)).await;
-        match done {
-            Ok(result) => result.map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
-        }
+        let node = Arc::clone(&self.node);
+        let done = task::spawn_blocking(move || work(&node));
+        done.await.map_err(text)
     }
 
-    async fn append_entries(
+    async fn append(
         &self,
         raft: &Raft,
         request: AppendEntriesRequest<QuorumTypes>,
-    ) -> Answer {
+    ) -> Result<Answer, String> {
         if !is_continuous(request.prev_log_id, &request.entries) {
-            return Answer::Refused("the entries have a gap".to_owned());
+            return Err("the entries have a gap".to_owned());
         }
         if !request.entries.is_empty() {
             let bytes = request.entries.iter().map(size_bytes).sum();
             // What the leader had space for is not refused lightly: what is kept back is for such a day.
-            if let Err(error) = self
-                .on_disk(move |disk_space, _| disk_space.reserve(bytes, true))
-                .await
-            {
+            let reserved = self.on_disk(move |node| node.disk_space.reserve(bytes, true));
+            if let Err(error) = reserved.await? {
                 let level = self.no_space.lock().on_failure(clock::now());
                 log_at!(level, %error, "no space for what the active controller writes");
-                return Answer::Refused(error);
+                return Err(text(error));
             }
             self.no_space.lock().end();
         }
-        let counters = self.electorate.roster.view.counters();
-        for entry in &request.entries {
-            if let EntryPayload::Normal(entry) = &entry.payload {
-                counters.fetched_records.add(entry.records());
-            }
+        let records = request.entries.iter().filter_map(records_of);
+        let fetched = &self.node.view.counters().fetched_records;
+        fetched.add(records.map(|entry| entry.records()).sum());
+        let response = raft.append_entries(request).await.map_err(text)?;
+        // Its sender leads, unless another does in a later term.
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            self.node.on_contact();
         }
-        match raft.append_entries(request).await {
-            Ok(response) => {
-                // Its sender leads, unless another does in a later term.
-                if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-                    self.electorate.contact.touch();
-                }
-                Answer::AppendEntries(response)
-            }
-            Err(error) => Answer::Refused(error.to_string()),
-        }
+        Ok(Answer::AppendEntries(response))
     }
 
-    async fn install_snapshot(
+    async fn install(
         &self,
         raft: &Raft,
         request: InstallSnapshotRequest<QuorumTypes>,
-    ) -> Answer {
+    ) -> Result<Answer, String> {
         let (id, offset) = (request.meta.snapshot_id.clone(), request.offset);
         let end = offset.saturating_add(request.data.len() as u64);
-        if let Err(expected) = self.check_part(&id, offset, end) {
-            let segment = |offset| SnapshotSegmentId {
-                id: id.clone(),
-                offset,
-            };
-            return Answer::SnapshotMismatch(SnapshotMismatch {
-                expect: segment(expected),
-                got: segment(offset),
-            });
+        let received = self.receiving.lock().clone().filter(|it| it.0 == id);
+        // A part must not begin behind what was received: the place that it claims decides over memory.
+        if offset > received.map_or(0, |it| it.1) || end > MAX_SNAPSHOT_BYTES {
+            let [expect, got] = [(id.clone(), 0), (id, offset)].map(SnapshotSegmentId::from);
+            return Ok(Answer::SnapshotMismatch(SnapshotMismatch { expect, got }));
         }
         match raft.install_snapshot(request).await {
             Ok(response) => {
-                self.electorate.contact.touch();
+                self.node.on_contact();
                 *self.receiving.lock() = Some((id, end));
-                Answer::InstallSnapshot(response)
+                Ok(Answer::InstallSnapshot(response))
             }
             Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => {
-                Answer::SnapshotMismatch(mismatch)
+                Ok(Answer::SnapshotMismatch(mismatch))
             }
-            Err(error) => Answer::Refused(error.to_string()),
+            Err(error) => Err(text(error)),
         }
     }
+}
 
-    /// A part must begin where the last one ended, or at the start: the place that it claims decides over memory.
-    fn check_part(&self, id: &str, offset: u64, end: u64) -> Result<(), u64> {
-        let receiving = self.receiving.lock();
-        let received = match &*receiving {
-            Some((known, received)) if known == id => *received,
-            _ => 0,
-        };
-        let fits = offset == 0 || offset <= received;
-        (fits && end <= MAX_SNAPSHOT_BYTES).then_some(()).ok_or(0)
-    }
+fn text(error: impl ToString) -> String {
+    error.to_string()
 }
 
 /// Whether each entry follows the one before.

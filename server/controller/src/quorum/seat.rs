@@ -3,7 +3,7 @@
 //! Raft relies on every member to remember its votes and its entries. So the consensus knows a controller by an id that
 //! stands for one log, its seat. A log that is new, or that is a copy and may be an old one, has no seat, and its node
 //! takes no part in the consensus. It asks the others how they stand until [`decide`] gives it one. From then on the
-//! plain rules of Raft hold for it.
+//! plain rules of Raft hold for it. An address plays no part in this.
 
 #[cfg(test)]
 mod tests;
@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::member::{Address, Ids, is_majority};
-use super::place::Change;
 use super::types::{LogId, node_id, node_ids, raft_id};
 
 /// The place of a log in the consensus. Stored: fields must not change.
@@ -24,6 +23,13 @@ pub(super) struct Seat {
     /// The node votes for no shorter log, and does not stand with one: an earlier holder of the seat may have
     /// acknowledged entries up to here.
     pub(super) floor: Option<LogId>,
+}
+
+impl Seat {
+    /// Its id in the consensus, on the node `node_id`.
+    pub(super) fn id(self, node_id: i32) -> u64 {
+        self.id.unwrap_or(raft_id(node_id))
+    }
 }
 
 /// What a controller says of its log with every answer. Fields must not change.
@@ -41,15 +47,19 @@ pub(super) struct Standing {
     pub(super) voters: Vec<Ids>,
     /// Whether it started with metadata or records, which show that the cluster is not new.
     pub(super) has_data: bool,
-    /// Whether it has space for metadata, and a thread that is free to write it.
+    /// Whether it has space for metadata.
     pub(super) can_write: bool,
     /// Whether a membership that it knows to be committed has the one who asks.
     pub(super) knows_asker: bool,
     /// Whether it is the active controller.
     pub(super) leads: bool,
+    /// Only earlier releases read this.
     pub(super) address: Address,
     /// Where it knows the voters and the running controllers to be. Only in the answer to a ping.
     pub(super) addresses: Vec<(u64, Address)>,
+    /// The seat that is written in its log, also if that is a copy. It is sent behind the other fields.
+    #[serde(skip)]
+    pub(super) stored_seat: Option<u64>,
 }
 
 impl Standing {
@@ -72,14 +82,6 @@ pub(super) struct Round {
     pub(super) listed: BTreeSet<i32>,
     /// Whether one of `controller.quorum.bootstrap.servers` did not answer.
     pub(super) has_silent_server: bool,
-    /// Whether the directory was formatted for a new cluster.
-    pub(super) is_declared_new: bool,
-    /// Why a log that had a seat has none.
-    pub(super) change: Option<Change>,
-    /// Whether one that answered runs a release that knows controllers only by their `node.id`.
-    pub(super) has_earlier_release: bool,
-    /// What the active controller has committed, once it has called this node.
-    pub(super) committed: Option<LogId>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -116,21 +118,14 @@ pub(super) enum Awaited {
 pub(super) fn decide(own: &Standing, round: &Round) -> Admission {
     let all = Vec::from_iter(round.answers.iter().chain([own]));
     let best = all.iter().max_by_key(|it| it.last_log_id).unwrap_or(&own);
-    let old_seat = seat_of(own, &best.voters);
-    // One of two voters cannot be replaced by a change that needs its vote, so its seat must stay within reach.
-    let is_one_of_two = |set: &Ids| set.len() == 2 && old_seat.is_some_and(|id| set.contains(&id));
-    let may_join = !round.has_earlier_release && !best.voters.iter().any(is_one_of_two);
+    let may_join = one_of_two(own, &best.voters).is_none();
     // A majority has agreed to that without this node, so it has all that was committed before.
     if may_join && round.answers.iter().any(|other| other.knows_asker) {
         return Admission::Join;
     }
-    let seat = match round.committed.filter(|_| round.has_earlier_release) {
-        Some(committed) => Ok((
-            old_seat.unwrap_or(raft_id(node_id(own.id))),
-            Some(committed),
-        )),
-        None if best.has_entries() => resume(own, best, &all, round),
-        None => found(own, &all, round),
+    let seat = match best.has_entries() {
+        true => resume(own, &best.voters, &all, round),
+        false => found(own, &all, round),
     };
     match seat {
         Ok((id, _)) if round.answers.iter().any(|it| it.is_seated && it.id == id) => {
@@ -160,70 +155,66 @@ fn found(own: &Standing, all: &[&Standing], round: &Round) -> SeatAndFloor {
             .flatten()
             .filter(|id| !present.contains(id)),
     );
-    match missing.is_empty() || (round.is_declared_new && is_majority(&own.voters, &present)) {
+    // Without a list, a log begins with voters only if its directory was formatted for a new cluster of them.
+    let is_declared_new = round.listed.is_empty();
+    match missing.is_empty() || (is_declared_new && is_majority(&own.voters, &present)) {
         true => Ok((id, None)),
         false => Err(Awaited::Founders(missing)),
     }
 }
 
-/// The seat that this node had, where no leader can be elected without it. Every committed entry was on a majority of
-/// the voters. So if all answer and half of them have their logs, the longest of those has every one.
-fn resume(own: &Standing, best: &Standing, all: &[&Standing], round: &Round) -> SeatAndFloor {
-    let id = seat_of(own, &best.voters).ok_or(Awaited::Leader)?;
-    let voters = Ids::from_iter(best.voters.iter().flatten().copied());
-    let seated = || {
-        all.iter()
-            .filter(|it| it.is_seated && voters.contains(&it.id))
-    };
-    let can_elect = is_majority(&best.voters, &seated().map(|it| it.id).collect())
-        && seated().map(|it| it.last_log_id).max() >= seated().map(|it| it.floor).max();
+/// The seat that this log has stored, where no leader can be elected without it. `sets` are the voters by the longest
+/// log. Every committed entry was on a majority of them, so if all answer, the longest of their logs has every one.
+fn resume(own: &Standing, sets: &[Ids], all: &[&Standing], round: &Round) -> SeatAndFloor {
+    let voters = Ids::from_iter(sets.iter().flatten().copied());
+    let seated = all
+        .iter()
+        .filter(|it| it.is_seated && voters.contains(&it.id));
+    let held = Ids::from_iter(seated.clone().map(|it| it.id));
+    let longest = seated.clone().map(|it| it.last_log_id).max();
+    let can_elect = is_majority(sets, &held) && longest >= seated.map(|it| it.floor).max();
     if can_elect || all.iter().any(|it| it.leads) {
         return Err(Awaited::Leader);
     }
-    // An observer may have entries that were never committed, and the floor must be within reach of a voter.
-    let unheld = &node_ids(&voters) - &node_ids(seated().map(|it| &it.id));
-    let returning = all
-        .iter()
-        .filter(|it| !it.is_seated && unheld.contains(&node_id(it.id)));
-    let floor = seated()
-        .chain(returning.clone())
-        .filter_map(|it| it.last_log_id)
-        .max();
-    // An observer that runs where its voter ran has replaced that one. Elsewhere it says nothing about the voter.
-    let successors = all.iter().filter(|it| {
-        let is_its_voter = |id: &u64| voters.contains(id) && node_id(*id) == node_id(it.id);
-        let mut addresses = all.iter().flat_map(|other| &other.addresses);
-        addresses.any(|(id, address)| is_its_voter(id) && *address == it.address)
-    });
-    let present = Vec::from_iter(seated().chain(returning).chain(successors));
-    let with_log = present
-        .iter()
-        .filter(|it| it.has_entries() && it.last_log_id <= floor);
-    let with_log = node_ids(with_log.map(|it| &it.id));
-    let logs_in = |set: &Ids| node_ids(set).intersection(&with_log).count();
+    // An observer claims no seat. It may have entries that were never committed, which must not raise the floor.
+    let claim = |it: &Standing| match it.is_seated {
+        true => held.get(&it.id).copied(),
+        false => (it.stored_seat.filter(|id| voters.contains(id)))
+            .or_else(|| one_of_two(it, sets))
+            .filter(|id| !held.contains(id)),
+    };
+    let claims = Vec::from_iter(all.iter().filter_map(|it| Some((claim(it)?, it))));
+    let claimed = Ids::from_iter(claims.iter().map(|(id, _)| *id));
 
-    let mut missing = &node_ids(&voters) - &node_ids(present.iter().map(|it| &it.id));
-    match round.change {
-        // The files are its own, so a majority is enough.
-        Some(Change::Readdressed) if best.voters.iter().all(|it| 2 * logs_in(it) > it.len()) => {
-            missing.clear()
-        }
-        // It may be from before the cluster had the nodes that the settings name.
-        Some(Change::Copied) if voters.len() == 1 && round.has_silent_server => {
+    // A list says where a voter runs. If a node without that voter's log answers there, the log is gone.
+    let answering = node_ids(all.iter().map(|it| &it.id));
+    let mut missing = &node_ids(voters.difference(&claimed)) - &(&round.listed & &answering);
+    if claim(own).is_none() {
+        missing.remove(&node_id(own.id));
+    } else if own.stored_seat.is_some() {
+        // A copy may be from before the cluster had the nodes that its settings name.
+        if voters.len() == 1 && round.has_silent_server {
             return Err(Awaited::BootstrapServers);
         }
-        Some(Change::Copied) => {
-            missing.extend(&round.listed - &node_ids(all.iter().map(|it| &it.id)))
-        }
-        _ => {}
+        missing.extend(&round.listed - &answering);
     }
     if !missing.is_empty() {
         return Err(Awaited::Voters(missing));
     }
-    match best.voters.iter().all(|it| 2 * logs_in(it) >= it.len()) {
-        true => Ok((id, floor)),
-        false => Err(Awaited::Recovery),
+    let with_log = claims.iter().filter(|(_, it)| it.has_entries());
+    let with_log = Ids::from_iter(with_log.map(|(id, _)| *id));
+    let has_logs = |set: &Ids| 2 * set.intersection(&with_log).count() >= set.len();
+    if !is_majority(sets, &claimed) || !sets.iter().all(has_logs) {
+        return Err(Awaited::Recovery);
     }
+    let floor = claims.iter().filter_map(|(_, it)| it.last_log_id).max();
+    Ok((claim(own).ok_or(Awaited::Leader)?, floor))
+}
+
+/// The seat with the `node.id` of `own`, if it is one of two. Any change of two voters needs both, so a new directory
+/// could never replace one. It may take the seat itself: the other voter is in every majority, and forgets nothing.
+fn one_of_two(own: &Standing, sets: &[Ids]) -> Option<u64> {
+    seat_of(own, sets).filter(|id| sets.iter().any(|set| set.len() == 2 && set.contains(id)))
 }
 
 /// The newest voter with the `node.id` of `own`.

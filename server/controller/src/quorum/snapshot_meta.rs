@@ -8,9 +8,11 @@ use highwater_host::fs;
 use highwater_metadata::snapshot::write_durably;
 use highwater_metadata::{MetadataError, SnapshotId};
 use highwater_storage::StorageError;
+use openraft::SnapshotMeta;
 use serde::{Deserialize, Serialize};
 
-use super::member::{DetailsById, StoredMembership, details_of, restore_stored};
+use super::log_record::AppliedState;
+use super::member::{DetailsById, Member, StoredMembership, details_of, restore_stored};
 use super::types::LogId;
 
 const FILE_NAME: &str = "quorum-snapshot";
@@ -28,13 +30,6 @@ pub(super) struct SnapshotMetaFile {
     pub(super) membership: StoredMembership,
 }
 
-/// The field of the file that earlier releases neither write nor read.
-#[derive(Deserialize)]
-struct Members {
-    #[serde(default)]
-    members: DetailsById,
-}
-
 impl SnapshotMetaFile {
     /// The snapshot that it is about.
     pub(super) fn snapshot_id(&self) -> SnapshotId {
@@ -42,6 +37,35 @@ impl SnapshotMetaFile {
             end_offset: self.end_offset,
             epoch: self.epoch,
         }
+    }
+
+    /// The state machine as of this snapshot.
+    pub(super) fn applied(&self) -> AppliedState {
+        AppliedState {
+            last_applied: self.last_log_id,
+            membership: self.membership.clone(),
+        }
+    }
+
+    /// As it is sent. The id is what Kafka calls the snapshot, and the entry that it ends with.
+    pub(super) fn for_consensus(&self) -> SnapshotMeta<u64, Member> {
+        let index = self.last_log_id.map_or(0, |log_id| log_id.index);
+        SnapshotMeta {
+            last_log_id: self.last_log_id,
+            last_membership: self.membership.clone(),
+            snapshot_id: format!("{}-{}-{index}", self.end_offset, self.epoch),
+        }
+    }
+
+    /// The inverse of [`Self::for_consensus`].
+    pub(super) fn received(meta: &SnapshotMeta<u64, Member>) -> Option<Self> {
+        let mut parts = meta.snapshot_id.split('-');
+        Some(Self {
+            end_offset: parts.next()?.parse().ok()?,
+            epoch: parts.next()?.parse().ok()?,
+            last_log_id: meta.last_log_id,
+            membership: meta.last_membership.clone(),
+        })
     }
 
     /// Reads the file; `None` when there is none.
@@ -52,9 +76,11 @@ impl SnapshotMetaFile {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(StorageError::io("read", &path, error).into()),
         };
-        let meta = serde_json::from_slice(&text).and_then(|mut meta: Self| {
-            let Members { members } = serde_json::from_slice(&text)?;
-            restore_stored(&mut meta.membership, members);
+        let meta = serde_json::from_slice(&text).and_then(|file: serde_json::Value| {
+            let mut meta = Self::deserialize(&file)?;
+            // Earlier releases neither write nor read this field.
+            let members = Option::<DetailsById>::deserialize(&file["members"])?;
+            restore_stored(&mut meta.membership, members.unwrap_or_default());
             Ok(meta)
         });
         meta.map(Some)

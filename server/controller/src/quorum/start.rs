@@ -3,33 +3,33 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::task;
-use highwater_metadata::{MetadataError, MetadataReplica};
+use highwater_client::resolver::prefetch;
+use highwater_host::{clock, task};
+use highwater_metadata::MetadataReplica;
 use highwater_storage::StorageError;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::admission::until_seated;
-use super::announce::announce;
+use super::admission::{announce, until_seated};
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
-use super::election::{Contact, ElectionTimer, Electorate};
+use super::election::stand_for_elections;
 use super::leading::lead;
 use super::lease::Lease;
 use super::log_file::LOG_FILE;
 use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
-use super::network::QuorumNetwork;
-use super::origin::{self, Origin};
+use super::node::Node;
+use super::origin;
 use super::place::Place;
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
-use super::roster::{Roster, own_address};
-use super::state_machine::{OnImage, StateMachine};
+use super::roster::Roster;
+use super::state_machine::StateMachine;
 use super::types::Raft;
-use super::watch::Watcher;
+use super::watch::watch_consensus;
 use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
 use crate::reserve::Reserve;
 use crate::{ControllerError, QuorumView};
@@ -38,19 +38,6 @@ use crate::{ControllerError, QuorumView};
 const ENTRIES_KEPT: u64 = 100;
 /// Entries in one message.
 const MAX_ENTRIES: u64 = 1000;
-
-/// What the thread of the consensus is made of.
-struct Parts {
-    config: Arc<Config>,
-    state_machine: StateMachine,
-    network: QuorumNetwork,
-    electorate: Electorate,
-    place: Place,
-    events: Events,
-    /// Gets the consensus once it runs.
-    raft: watch::Sender<Option<Raft>>,
-    origin: Origin,
-}
 
 impl Quorum {
     /// Takes up the consensus where this node left it, or begins it. Blocks on the disk.
@@ -70,96 +57,47 @@ impl Quorum {
             store.reserve(0)?;
             Ok(store)
         })?;
-        let mut place = Place::open(&dir, own_address(settings))?;
-        let origin = origin::prepare(&store, &replica, settings, &mut place)?;
-        let disk_space = DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone());
-        disk_space.measure_room();
-        let disk_space = Arc::new(disk_space);
-        let config = Arc::new(raft_config(settings)?);
-        let leader_lease = Duration::from_millis(config.election_timeout_max);
-        let voters = origin.membership.get_joint_config().clone();
-        let roster = Roster::new(
-            origin.seat,
-            settings.clone(),
-            leader_lease,
-            replica.image(),
-            Arc::clone(view),
-        );
-        let roster = Arc::new(roster);
-        roster.set_membership(origin.membership.clone());
-        let lease = Arc::new(Lease::new(leader_lease, roster.id(), voters));
-        let network = QuorumNetwork {
-            cluster_id: Arc::clone(replica.image().cluster_id()),
-            roster: Arc::clone(&roster),
-            view: Arc::clone(view),
+        let mut place = Place::open(&dir)?;
+        let (membership, seat) = origin::prepare(&store, &replica, settings, &mut place)?;
+        let lease = Duration::from_millis(raft_config(settings).election_timeout_max);
+        let image = replica.image();
+        let roster = Roster::new(seat, settings.clone(), lease, image, Arc::clone(view));
+        roster.set_membership(membership);
+        // If there was a leader before this start, there may be one now.
+        let knows_a_leader = store.vote().is_some_and(|vote| vote.leader_id().term > 0);
+        let node = Arc::new(Node {
+            cluster_id: Arc::clone(image.cluster_id()),
+            is_new_seat: seat.is_none(),
+            has_data: replica.was_lost() || image.offset() >= 0,
             store: store.clone(),
-            retry_backoff: settings.retry_backoff.max(Duration::from_millis(1)),
+            disk_space: DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone()),
+            lease: Lease::new(lease),
+            roster,
+            last_contact: Mutex::new(knows_a_leader.then(clock::now)),
             dialer: Dialer::new(settings),
             reachable: Reachable::default(),
-            lease: Arc::clone(&lease),
-        };
-        let cluster_id = Arc::clone(replica.image().cluster_id());
-        let log = Arc::clone(replica.metadata_log());
-        let has_data = replica.was_lost() || replica.image().offset() >= 0;
-        let on_image: OnImage = {
-            let events = events.clone();
-            Box::new(move |image, delta| {
-                // Nobody listens once the controller has stopped.
-                let _ = events.send(QuorumEvent::Image { image, delta });
-            })
-        };
-        let state_machine = StateMachine::open(replica, store.clone(), reserve, on_image)?;
-        let knows_a_leader = store.vote().is_some_and(|vote| vote.leader_id().term > 0);
-        let stall = Arc::default();
-        let electorate = Electorate {
-            contact: Arc::new(Contact::new(knows_a_leader)),
-            store: store.clone(),
-            leader_lease,
-            roster: Arc::clone(&roster),
-            disk_space: Arc::clone(&disk_space),
-            stall: Arc::clone(&stall),
-            has_data,
-            lease: Arc::clone(&lease),
-        };
+            view: Arc::clone(view),
+            events,
+        });
+        node.disk_space.measure_room();
+        let state_machine = StateMachine::open(replica, store, reserve, node.events.clone())?;
         let (change_voters, changes) = mpsc::channel(1);
-        let (raft, running_raft) = watch::channel(None);
-        let server = QuorumServer::new(
-            running_raft,
-            electorate.clone(),
-            cluster_id,
-            log,
-            events.clone(),
-            change_voters,
-        );
-        let started_alone = origin.is_alone;
-        let parts = Parts {
-            config,
-            state_machine: state_machine.clone(),
-            network,
-            electorate,
-            place,
-            events: events.clone(),
-            raft,
-            origin,
-        };
+        let (running, raft) = watch::channel(None);
+        let server = Arc::new(QuorumServer::new(raft, Arc::clone(&node), change_voters));
+        let started_alone = node.is_alone();
 
         let runtime = task::build_runtime(&mut tokio::runtime::Builder::new_current_thread())
             .map_err(|error| StorageError::io("make a runtime for", &dir, error))?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
-        let thread = task::spawn_thread("quorum", move || {
-            runtime.block_on(parts.run(changes, stopped))
-        })
-        .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
+        let machine = state_machine.clone();
+        let consensus = run(node, machine, place, running, changes, stopped);
+        let thread = task::spawn_thread("quorum", move || runtime.block_on(consensus))
+            .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
         Ok(Self {
             runtime: handle,
-            events,
-            disk_space,
-            stall,
-            lease,
-            roster,
             started_alone,
-            server: Arc::new(server),
+            server,
             state_machine,
             stop: Some(stop),
             thread,
@@ -167,89 +105,58 @@ impl Quorum {
     }
 }
 
-impl Parts {
-    /// The life of the consensus on its thread. It ends also when the sender of `stopped` is gone.
-    async fn run(mut self, changes: mpsc::Receiver<Request>, mut stopped: oneshot::Receiver<()>) {
-        let Electorate { roster, store, .. } = &self.electorate;
-        self.network.prefetch_addresses();
-        let admitted = match roster.own() {
-            (_, true) => Ok(()),
-            _ => tokio::select! {
-                biased;
-                _ = &mut stopped => return,
-                admitted = until_seated(&self.electorate, &self.network, &mut self.place, &self.origin) => admitted,
-            },
+/// The life of the consensus on its thread, until the sender of `stopped` is gone. `running` gets openraft's handle once
+/// this node has a seat.
+async fn run(
+    node: Arc<Node>,
+    machine: StateMachine,
+    mut place: Place,
+    running: watch::Sender<Option<Raft>>,
+    changes: mpsc::Receiver<Request>,
+    mut stopped: oneshot::Receiver<()>,
+) {
+    let Node { roster, store, .. } = &*node;
+    // Now, so that an election does not wait for a name server.
+    for (host, _) in roster.others().iter().filter_map(|id| roster.address(*id)) {
+        prefetch(&host);
+    }
+    if node.is_new_seat {
+        let admitted = tokio::select! {
+            biased;
+            _ = &mut stopped => return,
+            admitted = until_seated(&node, &mut place) => admitted,
         };
-        let started = match admitted {
-            Ok(()) => self.start_raft().await,
-            Err(error) => Err(error.to_string()),
-        };
-        let raft = match started {
-            Ok(raft) => raft,
-            // Nobody listens once the controller has stopped.
-            Err(reason) => return drop(self.events.send(QuorumEvent::Failed(reason))),
-        };
-        self.place.advance(0);
-        let watcher = Watcher {
-            raft: raft.clone(),
-            state_machine: self.state_machine.clone(),
-            lease: Arc::clone(&self.electorate.lease),
-            roster: Arc::clone(roster),
-            metadata_dir: self.network.view.metadata_log().dir().to_owned(),
-            events: self.events.clone(),
-            max_bytes_between_snapshots: roster.settings.max_bytes_between_snapshots,
-            place: self.place,
-            floor: self.electorate.floor(),
-            is_new_seat: self.origin.seat.is_none(),
-        };
-        let (electorate, network) = (&self.electorate, &self.network);
-        let disk_space = Arc::clone(&electorate.disk_space);
-        let mut tasks = JoinSet::new();
-        tasks.spawn(watcher.run());
-        tasks.spawn(Reconfigurer::new(raft.clone(), network.clone(), disk_space).run(changes));
-        tasks.spawn(lead(raft.clone(), electorate.clone()));
-        tasks.spawn(find_leaders(
-            raft.clone(),
-            electorate.clone(),
-            network.clone(),
-        ));
-        let _ = stopped.await;
-        tasks.abort_all();
-        if let Err(error) = raft.shutdown().await {
-            tracing::error!(%error, "the consensus did not end in order");
-        }
-        let closed = self.state_machine.close().and_then(|()| store.sync());
-        if let Err(error) = closed {
-            tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
+        if let Err(error) = admitted {
+            return node.report(QuorumEvent::Failed(error.to_string()));
         }
     }
-
-    async fn start_raft(&self) -> Result<Raft, String> {
-        let Electorate {
-            roster,
-            store,
-            lease,
-            ..
-        } = &self.electorate;
-        let id = roster.id();
-        store.resign(id);
-        lease.set_voters(id, roster.membership().get_joint_config().clone());
-        let made = Raft::new(
-            id,
-            Arc::clone(&self.config),
-            self.network.clone(),
-            store.clone(),
-            self.state_machine.clone(),
-        );
-        let raft = made.await.map_err(|error| error.to_string())?;
-        self.raft.send_replace(Some(raft.clone()));
-        Ok(raft)
+    let (id, config) = (roster.id(), Arc::new(raft_config(&roster.settings)));
+    store.resign(id);
+    let raft = match Raft::new(id, config, node.clone(), store.clone(), machine.clone()).await {
+        Ok(raft) => raft,
+        Err(error) => return node.report(QuorumEvent::Failed(error.to_string())),
+    };
+    running.send_replace(Some(raft.clone()));
+    place.advance(0);
+    let mut tasks = JoinSet::new();
+    let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), place);
+    tasks.spawn(watcher);
+    tasks.spawn(Reconfigurer::new(raft.clone(), node.clone()).run(changes));
+    tasks.spawn(lead(raft.clone(), node.clone()));
+    tasks.spawn(find_leaders(raft.clone(), node.clone()));
+    let _ = stopped.await;
+    tasks.abort_all();
+    if let Err(error) = raft.shutdown().await {
+        tracing::error!(%error, "the consensus did not end in order");
+    }
+    if let Err(error) = machine.close().and_then(|()| store.sync()) {
+        tracing::error!(%error, "the quorum's log cannot be closed, the next start reads more of it");
     }
 }
 
 /// Looks for a leader, or stands for election, whenever there is none.
-async fn find_leaders(raft: Raft, electorate: Electorate, network: QuorumNetwork) {
-    if electorate.is_alone() {
+async fn find_leaders(raft: Raft, node: Arc<Node>) {
+    if node.is_alone() {
         if let Err(error) = raft.trigger().elect().await {
             tracing::error!(%error, "the only controller cannot elect itself");
         }
@@ -262,45 +169,33 @@ async fn find_leaders(raft: Raft, electorate: Electorate, network: QuorumNetwork
             return;
         }
     }
-    let timer = ElectionTimer {
-        raft: raft.clone(),
-        election_timeout: electorate.leader_lease,
-        electorate: electorate.clone(),
-        network: network.clone(),
-    };
-    tokio::join!(timer.run(), announce(raft, electorate, network));
+    let elections = stand_for_elections(raft.clone(), node.clone());
+    tokio::join!(elections, announce(raft, node));
 }
 
-/// openraft's settings. A follower votes for nobody else until it has not heard from the leader for the longest election
-/// timeout; see [`ElectionTimer`] for when it asks for votes itself.
-fn raft_config(settings: &QuorumSettings) -> Result<Config, MetadataError> {
+/// openraft's settings. They are not validated, since openraft holds its time limits against timers that are off here.
+fn raft_config(settings: &QuorumSettings) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let longest = millis(settings.election_timeout)
-        .min(millis(settings.fetch_timeout) / 2)
-        .max(20);
-    // openraft has it shorter than both election timeouts.
-    let message_timeout = millis(settings.request_timeout).clamp(1, longest - 2);
-    let config = Config {
+    let lease = millis(settings.election_timeout.min(settings.fetch_timeout / 2)).max(20);
+    Config {
         cluster_name: "controllers".to_owned(),
-        election_timeout_max: longest,
+        // For so long after it has heard from the leader, a follower votes for nobody else.
+        election_timeout_max: lease,
         // The limit for a vote to be answered.
-        election_timeout_min: message_timeout + 1,
-        // The limit for other messages: heartbeats are sent by us.
-        heartbeat_interval: message_timeout,
-        install_snapshot_timeout: millis(settings.fetch_timeout).max(1000) * 5,
+        election_timeout_min: millis(settings.request_timeout).clamp(1, lease),
+        // The limits for entries and snapshots, which `transfer` sets instead.
+        heartbeat_interval: u32::MAX.into(),
+        install_snapshot_timeout: u32::MAX.into(),
         max_payload_entries: MAX_ENTRIES,
         // Snapshots are taken by the size of the log, not by the number of entries.
         snapshot_policy: SnapshotPolicy::Never,
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: ENTRIES_KEPT,
         snapshot_max_chunk_size: settings.snapshot_max_bytes.max(1),
-        // The election timer asks for elections, and signs of life have a timer of their own.
+        // Elections and heartbeats have timers of our own.
         enable_elect: false,
         enable_heartbeat: false,
         enable_tick: false,
         ..Config::default()
-    };
-    config
-        .validate()
-        .map_err(|error| MetadataError::corrupt("controller.quorum.*", error.to_string()))
+    }
 }

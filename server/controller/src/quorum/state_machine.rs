@@ -12,7 +12,7 @@ use bytes::Bytes;
 use highwater_host::clock::now_ms;
 use highwater_metadata::snapshot::write_durably;
 use highwater_metadata::{MetadataError, MetadataReplica, batches_from};
-use highwater_replication::cluster::{ClusterDelta, ClusterImage};
+use highwater_replication::cluster::ClusterDelta;
 use highwater_storage::LeaderEpoch;
 use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
@@ -23,22 +23,19 @@ use super::log_store::LogStore;
 use super::member::{Member, StoredMembership};
 use super::snapshot_meta::SnapshotMetaFile;
 use super::types::{Applied, Entry, LogId, MetadataEntry, QuorumTypes, StorageError, epoch_of};
+use super::{Events, QuorumEvent};
 use crate::reserve::Reserve;
 
 /// How long a controller whose disk is full waits before it tries again to apply what the quorum has agreed on.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 
-/// A new image, for those who act on it. Called on the thread of the consensus, and must not block it long.
-pub(crate) type OnImage = Box<dyn Fn(Arc<ClusterImage>, ClusterDelta) + Send + Sync>;
-
 /// The metadata with the place in the quorum's log that it is at.
 struct State {
     replica: MetadataReplica,
-    last_applied: Option<LogId>,
-    membership: StoredMembership,
+    applied: AppliedState,
     snapshot: Option<SnapshotMetaFile>,
     reserve: Arc<Mutex<Reserve>>,
-    on_image: OnImage,
+    events: Events,
 }
 
 /// The state machine of the consensus.
@@ -54,34 +51,27 @@ impl StateMachine {
         replica: MetadataReplica,
         store: LogStore,
         reserve: Arc<Mutex<Reserve>>,
-        on_image: OnImage,
+        events: Events,
     ) -> Result<Self, MetadataError> {
-        let AppliedState {
-            mut last_applied,
-            mut membership,
-        } = store.applied();
+        let (mut applied, next_offset) = (store.applied(), replica.image().offset() + 1);
         // A metadata log that has lost its tail would skip every later entry: apply them again.
-        if last_applied
-            .is_some_and(|last| store.end_offset_at(last.index) > replica.image().offset() + 1)
-        {
-            (last_applied, membership) = Default::default();
+        if (applied.last_applied).is_some_and(|it| store.end_offset_at(it.index) > next_offset) {
+            applied = AppliedState::default();
         }
         let snapshot = SnapshotMetaFile::read(replica.dir())?;
         // The snapshot was on disk before it was noted that its entries are applied.
         if let Some(meta) = &snapshot
-            && meta.last_log_id > last_applied
-            && replica.image().offset() + 1 >= meta.end_offset
+            && meta.last_log_id > applied.last_applied
+            && next_offset >= meta.end_offset
         {
-            last_applied = meta.last_log_id;
-            membership = meta.membership.clone();
+            applied = meta.applied();
         }
         let state = State {
             replica,
-            last_applied,
-            membership,
+            applied,
             snapshot,
             reserve,
-            on_image,
+            events,
         };
         Ok(Self {
             state: Arc::new(Mutex::new(state)),
@@ -95,12 +85,6 @@ impl StateMachine {
         state.replica.bytes_since_snapshot() >= max_bytes && !state.replica.in_transaction()
     }
 
-    /// The metadata as of the last entry.
-    #[cfg(test)]
-    pub(super) fn image(&self) -> Arc<ClusterImage> {
-        Arc::clone(self.state.lock().replica.image())
-    }
-
     /// Whether the metadata log ends inside a transaction.
     pub(super) fn in_transaction(&self) -> bool {
         self.state.lock().replica.in_transaction()
@@ -110,10 +94,7 @@ impl StateMachine {
     pub(super) fn close(&self) -> Result<(), MetadataError> {
         let state = self.state.lock();
         state.replica.log().flush()?;
-        self.store.set_applied(AppliedState {
-            last_applied: state.last_applied,
-            membership: state.membership.clone(),
-        })
+        self.store.set_applied(state.applied.clone())
     }
 
     /// Does `work`; when the disk is full, does it again until there is space. What the quorum has agreed on cannot be
@@ -122,15 +103,15 @@ impl StateMachine {
         &self,
         mut work: impl FnMut(&mut State) -> Result<T, MetadataError>,
     ) -> Result<T, MetadataError> {
-        let mut is_first_try = true;
+        let mut has_logged = false;
         loop {
-            let error = match work(&mut self.state.lock()) {
-                Err(error) if error.is_storage_full() => error,
+            match work(&mut self.state.lock()) {
+                Err(error) if error.is_storage_full() && !has_logged => {
+                    tracing::error!(%error, "no space for metadata, waiting for some");
+                    has_logged = true;
+                }
+                Err(error) if error.is_storage_full() => {}
                 result => return result,
-            };
-            if is_first_try {
-                tracing::error!(%error, "no space for metadata, waiting for some");
-                is_first_try = false;
             }
             tokio::time::sleep(FULL_DISK_BACKOFF).await;
         }
@@ -139,18 +120,17 @@ impl StateMachine {
 
 impl State {
     fn apply(&mut self, entry: &Entry) -> Result<Applied, MetadataError> {
-        let applied = match &entry.payload {
-            EntryPayload::Blank => Applied::Stale,
-            EntryPayload::Membership(membership) => {
-                self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
-                Applied::Stale
-            }
+        let outcome = match &entry.payload {
             EntryPayload::Normal(metadata) => {
                 self.append(epoch_of(entry.log_id.leader_id.term), metadata)?
             }
+            _ => Applied::Stale,
         };
-        self.last_applied = Some(entry.log_id);
-        Ok(applied)
+        if let EntryPayload::Membership(membership) = &entry.payload {
+            self.applied.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+        }
+        self.applied.last_applied = Some(entry.log_id);
+        Ok(outcome)
     }
 
     fn append(&mut self, epoch: i32, entry: &MetadataEntry) -> Result<Applied, MetadataError> {
@@ -170,8 +150,9 @@ impl State {
         } else {
             return Ok(Applied::Stale);
         };
-        let delta = self.append_batches(&missing, epoch)?;
-        (self.on_image)(Arc::clone(self.replica.image()), delta);
+        let append = || self.replica.append(&missing, epoch, now_ms());
+        let delta = self.reserve.lock().write_when_full(append)?;
+        self.publish(delta);
         Ok(Applied::Appended)
     }
 
@@ -183,25 +164,6 @@ impl State {
             || log.epoch_for_offset(entry.base_offset) == Some(LeaderEpoch(epoch))
     }
 
-    fn append_batches(
-        &mut self,
-        batches: &Bytes,
-        epoch: i32,
-    ) -> Result<ClusterDelta, MetadataError> {
-        let now_ms = now_ms();
-        let replica = &mut self.replica;
-        let mut reserve = self.reserve.lock();
-        reserve.write_when_full(|| replica.append(batches, epoch, now_ms))
-    }
-
-    fn meta(meta: &SnapshotMetaFile) -> SnapshotMeta<u64, Member> {
-        SnapshotMeta {
-            last_log_id: meta.last_log_id,
-            last_membership: meta.membership.clone(),
-            snapshot_id: encode_id(meta),
-        }
-    }
-
     fn build_snapshot(&mut self) -> Result<Snapshot<QuorumTypes>, MetadataError> {
         let (end_offset, epoch) = match self.replica.write_snapshot(now_ms())? {
             Some(id) => (id.end_offset, id.epoch),
@@ -211,8 +173,8 @@ impl State {
         let meta = SnapshotMetaFile {
             end_offset,
             epoch,
-            last_log_id: self.last_applied,
-            membership: self.membership.clone(),
+            last_log_id: self.applied.last_applied,
+            membership: self.applied.membership.clone(),
         };
         meta.write(self.replica.dir())?;
         self.snapshot = Some(meta);
@@ -224,19 +186,14 @@ impl State {
         let Some(meta) = &self.snapshot else {
             return Ok(None);
         };
+        let log = self.replica.metadata_log();
         let content = match meta.end_offset {
             // Nothing is in the metadata log yet.
-            0 => Bytes::new(),
-            _ => {
-                let log = self.replica.metadata_log();
-                match log.read_snapshot(&meta.snapshot_id(), 0, usize::MAX)? {
-                    Some(whole) => whole.bytes,
-                    None => return Ok(None),
-                }
-            }
+            0 => Some(Bytes::new()),
+            _ => (log.read_snapshot(&meta.snapshot_id(), 0, usize::MAX)?).map(|it| it.bytes),
         };
-        Ok(Some(Snapshot {
-            meta: Self::meta(meta),
+        Ok(content.map(|content| Snapshot {
+            meta: meta.for_consensus(),
             snapshot: Box::new(Cursor::new(content.into())),
         }))
     }
@@ -244,36 +201,28 @@ impl State {
     fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta<u64, Member>,
-        content: Bytes,
+        content: &Bytes,
     ) -> Result<(), MetadataError> {
-        let file = decode_id(&meta.snapshot_id)
-            .map(|(end_offset, epoch)| SnapshotMetaFile {
-                end_offset,
-                epoch,
-                last_log_id: meta.last_log_id,
-                membership: meta.last_membership.clone(),
-            })
+        let file = SnapshotMetaFile::received(meta)
             .ok_or_else(|| self.corrupt("the snapshot that was received has no valid id"))?;
+        let id = file.snapshot_id();
         if file.end_offset > self.replica.image().offset() + 1 {
-            let id = file.snapshot_id();
-            let replica = &mut self.replica;
-            let mut reserve = self.reserve.lock();
-            let delta = reserve.write_when_full(|| replica.install_snapshot(&id, &content))?;
-            drop(reserve);
-            (self.on_image)(Arc::clone(self.replica.image()), delta);
+            let install = || self.replica.install_snapshot(&id, content);
+            let delta = self.reserve.lock().write_when_full(install)?;
+            self.publish(delta);
         } else if file.end_offset > 0 {
             // A crash had lost how far the log was. It is kept for others who need one.
-            write_durably(
-                &file.snapshot_id().path(self.replica.dir()),
-                "part",
-                &content,
-            )?;
+            write_durably(&id.path(self.replica.dir()), "part", content)?;
         }
         file.write(self.replica.dir())?;
-        self.last_applied = meta.last_log_id;
-        self.membership = meta.last_membership.clone();
-        self.snapshot = Some(file);
+        (self.applied, self.snapshot) = (file.applied(), Some(file));
         Ok(())
+    }
+
+    fn publish(&self, delta: ClusterDelta) {
+        let image = Arc::clone(self.replica.image());
+        // Nobody listens once the controller has stopped.
+        let _ = self.events.send(QuorumEvent::Image { image, delta });
     }
 
     fn corrupt(&self, reason: &str) -> MetadataError {
@@ -281,23 +230,12 @@ impl State {
     }
 }
 
-/// The id of a snapshot as the consensus carries it: what Kafka calls it, and the entry it ends with.
-fn encode_id(meta: &SnapshotMetaFile) -> String {
-    let index = meta.last_log_id.map_or(0, |log_id| log_id.index);
-    format!("{}-{}-{index}", meta.end_offset, meta.epoch)
-}
-
-fn decode_id(id: &str) -> Option<(i64, i32)> {
-    let mut parts = id.split('-');
-    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
-}
-
 impl RaftStateMachine<QuorumTypes> for StateMachine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
-        let state = self.state.lock();
-        Ok((state.last_applied, state.membership.clone()))
+        let applied = self.state.lock().applied.clone();
+        Ok((applied.last_applied, applied.membership))
     }
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, StorageError>
@@ -328,14 +266,12 @@ impl RaftStateMachine<QuorumTypes> for StateMachine {
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let content = Bytes::from(snapshot.into_inner());
-        let installed = self
-            .when_there_is_space(|state| {
-                state.install_snapshot(meta, content.clone())?;
-                self.store.on_snapshot_durable(meta.last_log_id)
-            })
-            .await;
+        let installed = self.when_there_is_space(|state| {
+            state.install_snapshot(meta, &content)?;
+            self.store.on_snapshot_durable(meta.last_log_id)
+        });
         let failed = |error| StorageIOError::write_snapshot(Some(meta.signature()), &error);
-        installed.map_err(|error| failed(error).into())
+        installed.await.map_err(|error| failed(error).into())
     }
 
     async fn get_current_snapshot(
@@ -348,13 +284,26 @@ impl RaftStateMachine<QuorumTypes> for StateMachine {
 
 impl RaftSnapshotBuilder<QuorumTypes> for StateMachine {
     async fn build_snapshot(&mut self) -> Result<Snapshot<QuorumTypes>, StorageError> {
-        let snapshot = self
-            .when_there_is_space(|state| {
-                let snapshot = state.build_snapshot()?;
-                self.store.on_snapshot_durable(snapshot.meta.last_log_id)?;
-                Ok(snapshot)
-            })
-            .await;
-        snapshot.map_err(|error| StorageIOError::write_snapshot(None, &error).into())
+        let built = self.when_there_is_space(|state| {
+            let snapshot = state.build_snapshot()?;
+            self.store.on_snapshot_durable(snapshot.meta.last_log_id)?;
+            Ok(snapshot)
+        });
+        let failed = |error| StorageIOError::write_snapshot(None, &error).into();
+        built.await.map_err(failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_replication::cluster::ClusterImage;
+
+    use super::*;
+
+    impl StateMachine {
+        /// The metadata as of the last entry.
+        pub(in crate::quorum) fn image(&self) -> Arc<ClusterImage> {
+            Arc::clone(self.state.lock().replica.image())
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The stores against openraft's own tests of them, and what those do not know of: the metadata log.
 
+mod hooks;
 mod interrupted_install;
 
 use std::path::Path;
@@ -58,7 +59,12 @@ impl Files {
         let store = LogStore::open(&dir.join("quorum-log"), Durability::Always);
         let store = store.expect("the quorum's log opens");
         let reserve = Arc::new(Mutex::new(Reserve::new(dir)));
-        let machine = StateMachine::open(replica, store.clone(), reserve, Box::new(|_, _| {}));
+        let machine = StateMachine::open(
+            replica,
+            store.clone(),
+            reserve,
+            tokio::sync::mpsc::unbounded_channel().0,
+        );
         Self {
             machine: machine.expect("the state machine opens"),
             store,
@@ -396,7 +402,7 @@ fn entries_of_another_history_conflict_before_anything_is_applied_or_truncated()
             entries: vec![entry],
             leader_commit: None,
         };
-        conflict(&store, applied, &request, None).expect("read")
+        conflict(&store, applied, &request, None)
     };
     let mut applied = History::default();
     assert_eq!(check(&applied, own), None);

@@ -32,17 +32,8 @@ impl MetadataEntry {
 
 impl fmt::Debug for MetadataEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl fmt::Display for MetadataEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "offsets {}..{} of epoch {}",
-            self.base_offset, self.end_offset, self.epoch
-        )
+        let offsets = self.base_offset..self.end_offset;
+        write!(f, "offsets {offsets:?} of epoch {}", self.epoch)
     }
 }
 

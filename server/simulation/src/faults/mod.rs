@@ -1,6 +1,7 @@
 //! What goes wrong, and when. A fault is a function that breaks something, waits, and puts it right as an operator
 //! would. Each runs on a thread of its own, so that they overlap.
 
+mod addresses;
 mod aimed;
 mod disk;
 mod elections;
@@ -76,6 +77,8 @@ const QUORUM_FAULTS: &[(Fault, u32)] = &[
     (quorum::deposed_leader, 4),
     (quorum::second_machine, 2),
     (quorum::change_voters, 4),
+    (addresses::new_address, 3),
+    (addresses::outsider_returns, 2),
 ];
 
 /// Most faults of the quorum are possible only now and then, so several are tried.

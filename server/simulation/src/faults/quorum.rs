@@ -14,6 +14,7 @@ use super::network::{both_ways, others, with_link_fault};
 use super::process::stop_or_kill;
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
 use crate::admin::change_metadata;
+use crate::node::Node;
 use crate::plan::{METADATA_LOG, VotersBy, one_of};
 use crate::quorum::{Ids, LostDisk};
 use crate::story;
@@ -27,7 +28,7 @@ const ELECTION_MS: u64 = 8000;
 const POLL_MS: u64 = 250;
 
 /// The whole disk where the round lets the node lose records.
-fn path_to_lose(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) -> &'static str {
+pub(super) fn path_to_lose(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) -> &'static str {
     if stage.may_damage(node.plan) && rng.u8(..4) != 0 {
         WHOLE_DISK
     } else {
@@ -36,10 +37,20 @@ fn path_to_lose(stage: &Stage<'_>, node: &Claim<'_>, rng: &mut Rng) -> &'static 
 }
 
 /// Polls until `is_done`, for at most `timeout_ms`.
-fn wait_until(timeout_ms: u64, mut is_done: impl FnMut() -> bool) {
+pub(super) fn wait_until(timeout_ms: u64, mut is_done: impl FnMut() -> bool) {
     let deadline_ms = now_ms() + timeout_ms;
     while !is_done() && now_ms() < deadline_ms {
         wait(POLL_MS);
+    }
+}
+
+/// Makes a copy pass for the controller's own disk.
+pub(super) fn vouch_for(node: &Node) {
+    let files = sorted_entries(&node.disk.root().join(METADATA_LOG));
+    for name in files.iter().filter_map(|path| path.file_name()) {
+        if name.to_string_lossy().starts_with(PLACE_FILES) {
+            node.disk.erase(&Path::new(METADATA_LOG).join(name));
+        }
     }
 }
 
@@ -71,12 +82,7 @@ pub(super) fn undetected_restore(stage: &Stage<'_>, rng: &mut Rng) -> Option<()>
     let lost = cluster.quorum.lose_disk(node.plan.id)?;
     announce("undetected restore", format_args!("node {}", node.plan.id));
     swap(stage, &node, rng, WHOLE_DISK, Some(&backup));
-    let files = sorted_entries(&node.disk.root().join(METADATA_LOG));
-    for name in files.iter().filter_map(|path| path.file_name()) {
-        if name.to_string_lossy().starts_with(PLACE_FILES) {
-            node.disk.erase(&Path::new(METADATA_LOG).join(name));
-        }
-    }
+    vouch_for(&node);
     wait(RESTORE_MS);
     node.start();
     drop(lost);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +82,8 @@ pub(super) struct Client {
     pub(super) context: Arc<Context>,
     pub(super) rng: Rng,
     name: String,
-    connections: BTreeMap<i32, highwater_client::Client>,
+    /// To each address that a broker can have.
+    connections: BTreeMap<IpAddr, highwater_client::Client>,
     partitions: BTreeMap<PartitionId, Partition>,
     uses_topic: fn(&Topic) -> bool,
     /// The broker that gets the requests which any can answer.
@@ -103,12 +105,8 @@ impl Client {
             reconnect_backoff: Backoff::new(Duration::from_millis(200), RETRY_BACKOFF),
             ..ClientConfig::named(name.clone())
         });
-        let connect = |id| {
-            highwater_client::Client::new(
-                plan::ip(id).to_string(),
-                plan::CLIENT_PORT,
-                Arc::clone(&config),
-            )
+        let connect = |ip: IpAddr| {
+            highwater_client::Client::new(ip.to_string(), plan::CLIENT_PORT, Arc::clone(&config))
         };
         Client {
             context: Arc::clone(context),
@@ -116,7 +114,8 @@ impl Client {
             connections: context
                 .brokers
                 .iter()
-                .map(|&id| (id, connect(id)))
+                .flat_map(|&id| plan::ips(id))
+                .map(|ip| (ip, connect(ip)))
                 .collect(),
             partitions: BTreeMap::new(),
             uses_topic: |topic| !topic.is_transactional,
@@ -155,7 +154,7 @@ impl Client {
     }
 
     pub(super) fn connection(&self, broker: i32) -> &highwater_client::Client {
-        &self.connections[&broker]
+        &self.connections[&plan::ip(broker)]
     }
 
     pub(super) async fn call<R: Request>(

@@ -8,7 +8,7 @@ use super::NODES;
 use super::support::{Cluster, wait_until};
 
 /// The leader and the two others, all voters and with topic a.
-fn three_with_a(cluster: &Cluster) -> [i32; 3] {
+pub(super) fn three_with_a(cluster: &Cluster) -> [i32; 3] {
     cluster.create("a");
     cluster.until_alike(&["a"]);
     cluster.until_all_vote();
@@ -17,7 +17,7 @@ fn three_with_a(cluster: &Cluster) -> [i32; 3] {
 }
 
 /// Time for several elections passes without one.
-fn assert_nobody_leads(cluster: &Cluster) {
+pub(super) fn assert_nobody_leads(cluster: &Cluster) {
     for _ in 0..100 {
         std::thread::sleep(Duration::from_millis(20));
         for node in cluster.running() {

@@ -57,6 +57,8 @@ struct Gate {
     server: Arc<QuorumServer>,
     cuts: Cuts,
     trap: Arc<Mutex<Option<Trap>>>,
+    /// How long a byte of a request takes to this node.
+    byte_time: Duration,
 }
 
 impl RequestHandler for Gate {
@@ -66,6 +68,9 @@ impl RequestHandler for Gate {
         let body = frame.split_off(10);
         let (gate, ctx) = (Arc::clone(self), ctx.clone());
         Dispatched::Running(Box::pin(async move {
+            if !gate.byte_time.is_zero() {
+                tokio::time::sleep(gate.byte_time * body.len() as u32).await;
+            }
             let envelope: Envelope = postcard::from_bytes(&body).expect("a message");
             let sender = node_id(envelope.sender);
             let is_cut = |from, to| gate.cuts.lock().contains(&(from, to));
@@ -91,12 +96,16 @@ struct Node {
     port: u16,
     /// Differs from its key for a second machine of another node.
     node_id: i32,
+    /// The machine on which its directory was formatted.
+    directory: i32,
     /// `controller.quorum.voters`.
     list: Vec<i32>,
     /// Bound without listening, so that no other test gets the port while the node is down.
     _reserved_port: TcpSocket,
     /// What of the metadata log a crash has lost: everything from this offset on.
     lost_from: Option<i64>,
+    /// [`Gate::byte_time`].
+    byte_time: Duration,
     running: Option<(Controller, SocketServer)>,
 }
 
@@ -221,9 +230,11 @@ impl Cluster {
                     dir,
                     port,
                     node_id: node,
+                    directory: node,
                     list: NODES.to_vec(),
                     _reserved_port: socket,
                     lost_from: None,
+                    byte_time: Duration::ZERO,
                     running: None,
                 },
             );
@@ -249,7 +260,7 @@ impl Cluster {
                     id,
                     ..self.voter(node)
                 },
-                directory_id: voters::directory_id(id),
+                directory_id: voters::directory_id(self.nodes[&node].directory),
                 bootstrap_servers: vec![("127.0.0.1".to_owned(), self.port(1))],
                 election_timeout: Duration::from_millis(400),
                 fetch_timeout: Duration::from_millis(800),
@@ -318,6 +329,7 @@ impl Cluster {
             server: Arc::clone(controller.handle().quorum_server().expect("a controller")),
             cuts: Arc::clone(&self.cuts),
             trap: Arc::clone(&self.trap),
+            byte_time: node.byte_time,
         }));
         node.running = Some((controller, server));
         Ok(())
@@ -369,7 +381,25 @@ impl Cluster {
         let (dir, list) = (self.backup(original), self.nodes[&original].list.clone());
         let node = self.nodes.get_mut(&machine).expect("a node");
         (node.dir, node.list, node.node_id) = (dir, list, original);
+        node.directory = original;
         self.restart(machine);
+    }
+
+    /// Gives a node that does not run the address of the machine `spare`, which never runs.
+    pub(super) fn readdress(&mut self, id: i32, spare: i32) {
+        let port = self.port(spare);
+        self.nodes.get_mut(&id).expect("a node").port = port;
+    }
+
+    /// Makes `machine` a second one with this `node.id`.
+    pub(super) fn rename(&mut self, machine: i32, node_id: i32) {
+        self.nodes.get_mut(&machine).expect("a node").node_id = node_id;
+    }
+
+    /// From its next start on, requests get to this node at this rate.
+    pub(super) fn slow_down(&mut self, id: i32, bytes_per_second: u32) {
+        self.nodes.get_mut(&id).expect("a node").byte_time =
+            Duration::from_secs(1) / bytes_per_second;
     }
 
     /// Waits until all that run vote with the directories that they have.

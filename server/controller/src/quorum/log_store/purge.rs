@@ -5,7 +5,9 @@
 
 use openraft::LogIdOptionExt as _;
 
-use super::{AppliedState, Durability, Entry, Inner, LogId, LogStore, MetadataError, Record};
+use super::{
+    Contents, Durability, Entry, Inner, LogId, LogStore, MetadataError, Record, Seat, encode,
+};
 
 /// The file is rewritten when purged entries take more than this and more than half of it.
 const MIN_GARBAGE_BYTES: u64 = 1 << 20;
@@ -24,15 +26,16 @@ impl LogStore {
         if inner.durability == Durability::WithRequests {
             return Ok(());
         }
-        if inner.purged > snapshot.max(inner.applied.last_applied) {
+        let contents = &inner.contents;
+        if contents.purged > snapshot.max(contents.applied.last_applied) {
             return inner.reset(snapshot, first);
         }
         if let Some(last) = snapshot
-            && snapshot > inner.purged
-            && inner.slot(last.index).map(|slot| slot.log_id) != snapshot
+            && snapshot > contents.purged
+            && contents.slot(last.index).map(|slot| slot.log_id) != snapshot
         {
             // The snapshot was installed, and the log that it replaces is still there.
-            inner.truncate(last.index)?;
+            inner.write(vec![Record::Truncate(last.index)])?;
             inner.purge(last)?;
         }
         Ok(())
@@ -51,18 +54,15 @@ impl LogStore {
 
 impl Inner {
     pub(super) fn purge(&mut self, upto: LogId) -> Result<(), MetadataError> {
-        self.slots.retain(|slot| slot.log_id.index > upto.index);
-        self.purged = Some(upto);
+        self.contents.purge(upto);
         self.pending_purge = Some(upto);
         self.update_summary();
-        self.reset_cache();
-        self.live_bytes = self.slots.iter().map(|slot| slot.extent.size_bytes()).sum();
         self.write_purge_if_covered()
     }
 
     pub(super) fn write_pending_purge(&mut self) -> Result<(), MetadataError> {
         if let Some(upto) = self.pending_purge {
-            self.append_records(&[Record::Purge(upto)])?;
+            self.write(vec![Record::Purge(upto)])?;
             self.pending_purge = None;
         }
         Ok(())
@@ -74,8 +74,9 @@ impl Inner {
             return Ok(());
         }
         self.write_pending_purge()?;
-        let garbage = self.file.end().saturating_sub(self.live_bytes);
-        if garbage <= MIN_GARBAGE_BYTES.max(self.live_bytes) {
+        let slots = self.contents.slots.iter();
+        let live_bytes = slots.map(|slot| slot.extent.size_bytes()).sum();
+        if self.file.end().saturating_sub(live_bytes) <= MIN_GARBAGE_BYTES.max(live_bytes) {
             return Ok(());
         }
         match self.rewrite(None) {
@@ -95,13 +96,34 @@ impl Inner {
             backup = %backup.display(),
             "the quorum's log was purged for a snapshot that is not on disk; this controller votes again when it has caught up with the active one"
         );
-        self.slots.clear();
-        self.reset_cache();
-        self.live_bytes = 0;
-        self.purged = snapshot;
-        self.applied = AppliedState::default();
-        self.is_unseated = true;
-        self.rewrite(snapshot.is_none().then_some(&first))?;
+        self.contents = Contents {
+            vote: self.contents.vote,
+            purged: snapshot,
+            is_unseated: true,
+            seat: self.contents.seat,
+            ..Contents::default()
+        };
+        self.rewrite(snapshot.is_none().then_some(first))
+    }
+
+    /// Writes the file anew without what is gone. `first` begins a log that has no entries.
+    fn rewrite(&mut self, first: Option<Entry>) -> Result<(), MetadataError> {
+        let old = &self.contents;
+        let mut records = Vec::from_iter(old.vote.map(Record::Vote));
+        records.extend((old.seat != Seat::default()).then_some(Record::Seat(old.seat)));
+        records.push(Record::Unseated(old.is_unseated));
+        records.push(Record::Applied(old.applied.clone()));
+        records.extend(old.purged.map(Record::Purge));
+        for slot in &old.slots {
+            records.push(Record::Entry(self.entry(slot)?));
+        }
+        records.extend(first.map(Record::Entry));
+        let encoded: Result<Vec<_>, _> = records.iter().map(encode).collect();
+        let extents = self.file.rewrite(&encoded?)?;
+        self.contents = Contents::default();
+        for (record, extent) in records.into_iter().zip(extents) {
+            self.contents.take(record, extent)?;
+        }
         self.update_summary();
         Ok(())
     }

@@ -25,19 +25,20 @@ fn nodes(text: &str) -> Vec<Standing> {
             unused_term: last,
             voters: voters.clone(),
             has_data: kind == "r" || last > 0,
+            stored_seat: ["s", "c"].contains(&kind).then_some(id),
             ..Standing::default()
         }
     };
     running.map(standing).collect()
 }
 
-/// What controller 1 decides.
+/// What controller 1 decides, with a list of all.
 fn decided(text: &str, change: impl FnOnce(&mut Round)) -> Admission {
     let mut answers = nodes(text);
     let own = answers.remove(0);
     let mut round = Round {
         answers,
-        change: text.starts_with('c').then_some(Change::Copied),
+        listed: node_ids(&own.voters[0]),
         ..Round::default()
     };
     change(&mut round);
@@ -71,9 +72,11 @@ fn who_gets_a_seat() {
         ("e s5", votes(5)),
         ("c4 -", Wait(Voters([2].into()))),
         ("e e s5", Wait(Recovery)),
-        ("e e s5 s5", votes(5)),
+        ("e e s5 s5", Wait(Recovery)),
+        ("c4 e", votes(4)),
         ("c4 c6 c5", votes(6)),
-        ("e c6 s5", votes(6)),
+        ("e c6 s5", Wait(Leader)),
+        ("c6 e s5", votes(6)),
         ("c6 s4/6 s5/6", votes(6)),
         ("c4 s6/6 s5/6", Wait(Leader)),
         ("c4", votes(4)),
@@ -91,7 +94,7 @@ fn a_committed_membership_lets_a_learner_join_whoever_else_answers() {
 
 #[test]
 fn a_majority_founds_only_what_was_formatted_as_new_and_has_no_history() {
-    let declared = |text| decided(text, |round| round.is_declared_new = true);
+    let declared = |text| decided(text, |round| round.listed.clear());
     assert_eq!(declared("e e -"), votes(0));
     assert!(matches!(declared("e - -"), Admission::Wait(_)));
     assert!(matches!(declared("e s5 -"), Admission::Wait(_)));
@@ -108,14 +111,27 @@ fn a_copy_of_the_only_voter_hears_all_that_its_settings_name() {
 }
 
 #[test]
-fn a_voter_with_only_a_new_address_needs_a_majority() {
-    let readdressed = |text| decided(text, |round| round.change = Some(Change::Readdressed));
-    assert_eq!(readdressed("c4 s5 -"), votes(5));
-    assert_eq!(readdressed("c4 s5 s5"), Admission::Wait(Awaited::Leader));
-    assert_eq!(
-        readdressed("c4 - -"),
-        Admission::Wait(Awaited::Voters([2, 3].into()))
-    );
+fn a_copy_resumes_only_the_seat_that_it_has_stored() {
+    for listed in [vec![], vec![1, 2, 3]] {
+        let decided = |stored_seat| {
+            let mut answers = nodes("c6 c6 s5");
+            let mut own = answers.remove(0);
+            own.stored_seat = Some(stored_seat);
+            let listed = BTreeSet::from_iter(listed.clone());
+            let has_silent_server = false;
+            decide(
+                &own,
+                &Round {
+                    answers,
+                    listed,
+                    has_silent_server,
+                },
+            )
+        };
+        assert_eq!(decided(1), votes(6));
+        // That of an observer, or of a voter that has been replaced.
+        assert_eq!(decided((2 * NEW) | 1), Admission::Wait(Awaited::Leader));
+    }
 }
 
 #[test]
@@ -127,16 +143,19 @@ fn one_of_two_voters_is_not_replaced_while_the_other_leads() {
 }
 
 #[test]
-fn an_observer_stands_for_its_voter_only_at_that_ones_address() {
-    for (port, admission) in [
-        (3, votes(5)),
-        (4, Admission::Wait(Awaited::Voters([3].into()))),
-    ] {
-        let decided = decided("e s5 s5", |round| {
-            round.answers[0].addresses = vec![(3, ("three".to_owned(), 3))];
-            (round.answers[1].id, round.answers[1].address) = (NEW | 3, ("three".to_owned(), port));
-        });
-        assert_eq!(decided, admission);
+fn a_node_without_a_voters_log_answers_for_it_only_where_a_list_names_it() {
+    for other in ["c4 s5 e", "c4 s5 s9"] {
+        let decided = |has_list: bool| {
+            decided(other, |round| {
+                round.answers[1].id = NEW | 3;
+                round.listed.retain(|_| has_list);
+            })
+        };
+        let Admission::Vote { floor, .. } = decided(true) else {
+            panic!("no seat beside {other}");
+        };
+        assert_eq!(floor, entry(5));
+        assert_eq!(decided(false), Admission::Wait(Awaited::Voters([3].into())));
     }
 }
 
@@ -157,16 +176,4 @@ fn an_observer_does_not_raise_the_floor() {
         panic!("no seat");
     };
     assert_eq!(floor, entry(5));
-}
-
-#[test]
-fn beside_an_earlier_release_the_old_seat_is_taken_when_the_leader_calls() {
-    let called = |committed| {
-        decided("e s5 s5", |round| {
-            round.answers[0].knows_asker = true;
-            (round.has_earlier_release, round.committed) = (true, committed);
-        })
-    };
-    assert_eq!(called(None), Admission::Wait(Awaited::Leader));
-    assert_eq!(called(entry(5)), votes(5));
 }

@@ -1,0 +1,94 @@
+//! Controllers with new addresses, and behind slow links.
+
+use super::NODES;
+use super::seats::{assert_nobody_leads, three_with_a};
+use super::support::{Cluster, wait_until};
+use crate::ControllerSettings;
+
+fn without_list() -> Cluster {
+    let mut cluster = Cluster::stopped(|_| {});
+    for node in NODES {
+        cluster.format(node, &NODES);
+        cluster.restart(node);
+    }
+    cluster
+}
+
+fn moved_voter_keeps_its_vote(mut cluster: Cluster) {
+    let [_, moved, dying] = three_with_a(&cluster);
+    cluster.kill(moved);
+    cluster.kill(dying);
+    cluster.readdress(moved, 5);
+    cluster.restart(moved);
+    cluster.create("b");
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn a_voter_with_a_new_address_keeps_its_vote() {
+    moved_voter_keeps_its_vote(without_list());
+}
+
+#[test]
+fn a_voter_with_a_new_address_keeps_its_vote_before_the_others_have_the_new_list() {
+    moved_voter_keeps_its_vote(Cluster::start());
+}
+
+#[test]
+fn an_observer_with_a_new_address_does_not_vote_for_the_voter_with_its_id() {
+    let mut cluster = without_list();
+    three_with_a(&cluster);
+    cluster.format(4, &[]);
+    cluster.rename(4, 3);
+    cluster.restart(4);
+    cluster.until_alike(&["a"]);
+    cluster.kill(1);
+    cluster.kill(4);
+    cluster.create("b");
+    cluster.stop_all();
+    cluster.readdress(4, 5);
+    cluster.restart(1);
+    cluster.restart(4);
+    assert_nobody_leads(&cluster);
+    cluster.restart(2);
+    cluster.until_alike(&["a", "b"]);
+}
+
+/// A follower has missed 100 kB, which take 2 s in one message. Then the leader has only that follower.
+fn slow_follower_catches_up(settings: fn(&mut ControllerSettings), needs_snapshot: bool) {
+    let mut cluster = Cluster::start_with(settings);
+    let [_, slow, _] = three_with_a(&cluster);
+    cluster.kill(slow);
+    let big = "b".repeat(100_000);
+    cluster.create(&big);
+    let server = || cluster.handle(cluster.leader()).quorum_server().cloned();
+    let mut number = 0;
+    wait_until("what it lacks is purged", || {
+        number += 1;
+        cluster.create(&format!("c{number}"));
+        !needs_snapshot || server().expect("a controller").first_index() > Some(10)
+    });
+    let leader = cluster.leader();
+    cluster.slow_down(slow, 50_000);
+    cluster.restart(slow);
+    cluster.kill(6 - leader - slow);
+    cluster.create("last");
+    wait_until("it has everything", || {
+        let image = cluster.handle(slow).image();
+        image.topic(&big).is_some() && image.topic("last").is_some()
+    });
+}
+
+#[test]
+fn entries_get_over_a_link_on_which_they_take_many_leases() {
+    slow_follower_catches_up(|_| {}, false);
+}
+
+#[test]
+fn a_snapshot_gets_over_a_link_on_which_each_part_takes_many_leases() {
+    let settings = |settings: &mut ControllerSettings| {
+        settings.quorum.max_bytes_between_snapshots = 2_000;
+        settings.quorum.snapshot_max_bytes = 1 << 20;
+    };
+    slow_follower_catches_up(settings, true);
+}

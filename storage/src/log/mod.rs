@@ -194,13 +194,6 @@ impl Log {
         self.location.load().log_dir.calls.begin()
     }
 
-    /// Whether the watchdog has found that the log directory hangs.
-    #[doc(hidden)]
-    #[inline]
-    pub fn is_disk_hung(&self) -> bool {
-        self.location.load().log_dir.calls.hangs()
-    }
-
     /// The id of the partition's topic, if it has been told.
     pub fn topic_id(&self) -> Option<TopicId> {
         *self.topic_id.lock()

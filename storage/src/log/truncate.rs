@@ -180,6 +180,7 @@ impl Log {
         self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
         // The batch that held the start may be gone; it comes back whole, if at all.
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
+        // A map that `active` makes meanwhile ends at its size, and so has none of the bytes that go.
         active.take_over_from(last)?;
         self.reload_producers(writer, new_end)?;
         // Or a power cut could bring the batches back among later ones.

@@ -182,6 +182,12 @@ impl LogManager {
             .collect()
     }
 
+    /// Whether the last look has found a directory that hangs.
+    #[doc(hidden)]
+    pub fn hangs(&self) -> bool {
+        self.data_dirs().iter().any(|dir| dir.calls.hangs())
+    }
+
     /// Puts back the marks of a clean stop that were found, for a start that ends after logs were opened and before
     /// anything was written to them. The manager must not be used afterwards.
     ///

@@ -156,7 +156,7 @@ impl Partition {
     /// The lag timer: proposes that members leave that lag for too long, and moves the high
     /// watermark past replicas that are not waited for any more.
     pub fn on_lag_check(self: &Arc<Self>) {
-        if !self.leads_followers() || self.gives_way() {
+        if !self.leads_followers() {
             return;
         }
         self.lead(|leader, partition| {
@@ -182,7 +182,7 @@ impl Partition {
 
     /// The metadata of brokers changed: a replica that was fenced is not waited for any more.
     pub fn on_brokers_changed(self: &Arc<Self>) {
-        if self.leads_followers() && !self.gives_way() {
+        if self.leads_followers() {
             self.move_high_watermark();
         }
     }

@@ -171,13 +171,6 @@ impl Partition {
         self.is_out_of_space.store(false, Ordering::Relaxed);
     }
 
-    /// Whether its disk hangs and another in-sync replica can take its place. It serves nobody then, because the
-    /// metadata that end its leadership may never get past that disk.
-    pub(in crate::runtime) fn gives_way(&self) -> bool {
-        let is_other = |id: &BrokerId| *id != self.context.local_broker();
-        self.log.is_disk_hung() && self.view.load().isr.iter().any(is_other)
-    }
-
     /// What it is, as of now.
     pub fn view(&self) -> Arc<PartitionView> {
         self.view.load_full()
@@ -368,7 +361,6 @@ impl Partition {
         let view = self.view.load();
         check_leader_epoch(view.leader_epoch, requested_epoch)?;
         match view.role {
-            _ if self.gives_way() => Err(view.not_leader()),
             RoleView::Leader { .. } => Ok(view),
             // A reader would skip records that the leader may have.
             RoleView::Follower if !leader_only && self.log.first_hole().is_none() => Ok(view),

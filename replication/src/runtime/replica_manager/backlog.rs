@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use super::ReplicaManager;
 
-/// For so long at a time, the backlog keeps a change of the metadata waiting.
-const TURN: Duration = Duration::from_millis(100);
+/// For so long at a time, each kind of work in the backlog keeps a change of the metadata waiting.
+pub(super) const TURN: Duration = Duration::from_millis(100);
 /// Logs are deleted in at most so many steps, because each step writes the checkpoints.
 const MAX_DELETION_STEPS: usize = 100;
 /// A step deletes at least so many.
@@ -22,7 +22,7 @@ const MIN_DELETION_STEP: usize = 50;
 /// What is left to do. It changes only under the lock on changes.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
-    /// By topic, the replicas that do not have their roles yet: they have no log, or its disk hangs.
+    /// By topic, the replicas whose logs are yet to be created or opened.
     pub(super) roles: BTreeMap<Arc<str>, BTreeSet<i32>>,
     /// Logs that are hosted no more.
     deletions: BTreeSet<TopicPartition>,
@@ -54,8 +54,8 @@ impl ReplicaManager {
     #[doc(hidden)]
     pub fn work_on_backlog(&self, now_ms: i64) -> bool {
         let changes = self.changes.lock();
+        self.delete_backlog(now_ms, Some(clock::now() + TURN));
         let deadline = Some(clock::now() + TURN);
-        self.delete_backlog(now_ms, deadline);
         let image = Arc::clone(&self.context.image());
         let mut topics = Vec::from_iter(self.backlog.borrow().roles.clone());
         // A small topic does not wait for a large one.
@@ -66,7 +66,7 @@ impl ReplicaManager {
             }
         }
         MutexGuard::unlock_fair(changes);
-        is_over(deadline)
+        is_over(deadline) || !self.backlog.borrow().deletions.is_empty()
     }
 
     /// Deletes all logs that wait for it, which the next start would only set aside. Blocks.

@@ -1,8 +1,8 @@
 //! Where the replicas of this broker lie, and what the controller is told of it (KIP-858).
 //!
 //! A broker with several log directories tells in which one each replica lies. Any broker tells when a replica cannot
-//! be used where it lies, so that another one leads: its log has failed or could not be opened, its disk hangs, or it
-//! leads and found the disk full. It tells the directory again when it can be used.
+//! be used where it lies, so that another one leads: its log has failed or could not be opened, or it leads and found
+//! the disk full. It tells the directory again when it can be used.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -94,7 +94,7 @@ impl ReplicaManager {
         if partition.log().failure().is_some() {
             return None;
         }
-        if partition.is_out_of_space() || partition.log().is_disk_hung() {
+        if partition.is_out_of_space() {
             let own = self.local_broker();
             let others_are_in_sync = image.isr.iter().any(|id| *id != own);
             let is_told = image.directory_of(own) == LOST_DIRECTORY;
@@ -272,13 +272,20 @@ impl ReplicaManager {
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
             let log_dir = log_dir.display();
             if hangs {
-                tracing::error!(%log_dir, "a log directory hangs: other in-sync replicas take over, where there are any");
+                tracing::error!(%log_dir, "a log directory hangs: other in-sync replicas take over, if there are any");
             } else {
                 tracing::info!(%log_dir, "a log directory answers again");
-                self.backlog_due.notify_one();
             }
-            self.context.on_places_changed();
         }
+    }
+
+    /// Whether a log directory hangs and other brokers can take over. The broker has to give way as a whole: its network
+    /// threads, its fetchers and the thread that applies the metadata all serve every directory, and get stuck in turn.
+    #[doc(hidden)]
+    pub fn wants_fence(&self) -> bool {
+        let own = self.local_broker();
+        let has_stand_in = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);
+        self.logs.hangs() && self.partitions().iter().any(has_stand_in)
     }
 
     /// From now on retires the replicas whose logs fail. Gives the task that does it.

@@ -71,6 +71,8 @@ impl ReplicaManager {
             .replicas
             .resize(topic.partitions.len(), Replica::Elsewhere);
         let settings = self.topic_settings(image, &topic.name);
+        // A coordinator needs its partition as soon as the metadata make this broker the leader.
+        let may_wait = !is_internal(&topic.name);
         let mut is_place_unknown = false;
         let (mut given_up, mut later) = (Vec::new(), BTreeSet::new());
         for index in partitions {
@@ -82,7 +84,7 @@ impl ReplicaManager {
             if !partition.replicas.contains(&self.local_broker()) {
                 let gone = std::mem::replace(slot, Replica::Elsewhere);
                 given_up.extend(self.give_up(topic, *index, &gone));
-            } else if self.has_to_wait(topic, partition, slot, deadline) {
+            } else if may_wait && !matches!(slot, Replica::Online(_)) && is_over(deadline) {
                 later.insert(*index);
             } else {
                 is_place_unknown |= !self.is_place_known(partition, slot);
@@ -103,25 +105,6 @@ impl ReplicaManager {
         });
         if is_place_unknown {
             self.context.on_places_changed();
-        }
-    }
-
-    /// Whether the replica in `slot` gets its role later, so that it holds up no other. A coordinator needs its partition
-    /// as soon as the metadata make this broker the leader.
-    fn has_to_wait(
-        &self,
-        topic: &TopicImage,
-        partition: &PartitionImage,
-        slot: &Replica,
-        deadline: Option<Instant>,
-    ) -> bool {
-        match slot {
-            Replica::Elsewhere => !is_internal(&topic.name) && is_over(deadline),
-            Replica::Online(online) => {
-                let leads = partition.leader == Some(self.local_broker());
-                !leads && online.gives_way() && online.is_held_up()
-            }
-            Replica::Offline { .. } => false,
         }
     }
 

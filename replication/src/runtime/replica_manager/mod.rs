@@ -17,15 +17,16 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use highwater_host::clock;
 use highwater_storage::{BrokerId, LogManager, TopicId};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 pub use peers::Peers;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-use self::backlog::Backlog;
+use self::backlog::{Backlog, TURN};
 use self::failure_reports::FailedLogs;
 use self::hosted::Hosted;
 use self::leaderless::Leaderless;
@@ -138,24 +139,20 @@ impl ReplicaManager {
     }
 
     /// Tries once more to open the partitions that lacked space, descriptors or memory, as the metadata has them
-    /// that was followed last.
+    /// that was followed last. Changes of the metadata go on meanwhile.
     pub fn reopen_offline(&self, now_ms: i64) {
-        let _changes = self.changes.lock();
-        let image = self.context.image();
-        let waiting: Vec<(TopicId, BTreeSet<i32>)> = {
-            let hosted = self.hosted.read();
-            let topics = hosted.by_id.values();
-            topics
-                .map(|topic| (topic.id, topic.waiting_to_open()))
-                .collect()
-        };
-        for (id, partitions) in waiting
-            .iter()
-            .filter(|(_, partitions)| !partitions.is_empty())
-        {
-            if let Some(topic) = image.topic_by_id(*id) {
-                self.host(&image, topic, partitions, now_ms, None);
+        let topics = Vec::from_iter(self.hosted.read().by_id.values().cloned());
+        for topic in topics.iter().filter(|it| !it.waiting_to_open().is_empty()) {
+            let changes = self.changes.lock();
+            let image = self.context.image();
+            if let Some(now) = image.topic_by_id(topic.id) {
+                let deadline = Some(clock::now() + TURN);
+                self.host(&image, now, &topic.waiting_to_open(), now_ms, deadline);
             }
+            MutexGuard::unlock_fair(changes);
+        }
+        if !self.backlog.borrow().is_empty() {
+            self.backlog_due.notify_one();
         }
     }
 

@@ -264,7 +264,8 @@ impl BrokerLifecycle {
                             broker_id: id,
                             broker_epoch,
                             current_metadata_offset: metadata_offset,
-                            want_fence,
+                            want_fence: want_fence
+                                || self.replicas.get().is_some_and(|it| it.wants_fence()),
                             want_shut_down,
                             // Replicas that are lost are reported one by one, by AssignReplicasToDirs.
                             offline_log_dirs: Vec::new(),

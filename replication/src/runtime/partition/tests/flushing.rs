@@ -122,11 +122,11 @@ async fn a_sync_that_a_producer_waits_for_is_a_call_for_the_watchdog() {
     for _ in 0..2 {
         fixture.logs.look_at_calls(1);
     }
-    assert!(fixture.partition.gives_way());
+    assert!(fixture.logs.hangs());
     drop(held);
     wait.committed().await.unwrap();
     until(|| !fixture.logs.look_at_calls(1).is_empty()).await;
-    assert!(!fixture.partition.gives_way());
+    assert!(!fixture.logs.hangs());
 }
 
 #[test]

@@ -100,14 +100,13 @@ fn watch(replicas: &ReplicaManager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_append_hangs_hands_over_and_comes_back() {
+async fn a_broker_asks_to_be_fenced_for_as_long_as_an_append_hangs() {
     let cluster = Cluster::start();
-    cluster.name_directories();
     cluster.create_topic(&ALL);
     cluster.produce_all(B1).await;
     let replicas = cluster.replicas(B1);
     watch(replicas);
-    assert_eq!(cluster.tell_directories(B1), 0);
+    assert!(!replicas.wants_fence());
 
     let disk = Arc::new(HangingWrite(std::sync::Barrier::new(2)));
     let (host, partition) = (Arc::clone(&disk), cluster.partition(B1));
@@ -117,48 +116,25 @@ async fn a_leader_whose_append_hangs_hands_over_and_comes_back() {
         drop(partition.append_as_leader(&records, Acks::All, origin, clock::now_ms()));
     });
     disk.0.wait();
+    // Neither may wait for the partition's lock.
     watch(replicas);
-    // None of this may wait for the partition's lock.
-    assert_eq!(cluster.tell_directories(B1), 1);
-    assert_eq!(cluster.isr(), [B2, B3]);
-    replicas.run_lag_check();
-    assert!(!replicas.work_on_backlog(clock::now_ms()));
-    let refused = cluster.produce(B1, Acks::Leader);
-    assert!(matches!(refused, Err(PartitionError::NotLeader { .. })));
+    assert!(replicas.wants_fence());
 
     disk.0.wait();
     append.join().unwrap();
-    cluster.produce_all(B2).await;
     watch(replicas);
-    replicas.backlog_due().await;
-    while replicas.work_on_backlog(clock::now_ms()) {}
-    assert_eq!(cluster.tell_directories(B1), 1);
-    cluster.until("it is back", || cluster.isr() == ALL).await;
-    cluster.until_same_logs(&ALL).await;
+    assert!(!replicas.wants_fence());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_whose_disk_hangs_is_not_waited_for() {
-    let cluster = Cluster::start();
-    cluster.name_directories();
-    cluster.create_topic(&ALL);
-    let _call = cluster.partition(B3).log().begin_call();
-    watch(cluster.replicas(B3));
-    assert_eq!(cluster.tell_directories(B3), 1);
-    assert_eq!(cluster.isr(), [B1, B2]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_last_in_sync_replica_serves_on_while_one_call_hangs() {
-    for replicas in [&ALL[..1], &ALL[..2]] {
+async fn a_broker_whose_disk_hangs_stays_unless_another_can_take_over() {
+    for (replicas, gives_way) in [(&[B1][..], false), (&[B1, B2], false), (&[B3, B1], true)] {
         let cluster = Cluster::start();
-        cluster.name_directories();
         cluster.create_topic(replicas);
         cluster.fence(B2);
         let _call = cluster.partition(B1).log().begin_call();
         watch(cluster.replicas(B1));
-        assert_eq!(cluster.tell_directories(B1), 0);
-        assert!(cluster.produce(B1, Acks::Leader).is_ok());
+        assert_eq!(cluster.replicas(B1).wants_fence(), gives_way);
     }
 }
 
@@ -176,9 +152,9 @@ async fn sending_a_large_answer_is_a_call_in_the_directory_of_its_log() {
         watch(cluster.replicas(B1));
         std::task::Poll::Pending
     });
-    assert!(partition.log().is_disk_hung());
+    assert!(cluster.replicas(B1).logs().hangs());
     watch(cluster.replicas(B1));
-    assert!(!partition.log().is_disk_hung());
+    assert!(!cluster.replicas(B1).logs().hangs());
 }
 
 #[tokio::test(start_paused = true)]

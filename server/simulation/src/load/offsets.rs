@@ -140,7 +140,7 @@ async fn delete_records(client: &mut Client, partition: &Partition) {
         let offset = if client.rng.u32(..5) == 0 {
             end
         } else {
-            client.rng.i64(0..=end * 2 / 3)
+            client.rng.i64(0..=end - end / 3)
         };
         history.on_deletion_sent(offset);
         offset

@@ -68,7 +68,10 @@ pub(super) fn truncation(cluster: &Cluster, rng: &mut Rng) {
     let (successor, follower) = (bystander.partitions[0][1], bystander.partitions[0][2]);
     bystander.append(SEGMENT_BYTES);
     let disk = &cluster.node(follower).disk;
-    let condition = if rng.bool() {
+    // On the slow disk a vote takes longer than an election, so the other voters have to be a majority.
+    let voters = Vec::from_iter(cluster.plan.controllers());
+    let others = voters.iter().filter(|id| ![leader, follower].contains(id));
+    let condition = if rng.bool() || others.count() <= voters.len() / 2 {
         disk.set_nearly_full(SEGMENT_BYTES / 2);
         "has room for half of its segment"
     } else {

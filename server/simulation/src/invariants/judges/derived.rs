@@ -99,11 +99,7 @@ fn producers(sample: &ReplicaSample, answers: &Answers) -> Verdict {
         let known = known.map(|known| (known.producer_epoch, known.last_sequence));
         let expected = (last.producer_epoch, last.last_sequence());
         // Compaction keeps a producer's last batch only, and that one may have been truncated since.
-        let later = sample.contents.reaching(last.next_offset()).iter();
-        let kept: i64 = later
-            .map(|batch| batch.next_offset() - batch.base_offset)
-            .sum();
-        let has_gap = last.next_offset() + kept < sample.contents.end_offset;
+        let has_gap = has_gap_behind(sample, last.next_offset());
         // The records before a marker may have been deleted.
         let fits = |known: (i16, i32)| {
             known == expected
@@ -117,6 +113,15 @@ fn producers(sample: &ReplicaSample, answers: &Answers) -> Verdict {
         );
     }
     Ok(())
+}
+
+/// Whether some offset from `offset` to the log's end is in no batch.
+fn has_gap_behind(sample: &ReplicaSample, offset: i64) -> bool {
+    let later = sample.contents.reaching(offset).iter();
+    let kept: i64 = later
+        .map(|batch| batch.next_offset() - batch.base_offset)
+        .sum();
+    offset + kept < sample.contents.end_offset
 }
 
 fn transactions(sample: &ReplicaSample, answers: &Answers) -> Verdict {
@@ -135,8 +140,13 @@ fn transactions(sample: &ReplicaSample, answers: &Answers) -> Verdict {
             aborted.producer_id == id
                 && (aborted.first_offset..aborted.last_offset).contains(&offset)
         });
+        // The producer snapshot may know of a marker that was lost in a hole.
+        let may_lack_marker =
+            || sample.had_hole && !is_open && has_gap_behind(sample, batch.next_offset());
         ensure!(
-            (is_open, is_aborted) == (expected == Decision::Open, expected == Decision::Aborted),
+            may_lack_marker()
+                || (is_open, is_aborted)
+                    == (expected == Decision::Open, expected == Decision::Aborted),
             "transaction-index",
             "{batch:?} of producer {id} is {expected:?} by the markers, but open: {is_open}, aborted: {is_aborted}"
         );

@@ -100,7 +100,7 @@ impl ControllerHandle {
     /// The metadata as the controller decides by them. They are ahead of [`publisher`](Self::publisher) while this node's
     /// broker acts on a change.
     #[doc(hidden)]
-    pub fn committed(&self) -> &MetadataPublisher {
+    pub fn committed(&self) -> &Arc<MetadataPublisher> {
         &self.committed
     }
 

@@ -23,6 +23,7 @@ mod initial_controllers;
 mod initial_credentials;
 mod initial_features;
 mod log_end_reports;
+mod network_threads;
 mod process_probe;
 mod publishing;
 mod quorum;

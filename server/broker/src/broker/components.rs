@@ -93,7 +93,9 @@ pub(super) fn components(
     groups.set_share_config(config.share().groups.clone());
     groups.set_streams_config(config.streams().as_ref().clone());
     let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
-    let authorizer = Authorizer::new(current.authorizer.clone(), metadata());
+    // The controller goes on deciding while this node's broker is stuck, and must not do so by revoked rights.
+    let committed = Arc::clone(controller.committed());
+    let authorizer = Authorizer::new(current.authorizer.clone(), committed);
     let records = Arc::new(RecordsPart {
         authorizer: authorizer.clone(),
         replicas: Arc::clone(&replicas),

@@ -11,6 +11,7 @@ use tracing::Level;
 use super::member::{Ids, is_alone, is_majority};
 use super::node::Node;
 use super::types::{Metrics, Raft, is_handing_over, vote_for_nobody};
+use crate::network_threads::NetworkThreads;
 
 /// Signs of life of a leader while one of them counts: some may be late or lost. A leader steps down when as many in a
 /// row have not brought its lease back.
@@ -32,7 +33,7 @@ fn reason_to_step_down(
 }
 
 /// Runs until the consensus ends on this node.
-pub(super) async fn lead(raft: Raft, node: Arc<Node>) {
+pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThreads) {
     let mut metrics = raft.metrics();
     let (mut term, mut unanswered, mut could_write) = (0, 0, true);
     loop {
@@ -45,6 +46,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>) {
             return;
         }
         sleep(node.lease.limit() / HEARTBEATS_IN_LEASE).await;
+        threads.wait_while_stuck().await;
         let now = metrics.borrow().clone();
         let is_new_term = std::mem::replace(&mut term, now.current_term) != term;
         unanswered = match is_new_term || !node.lease_left().is_zero() {

@@ -82,11 +82,6 @@ impl LogStore {
         Ok(Self { inner, summary })
     }
 
-    /// Whether it has no entry, and never had one.
-    pub(super) fn is_empty(&self) -> bool {
-        self.last_log_id().is_none()
-    }
-
     /// Begins a log that is empty or unused: with the entry that says who votes, and a vote that keeps every later epoch above
     /// those that the metadata log has. `is_unseated` says that this may be in place of a log that is lost.
     pub(super) fn begin(
@@ -122,12 +117,8 @@ impl LogStore {
             inner.save_vote(vote_for_nobody(term))?;
         }
         let changed = (seat != inner.contents.seat).then_some(Record::Seat(seat));
-        inner.write(
-            changed
-                .into_iter()
-                .chain([Record::Unseated(false)])
-                .collect(),
-        )?;
+        let records = changed.into_iter().chain([Record::Unseated(false)]);
+        inner.write(records.collect())?;
         inner.file.sync()
     }
 
@@ -225,13 +216,8 @@ impl LogStore {
     /// Who votes, as the newest entry says that does; `None` when none in the log does.
     pub(super) fn membership(&self) -> Result<Option<StoredMembership>, MetadataError> {
         let inner = self.inner.lock();
-        for slot in inner
-            .contents
-            .slots
-            .iter()
-            .rev()
-            .filter(|slot| !slot.has_records)
-        {
+        let newest_first = inner.contents.slots.iter().rev();
+        for slot in newest_first.filter(|slot| !slot.has_records) {
             if let EntryPayload::Membership(membership) = inner.entry(slot)?.payload {
                 return Ok(Some(StoredMembership::new(Some(slot.log_id), membership)));
             }
@@ -359,10 +345,8 @@ impl RaftLogStorage<QuorumTypes> for LogStore {
     }
 
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        let truncated = self
-            .inner
-            .lock()
-            .write(vec![Record::Truncate(log_id.index)]);
+        let record = Record::Truncate(log_id.index);
+        let truncated = self.inner.lock().write(vec![record]);
         truncated.map_err(|error| StorageIOError::write_logs(&error).into())
     }
 

@@ -30,7 +30,7 @@ pub(super) struct QuorumClient {
     responder: Responder,
     /// Taken out while a request is under way: one that was given up leaves nothing behind that could be mistaken for
     /// the answer to the next.
-    line: Option<Line>,
+    line: Option<(Line, Address)>,
 }
 
 impl QuorumClient {
@@ -118,16 +118,17 @@ impl QuorumClient {
             message,
         };
         let body = postcard::to_stdvec(&(envelope, trailer, sender)).map_err(io::Error::other)?;
-        let (mut line, is_reused) = match self.line.take().filter(Line::is_usable) {
-            Some(line) => (line, true),
+        let kept = self.line.take().filter(|(line, _)| line.is_usable());
+        let ((mut line, mut address), is_reused) = match kept {
+            Some(kept) => (kept, true),
             None => (self.connect().await?, false),
         };
         let frame = request_frame(&body);
         view.counters().on_request_sent(body.len());
         let answer = match exchange(&mut line.stream, &frame).await {
-            Err(error) if is_reused && is_closed(&error) => {
-                // The other one has been started again meanwhile.
-                line = self.connect().await?;
+            Err(_) if is_reused => {
+                // The other one may have been started again meanwhile.
+                (line, address) = self.connect().await?;
                 exchange(&mut line.stream, &frame).await?
             }
             result => result?,
@@ -138,18 +139,17 @@ impl QuorumClient {
             // The connection is dropped: the address may be that of another node by now.
             return Err(io::Error::new(ErrorKind::PermissionDenied, reason));
         }
-        roster.on_answer(self.target, &responder);
-        (self.responder, self.line) = (responder, Some(line));
+        roster.on_answer(self.target, &address, &responder);
+        (self.responder, self.line) = (responder, Some((line, address)));
         Ok(answer)
     }
 
-    async fn connect(&self) -> io::Result<Line> {
+    async fn connect(&self) -> io::Result<(Line, Address)> {
         let Node { roster, dialer, .. } = &*self.node;
-        let Some(address) = self.address.clone().or_else(|| roster.address(self.target)) else {
-            let text = format!("no address of controller {} is known", self.target);
-            return Err(io::Error::other(text));
-        };
-        timeout(self.node.lease.limit(), dialer.dial(address)).await?
+        let address = (self.address.clone()).or_else(|| roster.address_to_dial(self.target));
+        let address = address.ok_or_else(|| io::Error::other("its address is not known"))?;
+        let line = timeout(self.node.lease.limit(), dialer.dial(address.clone())).await??;
+        Ok((line, address))
     }
 
     /// Notes how far the other one is, for DescribeQuorum.
@@ -168,17 +168,6 @@ impl QuorumClient {
 
 pub(super) fn unexpected(answer: &Answer) -> io::Error {
     io::Error::other(format!("the answer is of another kind: {answer:?}"))
-}
-
-fn is_closed(error: &io::Error) -> bool {
-    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
-    [
-        UnexpectedEof,
-        ConnectionReset,
-        ConnectionAborted,
-        BrokenPipe,
-    ]
-    .contains(&error.kind())
 }
 
 /// Sends a frame and reads the answer to it.

@@ -32,7 +32,8 @@ pub(super) fn prepare(
     place: &mut Place,
 ) -> Result<(Membership, Option<u64>), ControllerError> {
     let initial = InitialControllers::read(data_dir(replica.dir()))?;
-    if store.is_empty()
+    let is_new = store.last_log_id().is_none();
+    if is_new
         && initial.is_none()
         && let Some((host, port)) = foreign_bootstrap_server(settings)
     {
@@ -49,7 +50,7 @@ pub(super) fn prepare(
             .is_none_or(|vote| vote.leader_id.voted_for.is_none())
         && store.seat().is_none_or(|seat| seat == Default::default())
         && replica.image().offset() < 0;
-    if store.is_empty() || (is_unused && newest_membership(store, None)? != first) {
+    if is_new || (is_unused && newest_membership(store, None)? != first) {
         begin(store, replica, settings, &first)?;
     }
     let snapshot = SnapshotMetaFile::read(replica.dir())?;
@@ -185,9 +186,9 @@ fn begin(
     let is_seated =
         is_rebuilt || (is_alone(first, id) && (has_nobody_to_ask(settings) || has_metadata));
     // A broker that is given the controller role has metadata too, but no such file.
-    let in_state = match store.is_empty() {
-        true => quorum_state::read_leader_epoch(replica.dir())?,
-        false => None,
+    let in_state = match store.last_log_id() {
+        None => quorum_state::read_leader_epoch(replica.dir())?,
+        Some(_) => None,
     };
     // Brokers count too, because a controller that is alone does not register.
     let brokers = image.brokers().keys().map(|broker| &broker.0);

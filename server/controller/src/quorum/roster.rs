@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use highwater_config::QuorumVoter;
 use highwater_config::settings::QuorumSettings;
-use highwater_host::clock;
+use highwater_host::{clock, random};
 use highwater_replication::cluster::ClusterImage;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -45,6 +45,8 @@ struct State {
     heard: BTreeMap<u64, Heard>,
     /// Where each member was, by its own word, when this run first knew of it.
     first_addresses: BTreeMap<u64, Address>,
+    /// Where each has answered, unless it was dialled again since.
+    reached: BTreeMap<u64, Address>,
 }
 
 struct Heard {
@@ -162,15 +164,19 @@ impl Roster {
         }
     }
 
-    /// Notes the answer of the controller that was asked as `id`.
-    pub(super) fn on_answer(&self, id: u64, responder: &Responder) {
+    /// Notes the answer of the controller that was asked as `id` at `address`.
+    pub(super) fn on_answer(&self, id: u64, address: &Address, responder: &Responder) {
+        let mut state = self.state.lock();
+        if self.candidates(&state, id).contains(address) {
+            state.reached.insert(id, address.clone());
+        }
+        drop(state);
         let standing = responder.standing.as_ref();
-        let id = standing.map_or(id, |standing| standing.id);
-        self.on_heard(
-            id,
-            responder.profile.clone(),
+        let (id, can_write) = (
+            standing.map_or(id, |it| it.id),
             standing.map(|it| it.can_write),
         );
+        self.on_heard(id, responder.profile.clone(), can_write);
     }
 
     fn on_heard(&self, id: u64, profile: Option<Profile>, can_write: Option<bool>) {
@@ -266,23 +272,39 @@ impl Roster {
         self.address_in(&self.state.lock(), id)
     }
 
+    /// Where to connect to `id`. Of two addresses either may be out of date, so both get their turns until one answers.
+    pub(super) fn address_to_dial(&self, id: u64) -> Option<Address> {
+        let mut state = self.state.lock();
+        let all = self.candidates(&state, id);
+        let any = all.get(random::u32() as usize % all.len().max(1)).cloned();
+        let reached = state.reached.remove(&id);
+        reached.filter(|it| all.contains(it)).or(any)
+    }
+
     fn address_in(&self, state: &State, id: u64) -> Option<Address> {
+        let all = self.candidates(state, id);
+        let reached = state.reached.get(&id).filter(|it| all.contains(it));
+        reached.or(all.first()).cloned()
+    }
+
+    fn candidates(&self, state: &State, id: u64) -> Vec<Address> {
         if id == state.id {
-            return Some(own_address(&self.settings));
+            return vec![own_address(&self.settings)];
         }
         let heard = || Some(state.heard.get(&id)?.profile.as_ref()?.address.clone());
         let stored = || Some(state.membership.get_node(&id)?.0.as_ref()?.address.clone());
         let listed = listed_address(&self.settings, node_id(id));
         let reported = heard().or_else(stored);
-        // The list may name another route to the same node. It is out of date if the node has moved since this one
-        // started, and nobody maintains that of a dynamic quorum.
+        // The list may name another route to the same node. It may be out of date if the node has moved since this one
+        // started, and nobody has to maintain that of a dynamic quorum.
         let first = state.first_addresses.get(&id);
         let has_moved = first.is_some_and(|first| Some(first) != reported.as_ref());
-        let address = match has_moved || is_dynamic(&state.membership) {
-            true => reported.or(listed),
-            false => listed.or(reported),
+        let registered = || self.registered.get(&node_id(id)).cloned();
+        let reported = match listed {
+            Some(_) => reported.filter(|_| has_moved || is_dynamic(&state.membership)),
+            None => reported.or_else(registered),
         };
-        address.or_else(|| self.registered.get(&node_id(id)).cloned())
+        Vec::from_iter(reported.into_iter().chain(listed))
     }
 
     fn publish(&self, state: &State) {

@@ -149,12 +149,8 @@ fn found(own: &Standing, all: &[&Standing], round: &Round) -> SeatAndFloor {
     let id = seat_of(own, &own.voters).ok_or(Awaited::Cluster)?;
     let agreeing = all.iter().filter(|it| it.voters == own.voters);
     let present = Ids::from_iter(agreeing.map(|it| raft_id(node_id(it.id))));
-    let missing = node_ids(
-        own.voters
-            .iter()
-            .flatten()
-            .filter(|id| !present.contains(id)),
-    );
+    let voters = own.voters.iter().flatten();
+    let missing = node_ids(voters.filter(|id| !present.contains(id)));
     // Without a list, a log begins with voters only if its directory was formatted for a new cluster of them.
     let is_declared_new = round.listed.is_empty();
     match missing.is_empty() || (is_declared_new && is_majority(&own.voters, &present)) {

@@ -31,6 +31,7 @@ use super::state_machine::StateMachine;
 use super::types::Raft;
 use super::watch::watch_consensus;
 use super::{Events, Quorum, QuorumEvent, QuorumServer, QuorumSettings};
+use crate::network_threads::NetworkThreads;
 use crate::reserve::Reserve;
 use crate::{ControllerError, QuorumView};
 
@@ -90,8 +91,8 @@ impl Quorum {
             .map_err(|error| StorageError::io("make a runtime for", &dir, error))?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
-        let machine = state_machine.clone();
-        let consensus = run(node, machine, place, running, changes, stopped);
+        let (machine, threads) = (state_machine.clone(), NetworkThreads::current());
+        let consensus = run(node, machine, threads, place, running, changes, stopped);
         let thread = task::spawn_thread("quorum", move || runtime.block_on(consensus))
             .map_err(|error| StorageError::io("start a thread for", &dir, error))?;
         Ok(Self {
@@ -110,6 +111,7 @@ impl Quorum {
 async fn run(
     node: Arc<Node>,
     machine: StateMachine,
+    threads: NetworkThreads,
     mut place: Place,
     running: watch::Sender<Option<Raft>>,
     changes: mpsc::Receiver<Request>,
@@ -142,7 +144,7 @@ async fn run(
     let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), place);
     tasks.spawn(watcher);
     tasks.spawn(Reconfigurer::new(raft.clone(), node.clone()).run(changes));
-    tasks.spawn(lead(raft.clone(), node.clone()));
+    tasks.spawn(lead(raft.clone(), node.clone(), threads));
     tasks.spawn(find_leaders(raft.clone(), node.clone()));
     let _ = stopped.await;
     tasks.abort_all();
@@ -181,8 +183,8 @@ fn raft_config(settings: &QuorumSettings) -> Config {
         cluster_name: "controllers".to_owned(),
         // For so long after it has heard from the leader, a follower votes for nobody else.
         election_timeout_max: lease,
-        // The limit for a vote to be answered.
-        election_timeout_min: millis(settings.request_timeout).clamp(1, lease),
+        // The limit for a vote to be answered. openraft panics unless it is below the maximum.
+        election_timeout_min: millis(settings.request_timeout).clamp(1, lease - 1),
         // The limits for entries and snapshots, which `transfer` sets instead.
         heartbeat_interval: u32::MAX.into(),
         install_snapshot_timeout: u32::MAX.into(),

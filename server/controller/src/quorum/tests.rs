@@ -145,7 +145,7 @@ fn log_vote_and_what_was_truncated_and_purged_survive_a_restart() {
     let open = || LogStore::open(&path, Durability::Always).expect("opened");
     block_on(async {
         let mut store = open();
-        assert!(store.is_empty());
+        assert_eq!(store.last_log_id(), None);
         store.save_vote(&Vote::new(3, 2)).await.expect("saved");
         let entries = [
             blank(1, 0),

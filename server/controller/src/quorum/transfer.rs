@@ -26,6 +26,9 @@ use super::types::{QuorumTypes, Vote, records_of};
 
 /// How long a controller waits that could not reach another, at most.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
+/// A first attempt gets this for each byte, which is 250 kbit/s. One that is given up too early is not only wasted: its
+/// bytes are still sent, and crowd out the heartbeats.
+const SLOW_BYTE: Duration = Duration::from_micros(32);
 /// What a byte takes on a link that just carries the heartbeats. No transfer gets more time than this gives it.
 const SLOWEST_BYTE: Duration = Duration::from_millis(1);
 
@@ -57,11 +60,16 @@ impl Link {
         bytes: usize,
         send: impl AsyncFnOnce(&mut QuorumClient) -> io::Result<T>,
     ) -> io::Result<T> {
-        let (node, began) = (&self.client.node, clock::now());
+        let node = &self.client.node;
         let beside = QuorumClient::new(node, self.client.target, None);
         let shortest = node.lease.limit().min(node.roster.settings.request_timeout);
-        let longest = shortest + SLOWEST_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
-        let limit = self.patience.clamp(shortest, longest);
+        let at = |byte: Duration| shortest + byte * u32::try_from(bytes).unwrap_or(u32::MAX);
+        let limit = self.patience.clamp(at(SLOW_BYTE), at(SLOWEST_BYTE));
+        // A link that is down must not be taken for a slow one.
+        if limit > 2 * shortest {
+            timeout(shortest, self.client.call(Message::Ping)).await??;
+        }
+        let began = clock::now();
         let result = tokio::select! {
             biased;
             result = timeout(limit, send(&mut self.client)) => result,

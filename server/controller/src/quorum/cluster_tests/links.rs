@@ -35,6 +35,21 @@ fn a_voter_with_a_new_address_keeps_its_vote_before_the_others_have_the_new_list
 }
 
 #[test]
+fn voters_that_have_all_moved_find_each_other_by_a_list_that_no_longer_says_who_votes() {
+    let mut cluster = Cluster::start();
+    three_with_a(&cluster);
+    cluster.remove(3).expect("removed");
+    cluster.until_voters(&[1, 2]);
+    cluster.stop_all();
+    cluster.readdress(1, 4);
+    cluster.readdress(2, 5);
+    cluster.restart(1);
+    cluster.restart(2);
+    cluster.create("b");
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
 fn an_observer_with_a_new_address_does_not_vote_for_the_voter_with_its_id() {
     let mut cluster = without_list();
     three_with_a(&cluster);

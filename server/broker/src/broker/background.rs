@@ -194,11 +194,14 @@ fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc
     let max_looks = max_call.as_secs() / WATCHDOG_INTERVAL.as_secs();
     let (running, ended) = mpsc::channel();
     let replicas = Arc::downgrade(replicas);
+    let runtime = tokio::runtime::Handle::current();
     let started = task::spawn_thread("watchdog", move || {
         while ended.recv_timeout(WATCHDOG_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout)
             && let Some(replicas) = replicas.upgrade()
         {
             replicas.look_at_disks(max_looks);
+            // The thread that is stuck may be the one that watched the sockets. Another does, once it has had a task.
+            drop(runtime.spawn(async {}));
         }
     });
     if let Err(error) = started {

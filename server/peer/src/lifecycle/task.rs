@@ -229,7 +229,7 @@ impl BrokerLifecycle {
         let mut offset = controller.publisher().published_offset();
         let mut outage = Outage::default();
         let mut in_flight: Option<BoxFuture<'static, Outcome>> = None;
-        let mut cordoned = None;
+        let (mut cordoned, mut gives_way) = (None, false);
         loop {
             let published = *offset.borrow_and_update();
             let now_cordoned = (self.directories.get()).map(|it| it.cordoned_directory_ids());
@@ -260,12 +260,15 @@ impl BrokerLifecycle {
                         want_fence,
                         want_shut_down,
                     } => {
+                        // Until it has applied its own fencing, it would serve what others lead by now.
+                        let is_behind = || controller.image().is_active(registration.id);
+                        gives_way = (gives_way && is_behind())
+                            || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let request = BrokerHeartbeatRequest {
                             broker_id: id,
                             broker_epoch,
                             current_metadata_offset: metadata_offset,
-                            want_fence: want_fence
-                                || self.replicas.get().is_some_and(|it| it.wants_fence()),
+                            want_fence: want_fence || gives_way,
                             want_shut_down,
                             // Replicas that are lost are reported one by one, by AssignReplicasToDirs.
                             offline_log_dirs: Vec::new(),

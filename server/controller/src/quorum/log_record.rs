@@ -64,7 +64,7 @@ pub(super) struct Contents {
 
 impl Contents {
     /// Takes the record that is at `extent` of the file.
-    pub(super) fn take(&mut self, record: Record, extent: Extent) -> Result<(), MetadataError> {
+    pub(super) fn take(&mut self, record: Record, extent: Extent) {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Applied(applied) => self.applied = applied,
@@ -73,14 +73,6 @@ impl Contents {
             Record::Truncate(from) => self.slots.truncate(self.count_before(from)),
             Record::Purge(upto) => self.purge(upto),
             Record::Entry(entry) => {
-                // A log may begin anywhere when nothing was purged from it.
-                let (index, last) = (entry.log_id.index, self.last_log_id());
-                if let Some(last) = last.filter(|last| last.index + 1 != index) {
-                    return Err(corrupt(format!(
-                        "entry {index} follows entry {}",
-                        last.index
-                    )));
-                }
                 let end_offset = match &entry.payload {
                     EntryPayload::Normal(entry) => entry.end_offset,
                     _ => self.slots.back().map_or(-1, |slot| slot.end_offset),
@@ -94,6 +86,17 @@ impl Contents {
                 });
             }
         }
+    }
+
+    /// Takes a record that was read from the file.
+    pub(super) fn replay(&mut self, record: Record, extent: Extent) -> Result<(), MetadataError> {
+        // A log may begin anywhere when nothing was purged from it.
+        if let (Record::Entry(entry), Some(last)) = (&record, self.last_log_id())
+            && last.index + 1 != entry.log_id.index
+        {
+            return Err(corrupt(format!("entry {} follows {last}", entry.log_id)));
+        }
+        self.take(record, extent);
         Ok(())
     }
 

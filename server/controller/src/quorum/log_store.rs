@@ -63,7 +63,9 @@ impl LogStore {
     /// Opens the log in `path`, or makes an empty one. Blocks on the disk.
     pub(super) fn open(path: &Path, durability: Durability) -> Result<Self, MetadataError> {
         let mut contents = Contents::default();
-        let file = LogFile::open(path, |bytes, extent| contents.take(decode(bytes)?, extent))?;
+        let file = LogFile::open(path, |bytes, extent| {
+            contents.replay(decode(bytes)?, extent)
+        })?;
         let summary = Arc::default();
         let mut inner = Inner {
             file,
@@ -231,7 +233,7 @@ impl Inner {
     fn write(&mut self, records: Vec<Record>) -> Result<(), MetadataError> {
         let encoded: Result<Vec<_>, _> = records.iter().map(encode).collect();
         for (record, extent) in records.into_iter().zip(self.file.append(&encoded?)?) {
-            self.contents.take(record, extent)?;
+            self.contents.take(record, extent);
         }
         self.update_summary();
         Ok(())

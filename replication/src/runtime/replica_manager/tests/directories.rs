@@ -77,7 +77,7 @@ async fn a_leader_whose_log_fails_hands_over_and_nothing_committed_is_lost() {
     ));
 }
 
-/// Stops the first write until the test has met it at the barrier twice.
+/// Stops each write until the test has met it at the barrier twice.
 struct HangingWrite(std::sync::Barrier);
 
 impl highwater_host::Host for HangingWrite {
@@ -89,7 +89,8 @@ impl highwater_host::Host for HangingWrite {
     ) -> std::io::Result<usize> {
         self.0.wait();
         self.0.wait();
-        std::os::unix::fs::FileExt::write_at(file, &parts[0], position)
+        let bytes = Vec::from_iter(parts.iter().flat_map(|part| part.iter().copied()));
+        std::os::unix::fs::FileExt::write_at(file, &bytes, position)
     }
 }
 

@@ -74,8 +74,10 @@ fn slow_follower_catches_up(settings: fn(&mut ControllerSettings), needs_snapsho
     let mut cluster = Cluster::start_with(settings);
     let [_, slow, _] = three_with_a(&cluster);
     cluster.kill(slow);
-    let big = "b".repeat(100_000);
-    cluster.create(&big);
+    let big = ["w", "x", "y", "z"].map(|letter| letter.repeat(25_000));
+    for name in &big {
+        cluster.create(name);
+    }
     let server = || cluster.handle(cluster.leader()).quorum_server().cloned();
     let mut number = 0;
     wait_until("what it lacks is purged", || {
@@ -90,7 +92,7 @@ fn slow_follower_catches_up(settings: fn(&mut ControllerSettings), needs_snapsho
     cluster.create("last");
     wait_until("it has everything", || {
         let image = cluster.handle(slow).image();
-        image.topic(&big).is_some() && image.topic("last").is_some()
+        big.iter().all(|name| image.topic(name).is_some()) && image.topic("last").is_some()
     });
 }
 

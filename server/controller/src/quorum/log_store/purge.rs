@@ -122,7 +122,7 @@ impl Inner {
         let extents = self.file.rewrite(&encoded?)?;
         self.contents = Contents::default();
         for (record, extent) in records.into_iter().zip(extents) {
-            self.contents.take(record, extent)?;
+            self.contents.take(record, extent);
         }
         self.update_summary();
         Ok(())

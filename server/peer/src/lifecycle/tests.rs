@@ -8,10 +8,13 @@ use highwater_client::fake_node::{FakeNode, Received};
 use highwater_client::{Backoff, ClientConfig};
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_network::NetworkMetrics;
-use highwater_replication::cluster::records::Endpoint;
+use highwater_replication::cluster::records::{
+    Endpoint, PartitionRecord, RegisterBrokerRecord, TopicRecord,
+};
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
-use highwater_storage::{BrokerEpoch, BrokerId};
+use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::{BrokerEpoch, BrokerId, LogManager, LogManagerSettings};
 use kafka_protocol::messages::{
     ApiKey, BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
     BrokerRegistrationResponse,
@@ -204,6 +207,76 @@ async fn a_broker_registers_catches_up_is_unfenced_and_is_let_go() {
     controller.lets_go.store(true, Ordering::Relaxed);
     assert!(lifecycle.controlled_shutdown(TIMEOUT).await);
     running.await.unwrap();
+}
+
+/// The metadata at `offset`, in which this broker leads a partition that has another in-sync replica.
+fn leading(offset: i64, fenced: bool) -> Arc<ClusterImage> {
+    let (name, topic_id) = ("t".to_owned(), Uuid::from_u128(5));
+    let broker = RegisterBrokerRecord {
+        broker_id: NODE_ID,
+        broker_epoch: EPOCH,
+        fenced,
+        ..RegisterBrokerRecord::default()
+    };
+    let partition = PartitionRecord {
+        topic_id,
+        partition_id: 0,
+        replicas: vec![NODE_ID, 2],
+        isr: vec![NODE_ID, 2],
+        leader: NODE_ID,
+        leader_epoch: 0,
+        partition_epoch: 0,
+        directories: vec![Uuid::nil(); 2],
+        ..PartitionRecord::default()
+    };
+    let records = [
+        broker.into(),
+        TopicRecord { name, topic_id }.into(),
+        partition.into(),
+    ];
+    let applied = ClusterImage::empty(CLUSTER_ID).apply(&records, offset, 1);
+    Arc::new(applied.unwrap().0)
+}
+
+#[tokio::test]
+async fn a_broker_whose_disk_has_hung_stays_fenced_until_it_has_applied_that() {
+    let fixture = fixture(0, 60_000).await;
+    let (lifecycle, dir) = (&fixture.lifecycle, tempfile::tempdir().unwrap());
+    let logs = LogManager::open(LogManagerSettings {
+        log_dirs: vec![dir.path().to_owned()],
+        ..LogManagerSettings::default()
+    });
+    let replicas = Arc::new(ReplicaManager::new(
+        BrokerId(NODE_ID),
+        Arc::new(logs.unwrap()),
+        Default::default(),
+    ));
+    let publish = |image| (fixture.node.publisher).publish(&image, &ClusterDelta::default());
+    let has_session = async || {
+        let heartbeats = || fixture.controller.heartbeats.load(Ordering::Relaxed);
+        // The first may have been sent before, and the third shows that the second was answered.
+        let wanted = heartbeats() + 3;
+        while heartbeats() < wanted {
+            tokio::task::yield_now().await;
+        }
+        lifecycle.session_end().borrow().is_some()
+    };
+    replicas.load(&leading(EPOCH, false), 0);
+    tokio::spawn(Arc::clone(lifecycle).report_log_ends(Arc::clone(&replicas)));
+    lifecycle.set_ready_to_unfence();
+    publish(leading(EPOCH, false));
+    assert!(has_session().await);
+
+    let call = replicas.partition("t", 0).unwrap().log().begin_call();
+    replicas.look_at_disks(1);
+    replicas.look_at_disks(1);
+    assert!(!has_session().await);
+    drop(call);
+    replicas.look_at_disks(1);
+    assert!(!replicas.wants_fence());
+    assert!(!has_session().await, "it still takes itself for the leader");
+    publish(leading(EPOCH + 1, true));
+    assert!(has_session().await);
 }
 
 #[tokio::test]

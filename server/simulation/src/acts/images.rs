@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use highwater_broker::broker::Broker;
+use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::ClusterImage;
 use parking_lot::Mutex;
 
@@ -15,32 +15,32 @@ use crate::story;
 
 /// The latest metadata of each node that has started.
 #[derive(Clone, Default)]
-pub(super) struct Images(Arc<Mutex<BTreeMap<i32, Arc<ClusterImage>>>>);
+pub(super) struct Images(Arc<Mutex<BTreeMap<i32, Arc<MetadataPublisher>>>>);
 
 impl Images {
     pub(super) fn start(&self, node: &Arc<Node>) {
         let (id, images) = (node.plan.id, self.clone());
-        node.start_with(move |broker| images.watch(id, &broker));
+        node.start_with(move |broker| {
+            images
+                .0
+                .lock()
+                .insert(id, Arc::clone(broker.controller.publisher()));
+        });
     }
 
-    fn watch(self, id: i32, broker: &Broker) {
-        let image = broker.image();
-        self.0.lock().insert(id, Arc::clone(&image));
-        broker.controller.publisher().join(
-            &image,
-            vec![Box::new(move |image, _| {
-                self.0.lock().insert(id, Arc::clone(image));
-            })],
-        );
+    /// Asked anew each time, since a subscriber would miss the changes that no broker acts on.
+    fn all(&self) -> BTreeMap<i32, Arc<ClusterImage>> {
+        let nodes = self.0.lock();
+        nodes.iter().map(|(id, node)| (*id, node.image())).collect()
     }
 
     pub(super) fn of_node(&self, id: i32) -> Option<Arc<ClusterImage>> {
-        self.0.lock().get(&id).cloned()
+        self.all().remove(&id)
     }
 
     /// Whether all nodes have started and have the same metadata.
     pub(super) fn are_equal(&self, cluster: &Cluster) -> bool {
-        let images = self.0.lock();
+        let images = self.all();
         images.len() == cluster.nodes.len() && images.values().is_sorted_by(|a, b| a == b)
     }
 
@@ -52,7 +52,7 @@ impl Images {
 
     /// The nodes that have learned of the last topic serve together.
     pub(super) fn check_agreement(&self) {
-        let mut images = self.0.lock().clone();
+        let mut images = self.all();
         images.retain(|_, image| image.topic("late").is_some());
         let names = |image: &ClusterImage| {
             BTreeSet::from_iter(image.topics().map(|topic| topic.name.clone()))

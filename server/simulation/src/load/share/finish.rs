@@ -151,11 +151,10 @@ fn compactable(group: &ShareGroup, partition: &Partition, log: &[StableRecord]) 
     let mut offsets = BTreeSet::new();
     group.context.history(partition, |history| {
         for record in log.iter().rev() {
-            // A partition's history has no transactional records.
-            let is_outdated = match partition.topic.is_transactional {
-                true => record.is_aborted || !later_keys.insert(record.key),
-                false => history.is_compactable(record.offset, max_wall_ms(), &lost),
-            };
+            // A partition's history lacks transactional records, and those with `acks=1` that no consumer has read.
+            let is_outdated = record.is_aborted
+                || !later_keys.insert(record.key)
+                || history.is_compactable(record.offset, max_wall_ms(), &lost);
             offsets.extend(is_outdated.then_some(record.offset));
         }
     });

@@ -16,8 +16,9 @@ use crate::plan::{ip, one_of};
 use crate::story::announce;
 
 const WIDE_TOPIC: &str = "wide";
-/// Longer than a broker's session, so that a controller which hangs with its disk would stop the others.
-const MIN_HANG: Duration = Duration::from_secs(14);
+/// Longer than the watchdog's limit and a broker's session after it, so that a controller which gets stuck at any point
+/// would stop the others.
+const MIN_HANG: Duration = Duration::from_secs(35);
 const SEGMENT_BYTES: usize = 3_000_000;
 
 /// Making the logs takes each broker longer than its session.
@@ -46,11 +47,14 @@ pub(super) fn many_partitions(cluster: &Cluster, rng: &mut Rng) {
 pub(super) fn hung(cluster: &Cluster, rng: &mut Rng) {
     let id = pick(cluster, rng, |_| true);
     let (node, bystander) = (cluster.node(id), Bystander::new(cluster, Some(id), rng));
+    // One folder leaves a network thread to send heartbeats, so that only the watchdog notices.
+    let is_one_folder = node.plan.is_broker && rng.bool();
+    let part = if is_one_folder { "bystander0-0" } else { "" };
     node.allow_failure();
     cluster.exposure.while_hindered(&[id], || {
         bystander.writes_during(|| {
-            announce("hung disk", format_args!("node {id}"));
-            node.disk.set_hung(Some(String::new()));
+            announce("hung disk", format_args!("node {id}, paths with {part:?}"));
+            node.disk.set_hung(Some(part.to_owned()));
             sleep(MIN_HANG);
         });
     });
@@ -68,12 +72,10 @@ pub(super) fn truncation(cluster: &Cluster, rng: &mut Rng) {
     let (successor, follower) = (bystander.partitions[0][1], bystander.partitions[0][2]);
     bystander.append(SEGMENT_BYTES);
     let disk = &cluster.node(follower).disk;
-    // On the slow disk a vote takes longer than an election, so the other voters have to be a majority.
-    let voters = Vec::from_iter(cluster.plan.controllers());
-    let others = voters.iter().filter(|id| ![leader, follower].contains(id));
-    let condition = if rng.bool() || others.count() <= voters.len() / 2 {
-        disk.set_nearly_full(SEGMENT_BYTES / 2);
-        "has room for half of its segment"
+    // A voter that needs a minute to store a vote is not healthy: its broker would not learn of a new controller.
+    let is_nearly_full = rng.bool() || cluster.node(follower).plan.is_controller;
+    let condition = if is_nearly_full {
+        "has room for a tenth of its segment"
     } else {
         disk.set_speed(Some(Speed {
             call_ms: 5,
@@ -91,6 +93,10 @@ pub(super) fn truncation(cluster: &Cluster, rng: &mut Rng) {
             sleep(2 * INTERVAL);
             cluster.node(leader).kill();
             eventually("another replica leads", || {
+                // Again and again, since the broker makes room by releasing the space that it has reserved.
+                if is_nearly_full {
+                    disk.set_nearly_full(SEGMENT_BYTES / 10);
+                }
                 bystander.leader(0).filter(|id| *id != leader)
             });
         });

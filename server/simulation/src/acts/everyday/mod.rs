@@ -30,7 +30,7 @@ pub(crate) enum Event {
     Distance,
     /// A topic of hundreds of partitions is created and deleted on slow disks
     ManyPartitions,
-    /// The whole disk of a node hangs
+    /// The disk of a node hangs, as a whole or in one folder
     HungDisk,
     /// A node catches up with 2 MB of metadata over a slow link
     CatchUp,

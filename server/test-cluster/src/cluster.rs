@@ -299,7 +299,7 @@ impl Cluster {
 
     /// The controller's metadata.
     pub(crate) fn image(&self) -> Result<Arc<ClusterImage>> {
-        Ok(self.controller()?.broker.image())
+        Ok(self.controller()?.broker.controller.committed().image())
     }
 
     /// The brokers that run and can hear of changes.

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -21,8 +20,9 @@ const VALUE_LETTERS: usize = 24;
 /// Reads a log again and again, each time only what is new.
 #[derive(Debug, Default)]
 pub(super) struct LogTail {
-    /// The file that was read, and which one of that name it was.
-    file: Option<(PathBuf, u64)>,
+    file: Option<PathBuf>,
+    /// The last batch that was read, and where it ends in the file.
+    last_batch: Bytes,
     position: u64,
     records: VecDeque<TailRecord>,
     end: i64,
@@ -39,21 +39,24 @@ impl LogTail {
             return Ok(());
         };
         let mut file = File::open(&path)?;
-        let metadata = file.metadata()?;
-        let is_same = self.file.as_ref() == Some(&(path.clone(), metadata.ino()));
-        if !is_same || metadata.len() < self.position {
+        let mut read_from = |position| {
+            file.seek(SeekFrom::Start(position))?;
+            let mut bytes = Vec::new();
+            (&file).take(READ_BYTES).read_to_end(&mut bytes)?;
+            io::Result::Ok(Bytes::from(bytes))
+        };
+        // A log is cut in place and may have grown again since, so only its contents tell.
+        let known = self.last_batch.len();
+        if self.file.as_ref() != Some(&path)
+            || !read_from(self.position - known as u64)?.starts_with(&self.last_batch)
+        {
             *self = LogTail {
                 end: base_offset(&path).unwrap_or(0),
-                file: Some((path, metadata.ino())),
+                file: Some(path),
                 ..LogTail::default()
             };
         }
-        if metadata.len() > self.position {
-            file.seek(SeekFrom::Start(self.position))?;
-            let mut bytes = Vec::new();
-            file.take(READ_BYTES).read_to_end(&mut bytes)?;
-            self.take(&Bytes::from(bytes));
-        }
+        self.take(&read_from(self.position)?);
         Ok(())
     }
 
@@ -62,7 +65,7 @@ impl LogTail {
         let mut batches = Batches::new(bytes);
         while let Some(Ok((header, batch))) = batches.next() {
             let batch = bytes.slice_ref(batch);
-            self.end = header.next_offset();
+            (self.end, self.last_batch) = (header.next_offset(), batch.clone());
             let Ok(records) = decode_records(&batch, DecompressLimits::default()) else {
                 continue;
             };
@@ -170,14 +173,8 @@ mod tests {
         std::fs::write(&segment, &bytes).expect("written");
         tail.read(dir.path()).expect("read");
         assert_eq!(tail.end(), Some(2));
-        // Cut by renaming a shorter copy, as a truncation does.
-        let copy = dir.path().join("copy");
-        std::fs::write(
-            &copy,
-            [batch(0, 0, "m0"), batch(1, 1, "clean"), batch(2, 1, "m2")].concat(),
-        )
-        .expect("written");
-        std::fs::rename(&copy, &segment).expect("renamed");
+        let bytes = [batch(0, 0, "m0"), batch(1, 1, "clean"), next].concat();
+        std::fs::write(&segment, bytes).expect("cut in place, and grown again");
         tail.read(dir.path()).expect("read");
         assert_eq!(values(&tail), ["0:0:m0", "1:1:clean", "2:1:m2"]);
     }

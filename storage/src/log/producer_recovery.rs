@@ -9,7 +9,9 @@ use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;
 use crate::producer_state::ProducerStateManager;
+use crate::segment::Segment;
 use crate::segment::list::SegmentList;
+use crate::segment::scan::Found;
 
 /// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole. `recovery_point` is
 /// `None` after a clean stop.
@@ -38,8 +40,9 @@ pub(super) fn recover_producers(
     let mut doubtful = Vec::new();
     for (index, segment) in all.iter().enumerate() {
         let known = segment.txn_index.entries();
-        // An older log may have been laid beside the index.
-        let is_in_log = |txn: &AbortedTxn| txn.last_offset < replay.end_offset;
+        // An older log, or one with another history, may have been laid beside the index.
+        let is_in_log =
+            |txn: &AbortedTxn| txn.last_offset < replay.end_offset && !contradicts(segment, txn);
         let may_fit = known
             .as_ref()
             .is_ok_and(|it| it.last().is_none_or(is_in_log));
@@ -106,4 +109,12 @@ pub(super) fn recover_producers(
         segment.finish_and_close()?;
     }
     Ok(())
+}
+
+/// Whether `segment` has another batch where the marker of `txn` should be. Where it has none, or cannot be read, the
+/// index is all that is known of the marker.
+fn contradicts(segment: &Segment, txn: &AbortedTxn) -> bool {
+    let found = segment.look_briefly(|| segment.find(txn.last_offset, segment.size()));
+    matches!(found, Ok(Some(Found { header, .. })) if header.base_offset <= txn.last_offset
+        && !(header.is_control() && header.producer_id == txn.producer_id))
 }

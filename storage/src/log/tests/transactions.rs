@@ -93,3 +93,26 @@ fn an_abort_that_only_the_index_has_is_dropped_after_a_clean_stop() {
     let segment = fixture.open_with(true, 1).active_segment().expect("open");
     assert_eq!(*segment.txn_index.entries().expect("read"), []);
 }
+
+#[test]
+fn an_abort_is_dropped_where_a_restored_log_has_a_record_in_place_of_its_marker() {
+    let backup = Fixture::new(LogConfig::default());
+    let log = backup.open();
+    for sequence in 0..2 {
+        write(&log, (7, 0), sequence, 1, TxnCheck::default()).expect("appended");
+    }
+    log.close().expect("closed");
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+    end(&log, (7, 0), ABORT, 1).expect("ended");
+    log.close().expect("closed");
+    drop(log);
+    for name in ["00000000000000000000.log", "00000000000000000002.snapshot"] {
+        std::fs::copy(backup.dir().join(name), fixture.dir().join(name)).expect("laid over");
+    }
+
+    let log = fixture.open_with(true, 2);
+    assert_eq!(log.aborted_transactions(0, 2).expect("read"), []);
+    assert_eq!(replicate(&log), 0);
+}

@@ -274,7 +274,8 @@ impl Log {
                 Self::apply_to_producers(&mut writer.producers, active, header, bytes)?;
             }
             writer.roll_clock.on_batch(header.max_timestamp);
-            records += i64::from(header.records_count);
+            // A batch that compaction has emptied moves the log's end too, and so must be flushed like any other.
+            records += i64::from(header.records_count.max(1));
             size = position + header.size_in_bytes() as u32;
             end = header.next_offset();
         }

@@ -414,6 +414,20 @@ fn what_a_killed_process_left_unflushed_counts_towards_the_next_flush() {
 }
 
 #[test]
+fn a_follower_flushes_a_batch_that_compaction_has_emptied() {
+    let fixture = Fixture::new(LogConfig {
+        flush_messages: 1,
+        ..LogConfig::default()
+    });
+    let log = fixture.open();
+    let header = RecordBatchBuilder::new().base_offset(7).leader_epoch(0);
+    let header = header.last_offset_delta(0).build().expect("a batch");
+    log.append_as_follower(&header, LeaderEpoch(0), NOW_MS)
+        .expect("appended");
+    assert_eq!(log.synced_offset(), 8);
+}
+
+#[test]
 fn a_duplicate_waits_for_the_flush_of_its_original() {
     let fixture = Fixture::new(LogConfig {
         flush_messages: 1,

@@ -2,16 +2,16 @@
 //! them; they are patched into a copy.
 
 mod defect;
+mod search;
 mod tree;
 
 use std::num::NonZero;
-use std::ops::ControlFlow;
-use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use self::defect::{Defect, SWITCH};
+use self::defect::SWITCH;
+use self::search::Search;
 use crate::runner;
 use crate::scenario::Options;
 
@@ -24,14 +24,7 @@ pub(crate) struct Arguments {
     finds: NonZero<usize>,
 }
 
-#[derive(Default)]
-struct Search {
-    seeds_run: u64,
-    /// The seeds that fail only with the defect, and the invariant that each breaks.
-    finds: Vec<(u64, String)>,
-}
-
-/// Prints a row for each defect. Returns whether all were found within their numbers of seeds.
+/// Prints a row for each defect when its search ends. Returns whether all were found within their numbers of seeds.
 pub(crate) fn run(
     arguments: &Arguments,
     from: u64,
@@ -54,11 +47,16 @@ pub(crate) fn run(
         "{:34} within  found in  first seed  invariant",
         "defect"
     ));
+    let failure = |seed, names: &[&str]| {
+        let mut command = Command::new(&program);
+        let command = command.env(SWITCH, names.join(","));
+        Ok(runner::run_seed(command, seed, Options::default())?.failure)
+    };
     let mut found = 0;
-    for defect in &defects {
-        let search = search(&program, defect, from, finds.get(), jobs)?;
-        let rate = format!("{}/{}", search.finds.len(), search.seeds_run);
-        let result = match search.finds.first() {
+    let report = |search: &Search<'_>| {
+        let Search { defect, finds, .. } = search;
+        let rate = format!("{}/{}", finds.len(), search.seeds_run);
+        let result = match finds.first() {
             Some((seed, invariant)) => format!("{seed:10}  {invariant}"),
             None => format!(" NOT FOUND  {}", defect.description),
         };
@@ -66,53 +64,13 @@ pub(crate) fn run(
             "{:34} {:6}  {rate:>8}  {result}",
             defect.name, defect.seeds
         ));
-        found += usize::from(!search.finds.is_empty());
-    }
+        found += usize::from(!finds.is_empty());
+    };
+    search::run(&defects, from, finds.get(), jobs, &failure, report)?;
     print(&format!(
         "Found {found} of {}. For a story: {SWITCH}=NAME {} --seed N",
         defects.len(),
         program.display()
     ));
     Ok(found == defects.len())
-}
-
-fn search(program: &Path, defect: &Defect, from: u64, finds: usize, jobs: usize) -> Result<Search> {
-    let failure = |seed, name: &str| {
-        let outcome = runner::run_seed(
-            Command::new(program).env(SWITCH, name),
-            seed,
-            Options::default(),
-        );
-        outcome.map(|outcome| outcome.failure)
-    };
-    let run = |seed| {
-        let found = failure(seed, &defect.name)?;
-        if found.is_some()
-            && let Some(anyway) = failure(seed, "")?
-        {
-            eprintln!(
-                "seed {seed} fails without a defect: [{}] {}",
-                anyway.invariant, anyway.message
-            );
-            return Ok(None);
-        }
-        Ok(found)
-    };
-    let mut search = Search::default();
-    runner::run_seeds(
-        from..from.saturating_add(defect.seeds),
-        jobs,
-        run,
-        |seed, found| {
-            search.seeds_run += 1;
-            search
-                .finds
-                .extend(found.map(|failure| (seed, failure.invariant)));
-            match search.finds.len() < finds {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
-            }
-        },
-    )?;
-    Ok(search)
 }

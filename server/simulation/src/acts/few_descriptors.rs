@@ -9,18 +9,16 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use highwater_storage::record_batch::RecordBatchBuilder;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{
-    CreateTopicsRequest, DeleteTopicsRequest, ProduceRequest, TopicName,
-};
 use kafka_protocol::protocol::Request;
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use uuid::Uuid;
 
 use super::eventually;
+use super::requests::{create_topic, delete_topic};
 use crate::admin::with_node;
 use crate::cluster::Cluster;
 use crate::plan::{CLIENT_PORT, one_of};
@@ -51,7 +49,10 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
 
     let refusal = (format!("{NAME}-{}", rng.i32(1..4)), Errno::MFILE);
     hindered.disk.refuse_opens(Some(refusal));
-    let topic_id = create(cluster, brokers[0]);
+    let topic = CreatableTopic::default()
+        .with_num_partitions(PARTITIONS)
+        .with_replication_factor(3);
+    let topic_id = create_topic(cluster, NAME, topic);
     sleep(Duration::from_secs(3));
     hindered.disk.refuse_opens(None);
     cluster.wait_until_whole();
@@ -60,34 +61,8 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
     }
 
     setrlimit(Resource::Nofile, usual).expect("a limit can be raised again");
-    let topic = DeleteTopicState::default()
-        .with_name(None)
-        .with_topic_id(topic_id);
-    let request = DeleteTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(TIMEOUT_MS);
-    eventually("a topic is deleted", || {
-        ask(cluster, brokers[0], &request);
-        cluster
-            .observer
-            .image()?
-            .topic(NAME)
-            .is_none()
-            .then_some(())
-    });
+    delete_topic(cluster, NAME);
     cluster.wait_until_whole();
-}
-
-fn create(cluster: &Cluster, broker: i32) -> Uuid {
-    let topic = CreatableTopic::default()
-        .with_name(TopicName(NAME.into()))
-        .with_num_partitions(PARTITIONS)
-        .with_replication_factor(3);
-    let request = CreateTopicsRequest::default().with_topics(vec![topic]);
-    eventually("a topic is created", || {
-        ask(cluster, broker, &request);
-        Some(cluster.observer.image()?.topic(NAME)?.id.0)
-    })
 }
 
 fn write_everywhere(cluster: &Cluster, brokers: &[i32], topic_id: Uuid) {

@@ -9,6 +9,7 @@ mod images;
 pub(crate) mod large_offsets;
 pub(crate) mod lone_leader;
 pub(crate) mod recovery;
+mod requests;
 pub(crate) mod second_history;
 mod witness;
 

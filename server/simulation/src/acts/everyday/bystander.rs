@@ -14,7 +14,7 @@ use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
-use super::requests::{self, TIMEOUT_MS, config};
+use crate::acts::requests::{self, TIMEOUT_MS, config};
 use crate::admin::on_machine;
 use crate::cluster::Cluster;
 use crate::plan::{CLIENT_PORT, CLIENTS, ip};

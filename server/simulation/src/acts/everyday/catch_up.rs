@@ -10,8 +10,9 @@ use simulation_machine::network::LinkFault;
 use simulation_machine::now_ms;
 
 use super::bystander::Bystander;
-use super::{pick, requests};
+use super::pick;
 use crate::acts::eventually;
+use crate::acts::requests;
 use crate::admin::change_metadata;
 use crate::cluster::Cluster;
 use crate::plan::{ip, one_of};

@@ -9,8 +9,9 @@ use simulation_machine::disk::Speed;
 use simulation_machine::network::LinkFault;
 
 use super::bystander::{Bystander, INTERVAL};
-use super::{pick, requests};
+use super::pick;
 use crate::acts::eventually;
+use crate::acts::requests;
 use crate::cluster::Cluster;
 use crate::plan::{ip, one_of};
 use crate::story::announce;

@@ -4,7 +4,6 @@
 mod bystander;
 mod catch_up;
 mod disks;
-mod requests;
 
 use std::fmt;
 use std::thread::sleep;

@@ -1,4 +1,4 @@
-//! The requests of everyday events.
+//! The requests that acts send.
 
 use std::fmt::Display;
 

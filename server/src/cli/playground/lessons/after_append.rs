@@ -1,7 +1,7 @@
 //! The second window in which acks=all fails: the record is in the leader's log, and the producer gets an error.
 
 use super::super::action::Action;
-use super::{Lesson, Seen, Step, when};
+use super::{Lesson, Seen, Step, hold, produce, when};
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "after-append",
@@ -17,21 +17,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Answers from broker 1 to broker 3 are held in the network, and one record is produced with acks=all. \
                    Brokers 1 and 2 write it. They are a majority, and as many as min.insync.replicas, but broker 3 is \
                    still in the ISR, so the leader waits for it. After 6 seconds the producer gets REQUEST_TIMED_OUT.",
-            acts: || {
-                vec![
-                    Action::Cut {
-                        from: 1,
-                        to: 3,
-                        cut: true,
-                    },
-                    Action::Produce {
-                        count: 1,
-                        acks: Some(-1),
-                        to: Some(1),
-                        prefix: None,
-                    },
-                ]
-            },
+            acts: || vec![hold(1, 3), produce(1, -1, Some(1))],
             check: |seen| {
                 let mut produced = seen.produced.iter();
                 let timed_out = produced.any(|p| p.is_refused_with("REQUEST_TIMED_OUT"));

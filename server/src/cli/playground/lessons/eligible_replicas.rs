@@ -1,7 +1,7 @@
 //! A replica that left the ISR while the high watermark stood still has every committed record, and may lead (KIP-966).
 
 use super::super::action::Action;
-use super::{Lesson, Step, when};
+use super::{Lesson, Step, nobody_leads, only_first_is_in_sync, produce, when};
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "eligible-replicas",
@@ -16,17 +16,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "Two replicas commit",
             text: "Broker 3 is killed and leaves the ISR. Three records with acks=all are committed by brokers 1 and 2. \
                    Broker 3 lacks them, so it must not lead.",
-            acts: || {
-                vec![
-                    Action::Kill { broker: 3 },
-                    Action::Produce {
-                        count: 3,
-                        acks: Some(-1),
-                        to: Some(1),
-                        prefix: None,
-                    },
-                ]
-            },
+            acts: || vec![Action::Kill { broker: 3 }, produce(3, -1, Some(1))],
             check: |seen| {
                 when(
                     seen.now.isr() == [1, 2] && seen.now.leader_high_watermark() >= Some(3),
@@ -41,27 +31,14 @@ pub(super) static LESSON: Lesson = Lesson {
                    fewer than min.insync.replicas, so the high watermark stands still from now on. The controller \
                    therefore lists broker 2 as an eligible leader replica.",
             acts: || vec![Action::Isolate { broker: 2 }],
-            check: |seen| {
-                when(
-                    seen.now.isr() == [1],
-                    || "ISR {1}.".to_owned(),
-                    "broker 1 alone in the ISR",
-                )
-            },
+            check: only_first_is_in_sync,
         },
         Step {
             title: "The last in-sync replica dies",
             text: "Broker 1 is killed, and broker 3 is started. It lacks committed records, so the partition stays \
                    without a leader.",
             acts: || vec![Action::Kill { broker: 1 }, Action::Start { broker: 3 }],
-            check: |seen| {
-                let decided = seen.now.decided();
-                when(
-                    decided.is_some_and(|decided| decided.leader.is_none()),
-                    || "Nobody leads.".to_owned(),
-                    "a partition without a leader",
-                )
-            },
+            check: nobody_leads,
         },
         Step {
             title: "The eligible replica leads",

@@ -1,7 +1,7 @@
 //! m2 is not lost: a follower that comes back truncates its log where the leader epochs diverge, not at its high watermark.
 
 use super::super::action::Action;
-use super::{Check, Lesson, Seen, Step, when};
+use super::{Check, Lesson, Seen, Step, hold, produce, when};
 
 const RECORD: &str = "m2";
 
@@ -17,14 +17,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "m0 and m1 are committed",
             text: "Two records with acks=all. Both brokers have them and know it: LEO 2, HW 2.",
-            acts: || {
-                vec![Action::Produce {
-                    count: 2,
-                    acks: Some(-1),
-                    to: None,
-                    prefix: None,
-                }]
-            },
+            acts: || vec![produce(2, -1, None)],
             check: |seen| {
                 let both = [1, 2].iter().all(|id| {
                     seen.now
@@ -43,21 +36,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 2's fetches are held in the network, answers to it are not. m2 is produced with acks=1; the fetch \
                    that waits at the leader is answered, and broker 2 writes m2. Its next fetch does not arrive, so the \
                    leader does not know. Both logs end at 3, both high watermarks are 2: the dangerous moment.",
-            acts: || {
-                vec![
-                    Action::Cut {
-                        from: 2,
-                        to: 1,
-                        cut: true,
-                    },
-                    Action::Produce {
-                        count: 1,
-                        acks: Some(1),
-                        to: Some(1),
-                        prefix: None,
-                    },
-                ]
-            },
+            acts: || vec![hold(2, 1), produce(1, 1, Some(1))],
             check: |seen| {
                 let both = [1, 2]
                     .iter()
@@ -74,22 +53,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 1 is killed. Broker 2 is in sync and leads, in the next leader epoch. Its log is the truth now, \
                    and m2 is in it.",
             acts: || vec![Action::Kill { broker: 1 }, Action::Heal],
-            check: |seen| {
-                let leads = seen
-                    .now
-                    .leader()
-                    .is_some_and(|leader| leader.id == 2 && leader.has(RECORD));
-                when(
-                    leads,
-                    || {
-                        format!(
-                            "Broker 2 leads in leader epoch {}, with m2.",
-                            seen.now.leader_epoch()
-                        )
-                    },
-                    "broker 2 to lead",
-                )
-            },
+            check: |seen| leads_with_m2(seen, 2),
         },
         Step {
             title: "It comes back, and keeps m2",
@@ -112,22 +76,7 @@ pub(super) static LESSON: Lesson = Lesson {
                    broker 2 would throw its own away when it came back: acknowledged, in two logs, and gone. Here broker 1 \
                    leads, and m2 is where it was.",
             acts: || vec![Action::Kill { broker: 2 }],
-            check: |seen| {
-                let leads = seen
-                    .now
-                    .leader()
-                    .is_some_and(|leader| leader.id == 1 && leader.has(RECORD));
-                when(
-                    leads,
-                    || {
-                        format!(
-                            "Broker 1 leads in leader epoch {}, with m2.",
-                            seen.now.leader_epoch()
-                        )
-                    },
-                    "broker 1 to lead",
-                )
-            },
+            check: |seen| leads_with_m2(seen, 1),
         },
         Step {
             title: "Two epochs later",
@@ -138,6 +87,15 @@ pub(super) static LESSON: Lesson = Lesson {
         },
     ],
 };
+
+fn leads_with_m2(seen: &Seen<'_>, id: i32) -> Check {
+    let (leader, epoch) = (seen.now.leader(), seen.now.leader_epoch());
+    when(
+        leader.is_some_and(|leader| leader.id == id && leader.has(RECORD)),
+        || format!("Broker {id} leads in leader epoch {epoch}, with m2."),
+        &format!("broker {id} to lead"),
+    )
+}
 
 fn m2_everywhere(seen: &Seen<'_>) -> Check {
     let both = [1, 2].iter().all(|id| {
@@ -163,14 +121,7 @@ mod tests {
     fn m2_counts_only_at_its_offset_and_in_its_epoch() {
         let mut now = healthy([3, 3, 0], 3);
         elect(&mut now, 0, Some(1), 2, &[1, 2]);
-        let judge = |now: &_| {
-            m2_everywhere(&Seen {
-                now,
-                before: now,
-                produced: &[],
-                consumed: None,
-            })
-        };
+        let judge = |now: &_| m2_everywhere(&Seen::new(now, now, &[]));
         assert!(matches!(judge(&now), Check::Done(_)));
         now.brokers[0].tail[2].leader_epoch = 1;
         assert!(matches!(judge(&now), Check::Wait(_)), "written anew");

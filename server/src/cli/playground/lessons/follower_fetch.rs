@@ -2,7 +2,7 @@
 
 use super::super::action::Action;
 use super::super::consumer::Consumed;
-use super::{Lesson, Seen, Step, when};
+use super::{Lesson, Seen, Step, hold, produce, when};
 
 /// The follower in the consumer's rack.
 const NEAR: i32 = 3;
@@ -21,7 +21,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Two records are produced with acks=all. The consumer sends its fetch to the leader, with its rack. The \
                    leader answers without records, and names broker 3 as the preferred read replica, because that one is \
                    in sync and in the same rack. The consumer fetches there.",
-            acts: || vec![produce(2, -1), consume(0)],
+            acts: || vec![produce(2, -1, Some(1)), consume(0)],
             check: |seen| {
                 when(
                     has_read_to(seen, 2),
@@ -34,14 +34,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "A record that is not committed",
             text: "Answers from broker 1 to broker 2 are held in the network, and m2 is produced with acks=1. Broker 3 \
                    fetches it. Broker 2 is in the ISR and lacks it, so the high watermark stays at 2.",
-            acts: || {
-                let hold = Action::Cut {
-                    from: 1,
-                    to: 2,
-                    cut: true,
-                };
-                vec![hold, produce(1, 1)]
-            },
+            acts: || vec![hold(1, 2), produce(1, 1, Some(1))],
             check: |seen| {
                 let near = seen.now.broker(NEAR);
                 when(
@@ -80,15 +73,6 @@ pub(super) static LESSON: Lesson = Lesson {
         },
     ],
 };
-
-fn produce(count: u32, acks: i16) -> Action {
-    Action::Produce {
-        count,
-        acks: Some(acks),
-        to: Some(1),
-        prefix: None,
-    }
-}
 
 fn consume(offset: i64) -> Action {
     Action::Consume {

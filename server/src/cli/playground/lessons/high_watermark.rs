@@ -2,7 +2,7 @@
 //! have it, and it hears that with their next fetch.
 
 use super::super::action::Action;
-use super::{Lesson, Seen, Step, when};
+use super::{Lesson, Seen, Step, hold, let_through, produce, when};
 
 const RECORDS: i64 = 2;
 
@@ -20,26 +20,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Answers from broker 1 to its followers are held in the network. Two records, m0 and m1, are produced \
                    with acks=1: the leader writes them and acknowledges. Its log end offset (LEO) is 2, the followers' \
                    is 0, and so is the high watermark (HW): no consumer can read them.",
-            acts: || {
-                vec![
-                    Action::Cut {
-                        from: 1,
-                        to: 2,
-                        cut: true,
-                    },
-                    Action::Cut {
-                        from: 1,
-                        to: 3,
-                        cut: true,
-                    },
-                    Action::Produce {
-                        count: 2,
-                        acks: Some(1),
-                        to: Some(1),
-                        prefix: None,
-                    },
-                ]
-            },
+            acts: || vec![hold(1, 2), hold(1, 3), produce(2, 1, Some(1))],
             check: |seen| {
                 let is_so = ends(seen) == [Some(RECORDS), Some(0), Some(0)] && hw(seen) == Some(0);
                 when(
@@ -54,13 +35,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 2 is let through. It fetches both records, and with its next fetch, which asks from offset 2 on, \
                    the leader knows that it has them. Broker 3 is in the ISR too and has nothing: the high watermark is \
                    the smallest LEO of the ISR, and stays 0.",
-            acts: || {
-                vec![Action::Cut {
-                    from: 1,
-                    to: 2,
-                    cut: false,
-                }]
-            },
+            acts: || vec![let_through(1, 2)],
             check: |seen| {
                 let is_so =
                     ends(seen) == [Some(RECORDS), Some(RECORDS), Some(0)] && hw(seen) == Some(0);
@@ -76,20 +51,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 3 gets the answer that was held, and writes both records. Its next fetch is held instead. Now all \
                    three logs have everything, and still the high watermark is 0: the leader learns a follower's LEO only \
                    from the offset that its next fetch asks for.",
-            acts: || {
-                vec![
-                    Action::Cut {
-                        from: 3,
-                        to: 1,
-                        cut: true,
-                    },
-                    Action::Cut {
-                        from: 1,
-                        to: 3,
-                        cut: false,
-                    },
-                ]
-            },
+            acts: || vec![hold(3, 1), let_through(1, 3)],
             check: |seen| {
                 let is_so = ends(seen) == [Some(RECORDS); 3] && hw(seen) == Some(0);
                 when(

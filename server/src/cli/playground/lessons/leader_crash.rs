@@ -128,14 +128,7 @@ mod tests {
         let mut now = before.clone();
         elect(&mut now, 1, Some(2), 0, &[2, 3]);
         let check = LESSON.steps[1].check;
-        let judge = |now: &_| {
-            check(&Seen {
-                now,
-                before: &before,
-                produced: &[],
-                consumed: None,
-            })
-        };
+        let judge = |now: &_| check(&Seen::new(now, &before, &[]));
         assert!(matches!(judge(&now), Check::Wait(_)));
         elect(&mut now, 1, Some(2), 1, &[2, 3]);
         assert_eq!(

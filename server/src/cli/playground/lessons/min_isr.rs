@@ -1,7 +1,7 @@
 //! acks=all against min.insync.replicas=2, with 3, 2, 1 and no in-sync replicas that are there.
 
 use super::super::action::Action;
-use super::{Check, Lesson, Seen, Step, when};
+use super::{Check, Lesson, Seen, Step, nobody_leads, only_first_is_in_sync, produce, when};
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "min-isr",
@@ -15,7 +15,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "3 in sync: acknowledged",
             text: "One record with acks=all. All three have it before the answer comes.",
-            acts: || vec![one(-1)],
+            acts: || vec![produce(1, -1, None)],
             check: |seen| acknowledged_with(seen, 3),
         },
         Step {
@@ -34,7 +34,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "… so it is",
             text: "One record with acks=all to the two.",
-            acts: || vec![one(-1)],
+            acts: || vec![produce(1, -1, None)],
             check: |seen| acknowledged_with(seen, 2),
         },
         Step {
@@ -42,20 +42,14 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 2 is killed too. The leader is alone, and still takes part: the controller is a node of its \
                    own, so the ISR really shrinks to one.",
             acts: || vec![Action::Kill { broker: 2 }],
-            check: |seen| {
-                when(
-                    seen.now.isr() == [1],
-                    || "ISR {1}.".to_owned(),
-                    "one in-sync replica",
-                )
-            },
+            check: only_first_is_in_sync,
         },
         Step {
             title: "… NOT_ENOUGH_REPLICAS",
             text: "The same record with acks=all: refused before anything is written, the log end offset stays. With \
                    acks=1 the next one is taken: min.insync.replicas is only for acks=all. Taken, but not committed: the \
                    high watermark does not move while the ISR is too small.",
-            acts: || vec![one(-1), one(1)],
+            acts: || vec![produce(1, -1, None), produce(1, 1, None)],
             check: |seen| {
                 let refused = seen
                     .produced
@@ -78,21 +72,13 @@ pub(super) static LESSON: Lesson = Lesson {
                    acknowledged, so it may not lead: with unclean.leader.election.enable=false nobody does, until one \
                    comes back that has everything. The partition stands still rather than lose something.",
             acts: || vec![Action::Kill { broker: 1 }, Action::Start { broker: 3 }],
-            check: |seen| {
-                let decided = seen.now.decided();
-                let is_so = decided.is_some_and(|decided| decided.leader.is_none());
-                when(
-                    is_so,
-                    || "Nobody leads.".to_owned(),
-                    "a partition without a leader",
-                )
-            },
+            check: nobody_leads,
         },
         Step {
             title: "… refused",
             text: "One record with acks=all to the broker that is there. It does not lead. A real client \
                    looks for the leader again and again until delivery.timeout.ms is over.",
-            acts: || vec![one(-1)],
+            acts: || vec![produce(1, -1, None)],
             check: |seen| {
                 let refused = seen
                     .produced
@@ -122,7 +108,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "3 in sync: acknowledged",
             text: "One record with acks=all, as in the beginning. Nothing that was acknowledged with acks=all was ever \
                    lost; what was taken with acks=1 survived because broker 1 did.",
-            acts: || vec![one(-1)],
+            acts: || vec![produce(1, -1, None)],
             check: |seen| match acknowledged_with(seen, 3) {
                 Check::Done(_) if !seen.now.same_logs(&[1, 2, 3]) => {
                     Check::Wait("three equal logs".to_owned())
@@ -132,15 +118,6 @@ pub(super) static LESSON: Lesson = Lesson {
         },
     ],
 };
-
-fn one(acks: i16) -> Action {
-    Action::Produce {
-        count: 1,
-        acks: Some(acks),
-        to: None,
-        prefix: None,
-    }
-}
 
 fn acknowledged_with(seen: &Seen<'_>, isr: usize) -> Check {
     let is_so = seen
@@ -179,14 +156,7 @@ mod tests {
         let refused = produced(-1, Outcome::Refused("NOT_ENOUGH_REPLICAS".to_owned()));
         let taken = produced(1, Outcome::Acknowledged(3));
         let check = LESSON.steps[4].check;
-        let judge = |produced: &[Produced]| {
-            check(&Seen {
-                now: &now,
-                before: &now,
-                produced,
-                consumed: None,
-            })
-        };
+        let judge = |produced: &[Produced]| check(&Seen::new(&now, &now, produced));
         assert!(matches!(
             judge(std::slice::from_ref(&refused)),
             Check::Wait(_)
@@ -198,12 +168,7 @@ mod tests {
     fn an_acknowledgement_counts_for_as_many_as_are_in_sync() {
         let now = healthy([1, 1, 1], 1);
         let produced = [produced(-1, Outcome::Acknowledged(0))];
-        let seen = Seen {
-            now: &now,
-            before: &now,
-            produced: &produced,
-            consumed: None,
-        };
+        let seen = Seen::new(&now, &now, &produced);
         assert!(matches!(acknowledged_with(&seen, 3), Check::Done(_)));
         assert!(matches!(acknowledged_with(&seen, 2), Check::Wait(_)));
     }

@@ -60,6 +60,18 @@ pub(super) struct Seen<'a> {
     pub(super) consumed: Option<Consumed>,
 }
 
+#[cfg(test)]
+impl<'a> Seen<'a> {
+    fn new(now: &'a View, before: &'a View, produced: &'a [Produced]) -> Self {
+        Seen {
+            now,
+            before,
+            produced,
+            consumed: None,
+        }
+    }
+}
+
 /// How a step stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Check {
@@ -74,6 +86,52 @@ fn when(is_so: bool, seen: impl FnOnce() -> String, wanted: &str) -> Check {
     match is_so {
         true => Check::Done(seen()),
         false => Check::Wait(wanted.to_owned()),
+    }
+}
+
+fn nobody_leads(seen: &Seen<'_>) -> Check {
+    let decided = seen.now.decided();
+    when(
+        decided.is_some_and(|decided| decided.leader.is_none()),
+        || "Nobody leads.".to_owned(),
+        "a partition without a leader",
+    )
+}
+
+fn only_first_is_in_sync(seen: &Seen<'_>) -> Check {
+    let wanted = "broker 1 alone in the ISR";
+    when(seen.now.isr() == [1], || "ISR {1}.".to_owned(), wanted)
+}
+
+/// Produces `count` records to the broker `to`, or else to the leader.
+fn produce(count: u32, acks: i16, to: Option<i32>) -> Action {
+    produce_named(count, acks, to, None)
+}
+
+/// As [`produce`], with values that begin with `prefix`.
+fn produce_named(count: u32, acks: i16, to: Option<i32>, prefix: Option<&str>) -> Action {
+    Action::Produce {
+        count,
+        acks: Some(acks),
+        to,
+        prefix: prefix.map(str::to_owned),
+    }
+}
+
+/// Holds what `from` sends to `to`.
+fn hold(from: i32, to: i32) -> Action {
+    Action::Cut {
+        from,
+        to,
+        cut: true,
+    }
+}
+
+fn let_through(from: i32, to: i32) -> Action {
+    Action::Cut {
+        from,
+        to,
+        cut: false,
     }
 }
 

@@ -1,7 +1,7 @@
 //! An isolated leader takes writes that nobody else has; they are gone when it is back, without a new write.
 
 use super::super::action::Action;
-use super::{Lesson, Step, when};
+use super::{Lesson, Step, produce, produce_named, when};
 
 const OLD: i32 = 1;
 const DIRTY: &str = "dirty";
@@ -18,14 +18,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "Something to begin with",
             text: "Three records with acks=all: all replicas have them, they are committed.",
-            acts: || {
-                vec![Action::Produce {
-                    count: 3,
-                    acks: Some(-1),
-                    to: None,
-                    prefix: None,
-                }]
-            },
+            acts: || vec![produce(3, -1, None)],
             check: |seen| {
                 let hw = seen.now.leader_high_watermark();
                 when(
@@ -43,12 +36,7 @@ pub(super) static LESSON: Lesson = Lesson {
             acts: || {
                 vec![
                     Action::Isolate { broker: OLD },
-                    Action::Produce {
-                        count: 2,
-                        acks: Some(1),
-                        to: Some(OLD),
-                        prefix: Some(DIRTY.to_owned()),
-                    },
+                    produce_named(2, 1, Some(OLD), Some(DIRTY)),
                 ]
             },
             check: |seen| {
@@ -99,18 +87,8 @@ pub(super) static LESSON: Lesson = Lesson {
                    records: only the epoch tells them apart.",
             acts: || {
                 vec![
-                    Action::Produce {
-                        count: 2,
-                        acks: Some(-1),
-                        to: None,
-                        prefix: Some("clean".to_owned()),
-                    },
-                    Action::Produce {
-                        count: 1,
-                        acks: Some(1),
-                        to: Some(OLD),
-                        prefix: Some("late".to_owned()),
-                    },
+                    produce_named(2, -1, None, Some("clean")),
+                    produce_named(1, 1, Some(OLD), Some("late")),
                 ]
             },
             check: |seen| {
@@ -169,22 +147,12 @@ mod tests {
         let before = now.clone();
         let check = LESSON.steps[4].check;
         assert!(matches!(
-            check(&Seen {
-                now: &now,
-                before: &before,
-                produced: &[],
-                consumed: None
-            }),
+            check(&Seen::new(&now, &before, &[])),
             Check::Done(_)
         ));
         now.brokers[0].tail[4].value = "dirty0".to_owned();
         assert!(matches!(
-            check(&Seen {
-                now: &now,
-                before: &before,
-                produced: &[],
-                consumed: None
-            }),
+            check(&Seen::new(&now, &before, &[])),
             Check::Wait(_)
         ));
     }

@@ -128,27 +128,12 @@ mod tests {
     fn it_is_out_when_the_isr_says_so_and_the_rest_goes_on() {
         let before = healthy([50, 50, 50], 50);
         let mut now = healthy([80, 80, 55], 80);
-        let seen = Seen {
-            now: &now,
-            before: &before,
-            produced: &[],
-            consumed: None,
-        };
+        let seen = Seen::new(&now, &before, &[]);
         assert!(!is_done(1, &seen), "still in the ISR");
         elect(&mut now, 0, Some(1), 0, &[1, 2]);
-        let seen = Seen {
-            now: &now,
-            before: &before,
-            produced: &[],
-            consumed: None,
-        };
+        let seen = Seen::new(&now, &before, &[]);
         assert!(is_done(1, &seen) && is_done(2, &seen) && !is_done(3, &seen));
-        let seen = Seen {
-            now: &before,
-            before: &before,
-            produced: &[],
-            consumed: None,
-        };
+        let seen = Seen::new(&before, &before, &[]);
         assert!(is_done(3, &seen) && is_done(4, &seen));
     }
 }

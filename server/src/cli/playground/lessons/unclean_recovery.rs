@@ -1,7 +1,7 @@
 //! When no replica is known to have every committed record, the controller compares the logs before it elects.
 
 use super::super::action::Action;
-use super::{Lesson, Step, when};
+use super::{Lesson, Step, nobody_leads, only_first_is_in_sync, produce, when};
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "unclean-recovery",
@@ -15,17 +15,7 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "Broker 2 misses three records",
             text: "Broker 2 is killed and leaves the ISR. Three records with acks=all are committed by brokers 1 and 3.",
-            acts: || {
-                vec![
-                    Action::Kill { broker: 2 },
-                    Action::Produce {
-                        count: 3,
-                        acks: Some(-1),
-                        to: Some(1),
-                        prefix: None,
-                    },
-                ]
-            },
+            acts: || vec![Action::Kill { broker: 2 }, produce(3, -1, Some(1))],
             check: |seen| {
                 when(
                     seen.now.isr() == [1, 3] && seen.now.leader_high_watermark() >= Some(3),
@@ -38,13 +28,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "Broker 3 crashes",
             text: "Broker 3 is killed too. Broker 1 is the last in-sync replica.",
             acts: || vec![Action::Kill { broker: 3 }],
-            check: |seen| {
-                when(
-                    seen.now.isr() == [1],
-                    || "ISR {1}.".to_owned(),
-                    "broker 1 alone in the ISR",
-                )
-            },
+            check: only_first_is_in_sync,
         },
         Step {
             title: "The leader is lost, the others return",
@@ -57,14 +41,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     Action::Start { broker: 3 },
                 ]
             },
-            check: |seen| {
-                let decided = seen.now.decided();
-                when(
-                    decided.is_some_and(|decided| decided.leader.is_none()),
-                    || "Nobody leads.".to_owned(),
-                    "a partition without a leader",
-                )
-            },
+            check: nobody_leads,
         },
         Step {
             title: "An unclean election",

@@ -172,7 +172,8 @@ impl Authorizer {
         if resource == Resource::Cluster && !allows(Operation::Describe) {
             return 0;
         }
-        let allowed = resource.operations().iter().filter(|each| allows(**each));
+        let operations = resource.type_and_name().0.operations();
+        let allowed = operations.iter().filter(|each| allows(**each));
         allowed.map(|operation| 1 << operation.code()).sum()
     }
 

@@ -1,6 +1,6 @@
 //! What a right is needed on, and what goes with each type of it.
 
-use highwater_cluster::acls::{CLUSTER_NAME, Operation, ResourceType};
+use highwater_cluster::acls::{CLUSTER_NAME, ResourceType};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
@@ -33,34 +33,6 @@ impl<'a> Resource<'a> {
             Self::Group(_) => ResponseError::GroupAuthorizationFailed,
             Self::Cluster => ResponseError::ClusterAuthorizationFailed,
             Self::TransactionalId(_) => ResponseError::TransactionalIdAuthorizationFailed,
-        }
-    }
-
-    /// What "authorized operations" reports on (KIP-430).
-    pub(crate) fn operations(self) -> &'static [Operation] {
-        use Operation::*;
-        match self {
-            Self::Topic(_) => &[
-                Read,
-                Write,
-                Create,
-                Delete,
-                Alter,
-                Describe,
-                DescribeConfigs,
-                AlterConfigs,
-            ],
-            Self::Group(_) => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-            Self::Cluster => &[
-                Create,
-                Alter,
-                Describe,
-                ClusterAction,
-                DescribeConfigs,
-                AlterConfigs,
-                IdempotentWrite,
-            ],
-            Self::TransactionalId(_) => &[Write, Describe, TwoPhaseCommit],
         }
     }
 }

@@ -122,6 +122,40 @@ coded! {
     }
 }
 
+impl ResourceType {
+    /// The operations on such a resource, without `All`. "Authorized operations" reports on these (KIP-430).
+    #[doc(hidden)]
+    pub fn operations(self) -> &'static [Operation] {
+        use Operation::*;
+        match self {
+            Self::Topic => &[
+                Read,
+                Write,
+                Create,
+                Delete,
+                Alter,
+                Describe,
+                DescribeConfigs,
+                AlterConfigs,
+            ],
+            Self::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
+            Self::Cluster => &[
+                Create,
+                Alter,
+                Describe,
+                ClusterAction,
+                DescribeConfigs,
+                AlterConfigs,
+                IdempotentWrite,
+            ],
+            Self::TransactionalId => &[Write, Describe, TwoPhaseCommit],
+            Self::DelegationToken => &[Describe],
+            Self::User => &[CreateTokens, DescribeTokens],
+            Self::Any | Self::Unknown(_) => &[],
+        }
+    }
+}
+
 coded! {
     /// How an ACL's name is compared with a resource's.
     PatternType {

@@ -175,34 +175,7 @@ fn entries(arguments: &AclsArguments, operations: &[Operation]) -> Result<BTreeS
 }
 
 fn check_operations(resource_type: ResourceType, entries: &BTreeSet<Entry>) -> Result<()> {
-    let supported: &[Operation] = match resource_type {
-        ResourceType::Topic => &[
-            All,
-            Read,
-            Write,
-            Create,
-            Delete,
-            Alter,
-            Describe,
-            DescribeConfigs,
-            AlterConfigs,
-        ],
-        ResourceType::Group => &[All, Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-        ResourceType::Cluster => &[
-            All,
-            Create,
-            Alter,
-            Describe,
-            ClusterAction,
-            DescribeConfigs,
-            AlterConfigs,
-            IdempotentWrite,
-        ],
-        ResourceType::TransactionalId => &[All, Write, Describe, TwoPhaseCommit],
-        ResourceType::DelegationToken => &[All, Describe],
-        ResourceType::User => &[All, CreateTokens, DescribeTokens],
-        ResourceType::Any | ResourceType::Unknown(_) => &[],
-    };
+    let supported = [&[All], resource_type.operations()].concat();
     if entries
         .iter()
         .all(|entry| supported.contains(&entry.operation))

@@ -15,6 +15,7 @@ use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
 use super::placement::default_directory;
 use super::reassign::is_cancelled;
 use super::records::{NO_LEADER, NO_LEADER_CHANGE, PartitionChangeRecord};
+use super::to_records::raw_ids;
 use super::topic_rules::TopicRules;
 
 /// Which replica shall lead.
@@ -427,7 +428,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             self.target_elr.clear();
         }
         if self.target_elr != self.partition.eligible_leader_replicas {
-            record.eligible_leader_replicas = Some(raw(&self.target_elr));
+            record.eligible_leader_replicas = Some(raw_ids(&self.target_elr));
         }
     }
 
@@ -438,7 +439,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             && (may_be_empty || !self.target_isr.is_empty())
             && self.target_isr != self.partition.isr
         {
-            record.isr = Some(raw(&self.target_isr));
+            record.isr = Some(raw_ids(&self.target_isr));
         }
     }
 
@@ -492,14 +493,14 @@ impl<'a> PartitionChangeBuilder<'a> {
                 record.directories = Some(directories);
             }
             if self.target_replicas != self.partition.replicas {
-                record.replicas = Some(raw(&self.target_replicas));
+                record.replicas = Some(raw_ids(&self.target_replicas));
             }
         }
         if self.target_removing != self.partition.removing_replicas {
-            record.removing_replicas = Some(raw(&self.target_removing));
+            record.removing_replicas = Some(raw_ids(&self.target_removing));
         }
         if self.target_adding != self.partition.adding_replicas {
-            record.adding_replicas = Some(raw(&self.target_adding));
+            record.adding_replicas = Some(raw_ids(&self.target_adding));
         }
     }
 
@@ -510,8 +511,4 @@ impl<'a> PartitionChangeBuilder<'a> {
             _ => default_directory(self.image, broker),
         }
     }
-}
-
-fn raw(ids: &[BrokerId]) -> Vec<i32> {
-    ids.iter().map(|id| id.0).collect()
 }

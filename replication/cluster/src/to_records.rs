@@ -136,6 +136,6 @@ impl PartitionImage {
     }
 }
 
-fn raw_ids(ids: &[BrokerId]) -> Vec<i32> {
+pub(crate) fn raw_ids(ids: &[BrokerId]) -> Vec<i32> {
     ids.iter().map(|id| id.0).collect()
 }

@@ -46,6 +46,10 @@ pub(super) async fn accept(
     let mut reserve = Reserve::new();
     let held = Arc::new(Semaphore::new(MAX_HELD));
     let mut waiting: VecDeque<(Stream, SocketAddr)> = VecDeque::new();
+    let admit_from = |stream, peer| {
+        let ctx = context(peer, &listener, &shared);
+        admit(stream, ctx, &handler, &shared, &held)
+    };
     loop {
         let mut changed = pin!(shared.changed.notified());
         changed.as_mut().enable();
@@ -56,14 +60,7 @@ pub(super) async fn accept(
             None => socket.accept().await,
             Some(Ok(())) => {
                 if let Some((stream, peer)) = waiting.pop_front() {
-                    admit(
-                        stream,
-                        context(peer, &listener, &shared),
-                        &handler,
-                        &shared,
-                        &held,
-                    )
-                    .await;
+                    admit_from(stream, peer).await;
                 }
                 continue;
             }
@@ -84,14 +81,7 @@ pub(super) async fn accept(
         match accepted {
             Ok((stream, peer)) => {
                 if shared.make_room(&listener, peer.ip()).is_ok() {
-                    admit(
-                        stream,
-                        context(peer, &listener, &shared),
-                        &handler,
-                        &shared,
-                        &held,
-                    )
-                    .await;
+                    admit_from(stream, peer).await;
                     continue;
                 }
                 // As in Kafka, it waits until a connection ends.

@@ -207,22 +207,11 @@ impl FetchSessionCache {
 
 #[cfg(test)]
 mod tests {
-    use super::super::session::{FetchTarget, PartitionKey, TopicRef};
+    use super::super::session::tests::target;
     use super::*;
 
     fn session(partitions: i32) -> FetchSession {
-        let target = |partition| FetchTarget {
-            key: PartitionKey {
-                topic: TopicRef::Name("t".into()),
-                partition,
-            },
-            topic_name: Some("t".into()),
-            fetch_offset: 0,
-            max_bytes: 1,
-            current_leader_epoch: -1,
-            last_fetched_epoch: -1,
-            log_start_offset: -1,
-        };
+        let target = |partition| target("t", partition, 0);
         FetchSession::new(false, (0..partitions).map(target).collect())
     }
 

@@ -210,22 +210,8 @@ impl FetchSessionCache {
 
 #[cfg(test)]
 mod tests {
+    use super::super::session::tests::target;
     use super::*;
-
-    fn target(partition: i32) -> FetchTarget {
-        FetchTarget {
-            key: PartitionKey {
-                topic: TopicRef::Name("t".into()),
-                partition,
-            },
-            topic_name: Some("t".into()),
-            fetch_offset: 0,
-            max_bytes: 1,
-            current_leader_epoch: -1,
-            last_fetched_epoch: -1,
-            log_start_offset: -1,
-        }
-    }
 
     fn request(session_id: i32, epoch: i32, partitions: &[i32]) -> SessionRequest {
         SessionRequest {
@@ -234,7 +220,7 @@ mod tests {
             uses_topic_ids: false,
             targets: partitions
                 .iter()
-                .map(|partition| target(*partition))
+                .map(|partition| target("t", *partition, 0))
                 .collect(),
             forgotten: Vec::new(),
         }
@@ -330,7 +316,7 @@ mod tests {
     fn a_session_whose_partitions_are_all_forgotten_is_closed() {
         let cache = opened();
         let forget = SessionRequest {
-            forgotten: vec![target(0).key, target(1).key],
+            forgotten: vec![target("t", 0, 0).key, target("t", 1, 0).key],
             ..request(7, 1, &[])
         };
         let context = begin(&cache, forget).unwrap();

@@ -220,7 +220,7 @@ impl FetchSession {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     pub(crate) fn target(topic: &str, partition: i32, fetch_offset: i64) -> FetchTarget {

@@ -187,12 +187,15 @@ impl Connection {
                 if self.closing {
                     return Ok(Poll::Ready(End::ByBroker));
                 }
-                if self.client_closed {
+                if self.client_closed && !self.frames.has_frame() {
                     return Ok(Poll::Ready(End::ByClient));
                 }
             }
-            // A muted connection reads up to its next request, and so notices a client that has gone.
-            if self.client_closed || !self.has_room() || self.frames.has_frame() {
+            // A muted connection reads up to its next request, and one that waits for a parked request a little
+            // further. So both notice a client that has gone.
+            let has_read_enough = self.frames.has_frame()
+                && !(self.is_behind_parked() && self.frames.may_read_ahead());
+            if self.client_closed || !self.has_room() || has_read_enough {
                 // Woken by the response in front, the running handler or the socket taking bytes.
                 return Ok(self.poll_idle(cx));
             }
@@ -264,7 +267,10 @@ impl Connection {
             self.frames.release();
             return Ok(Poll::Pending);
         };
-        self.client_closed = read == 0;
+        if read == 0 {
+            self.client_closed = true;
+            self.ctx.session.closed().set();
+        }
         self.turn.bytes += read;
         self.ctx.metrics.bytes_in.fetch_add(read as u64, Relaxed);
         self.last_active = clock::now();

@@ -183,6 +183,11 @@ impl FrameReader {
         (bytes > MAX_BATCH_BYTES).then_some(bytes)
     }
 
+    /// Whether so little is held that another read may go ahead of its handling.
+    pub(crate) fn may_read_ahead(&self) -> bool {
+        self.buffer.len() < READ_AHEAD_BYTES
+    }
+
     /// Whether nothing of an incomplete frame is held.
     pub(crate) fn is_empty(&self) -> bool {
         self.buffer.is_empty()

@@ -10,6 +10,8 @@ use highwater_host::clock;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::StopFlag;
+
 /// The principal of a client that has not proved who it is.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
@@ -45,6 +47,7 @@ pub struct Session {
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
+    closed: StopFlag,
 }
 
 impl Session {
@@ -58,6 +61,7 @@ impl Session {
             parked_bytes: AtomicUsize::new(0),
             is_follower: AtomicBool::new(false),
             produce_state: OnceLock::new(),
+            closed: StopFlag::default(),
         }
     }
 
@@ -133,6 +137,13 @@ impl Session {
     #[inline]
     pub fn produce_state(&self) -> &OnceLock<Box<dyn Any + Send + Sync>> {
         &self.produce_state
+    }
+
+    /// Set when the client has closed its side of the connection. Responses are still sent, but a process that was
+    /// killed looks the same, so none may hand over what would be lost with it.
+    #[doc(hidden)]
+    pub fn closed(&self) -> &StopFlag {
+        &self.closed
     }
 
     /// Whether the client has logged in with a delegation token, here or at the broker that forwards.

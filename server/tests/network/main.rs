@@ -51,6 +51,8 @@ enum Ask {
     Read,
     /// As `Heavy`, but occupies its thread until the gate opens.
     Grind,
+    /// Parked until the client closes its side.
+    AwaitClose,
 }
 
 const LARGE_BYTES: usize = 1 << 20;
@@ -96,6 +98,12 @@ impl RequestHandler for Script {
         Dispatched::Done(
             if is(Ask::Park) || is(Ask::ParkWithFrame) || is(Ask::Heavy) {
                 Reply::Parked(Box::pin(gated))
+            } else if is(Ask::AwaitClose) {
+                let ctx = ctx.clone();
+                Reply::Parked(Box::pin(async move {
+                    ctx.session.closed().until_set(gated).await;
+                    answer(&ctx)
+                }))
             } else if is(Ask::PanicWhenParked) {
                 Reply::Parked(Box::pin(async { panic!("a handler's bug") }))
             } else if is(Ask::Nothing) {
@@ -401,6 +409,19 @@ fn a_client_that_half_closes_gets_its_responses() {
     assert_eq!(client.receive_many(2), ids);
     client.expect_end();
     served.wait_until("the connection is gone", |served| served.connections() == 0);
+}
+
+#[test]
+fn a_parked_request_learns_that_its_client_has_closed_and_those_behind_it_are_handled() {
+    let served = Served::start();
+    for behind in [0, 1, 200] {
+        let mut client = served.connect();
+        let asks = [vec![Ask::AwaitClose], vec![Ask::Read; behind]].concat();
+        let ids = client.send(&asks);
+        client.stream.shutdown(Shutdown::Write).unwrap();
+        assert_eq!(client.receive_many(asks.len()), ids);
+        client.expect_end();
+    }
 }
 
 #[test]

@@ -123,7 +123,7 @@ impl Fetch {
         }
     }
 
-    /// Returns false when the time is over or the broker stops.
+    /// Returns false when the time is over, the client has gone or the broker stops.
     async fn wait(&self, gathered: Option<&Notify>) -> bool {
         if clock::now() >= self.deadline {
             return false;
@@ -138,11 +138,14 @@ impl Fetch {
             }
         };
         let waited = self
-            .part
-            .records
-            .stop
+            .ctx
+            .session
+            .closed()
             .until_set(timeout_at(self.deadline, woken));
-        matches!(waited.await, Some(Ok(())))
+        matches!(
+            self.part.records.stop.until_set(waited).await,
+            Some(Some(Ok(())))
+        )
     }
 
     fn has_min_bytes(&self) -> bool {
@@ -155,7 +158,11 @@ impl Fetch {
     fn look(&mut self, may_wait: bool) -> Next {
         self.follow_metadata();
         let (part, member, settings) = (&self.part, &self.member, &self.settings);
-        if self.leds().next().is_none() || !part.registry.lock().sessions.is_current(member) {
+        // Each delivery counts, so the fetches of a few dead clients would use up those of a record.
+        if self.ctx.session.closed().is_set()
+            || self.leds().next().is_none()
+            || !part.registry.lock().sessions.is_current(member)
+        {
             return Next::Answer;
         }
         let sharing = match self.targets.len() {

@@ -8,10 +8,9 @@ use super::producers::{Replay, aborted};
 use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;
-use crate::producer_state::ProducerStateManager;
+use crate::producer_state::{ProducerStateManager, read_marker};
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
-use crate::segment::scan::Found;
 
 /// Rebuilds producers from snapshot and log, and those transaction indexes that may not be whole. `recovery_point` is
 /// `None` after a clean stop.
@@ -37,15 +36,17 @@ pub(super) fn recover_producers(
     let suspect_from = marked_below
         .or(recovery_point)
         .map_or(all.len(), |offset| segments.floor(offset));
+    // An older log, or one with another history, may have been laid beside an index.
+    let end_offset = replay.end_offset;
+    let may_be_in = |segment: &Segment, txn: &AbortedTxn| {
+        txn.last_offset < end_offset && !is_contradicted(txn, segment, segments)
+    };
     let mut doubtful = Vec::new();
     for (index, segment) in all.iter().enumerate() {
         let known = segment.txn_index.entries();
-        // An older log, or one with another history, may have been laid beside the index.
-        let is_in_log =
-            |txn: &AbortedTxn| txn.last_offset < replay.end_offset && !contradicts(segment, txn);
         let may_fit = known
             .as_ref()
-            .is_ok_and(|it| it.last().is_none_or(is_in_log));
+            .is_ok_and(|it| it.last().is_none_or(|txn| may_be_in(segment, txn)));
         if index >= suspect_from || !may_fit {
             let is_marked = |txn: &AbortedTxn| Some(txn.last_offset) < marked_below;
             let kept = Vec::from_iter(known.unwrap_or_default().iter().copied().filter(is_marked));
@@ -75,10 +76,7 @@ pub(super) fn recover_producers(
             // The index knows of batches that can no longer be read.
             txns.splice(
                 ..0,
-                known
-                    .iter()
-                    .copied()
-                    .filter(|txn| txn.last_offset < replay.end_offset),
+                known.iter().copied().filter(|txn| may_be_in(&segment, txn)),
             );
             txns.sort_by_key(|txn| txn.last_offset);
             txns.dedup_by_key(|txn| txn.last_offset);
@@ -111,10 +109,20 @@ pub(super) fn recover_producers(
     Ok(())
 }
 
-/// Whether `segment` has another batch where the marker of `txn` should be. Where it has none, or cannot be read, the
-/// index is all that is known of the marker.
-fn contradicts(segment: &Segment, txn: &AbortedTxn) -> bool {
-    let found = segment.look_briefly(|| segment.find(txn.last_offset, segment.size()));
-    matches!(found, Ok(Some(Found { header, .. })) if header.base_offset <= txn.last_offset
-        && !(header.is_control() && header.producer_id == txn.producer_id))
+/// Whether the log has another batch at the offset where the index of `segment` has the marker of `txn`. Where it has
+/// none, or cannot be read, the index is all that is known of the marker.
+fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) -> bool {
+    let holder = &segments.as_slice()[segments.floor(txn.last_offset)];
+    let look = || {
+        let found = holder.find(txn.last_offset, holder.size()).ok()??;
+        let (header, end) = (found.header, found.end_position());
+        let map = holder.map(end).ok()?;
+        let is_its_marker = holder.base_offset() == segment.base_offset()
+            && header.is_control()
+            && header.producer_id == txn.producer_id
+            && !read_marker(map.get(found.position as usize..end as usize))
+                .is_ok_and(|marker| marker.is_some_and(|marker| marker.is_commit));
+        Some(header.base_offset <= txn.last_offset && !is_its_marker)
+    };
+    holder.look_briefly(look) == Some(true)
 }

@@ -468,7 +468,7 @@ fn is_in_sequence(entry: &ProducerStateEntry, header: &BatchHeader) -> bool {
 }
 
 /// The marker in a control batch; `None` for control records of another kind.
-fn read_marker(batch: &[u8]) -> Result<Option<EndTransactionMarker>, AppendError> {
+pub(crate) fn read_marker(batch: &[u8]) -> Result<Option<EndTransactionMarker>, AppendError> {
     let invalid = |error: &dyn std::fmt::Display| AppendError::InvalidRecord {
         message: format!("control batch cannot be read: {error}"),
         record_errors: Vec::new(),

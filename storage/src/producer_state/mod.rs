@@ -20,6 +20,7 @@ mod verification;
 
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
+pub(crate) use manager::read_marker;
 pub use manager::{CompletedTxn, ProducerStateManager, SequenceCheck};
 pub use snapshot::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 pub use verification::{TxnCheck, VerificationGuard};

@@ -21,8 +21,8 @@ const VALUE_LETTERS: usize = 24;
 #[derive(Debug, Default)]
 pub(super) struct LogTail {
     file: Option<PathBuf>,
-    /// The last batch that was read, and where it ends in the file.
     last_batch: Bytes,
+    /// Where `last_batch` ends in the file.
     position: u64,
     records: VecDeque<TailRecord>,
     end: i64,

@@ -95,24 +95,33 @@ fn an_abort_that_only_the_index_has_is_dropped_after_a_clean_stop() {
 }
 
 #[test]
-fn an_abort_is_dropped_where_a_restored_log_has_a_record_in_place_of_its_marker() {
-    let backup = Fixture::new(LogConfig::default());
-    let log = backup.open();
-    for sequence in 0..2 {
-        write(&log, (7, 0), sequence, 1, TxnCheck::default()).expect("appended");
+fn an_abort_is_dropped_where_a_restored_log_has_another_batch_in_place_of_its_marker() {
+    // A record, an abort, a commit, or a roll.
+    let play = |steps: &str| {
+        let fixture = Fixture::new(LogConfig::default());
+        let (log, mut sequences) = (fixture.open(), 0..);
+        for step in steps.chars() {
+            match step {
+                'A' | 'C' => end(&log, (7, 0), step == 'C', 1).expect("ended"),
+                '|' => log.roll_now(NOW_MS).expect("rolled"),
+                _ => {
+                    let sequence = sequences.next().expect("no end");
+                    write(&log, (7, 0), sequence, 1, TxnCheck::default()).expect("appended");
+                }
+            }
+        }
+        log.close().expect("closed");
+        fixture
+    };
+    for (backup, aborts) in [("rr", 0), ("rC", 0), ("r|C", 0), ("r|A", 1), ("rA", 1)] {
+        let (restored, fixture) = (play(backup), play("rA"));
+        for file in std::fs::read_dir(restored.dir()).expect("listed").flatten() {
+            std::fs::copy(file.path(), fixture.dir().join(file.file_name())).expect("laid over");
+        }
+        let log = fixture.open_with(true, 2);
+        let segments = log.segments.load();
+        let indexes = segments.as_slice().iter().map(|it| &it.txn_index);
+        let entries = indexes.map(|index| index.entries().expect("read").len());
+        assert_eq!(entries.sum::<usize>(), aborts, "{backup}");
     }
-    log.close().expect("closed");
-    let fixture = Fixture::new(LogConfig::default());
-    let log = fixture.open();
-    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
-    end(&log, (7, 0), ABORT, 1).expect("ended");
-    log.close().expect("closed");
-    drop(log);
-    for name in ["00000000000000000000.log", "00000000000000000002.snapshot"] {
-        std::fs::copy(backup.dir().join(name), fixture.dir().join(name)).expect("laid over");
-    }
-
-    let log = fixture.open_with(true, 2);
-    assert_eq!(log.aborted_transactions(0, 2).expect("read"), []);
-    assert_eq!(replicate(&log), 0);
 }

@@ -10,7 +10,8 @@ use compat_tests::cluster::{
 };
 use compat_tests::process::eventually;
 use compat_tests::raw::{
-    Batch, Connection, code, create_topic_request, fetch_partition, fetch_request, topic_name,
+    Batch, Connection, ShareSession, code, create_topic_request, fetch_partition, fetch_request,
+    topic_name,
 };
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -110,6 +111,28 @@ fn without_a_controller_brokers_serve_what_they_lead_and_change_nothing() {
             (reply.error_code == code::NONE).then_some(())
         });
         assert_eq!(create_topic(cluster, "in-time"), code::NONE);
+    });
+}
+
+#[test]
+fn a_broker_without_a_controller_does_not_tell_a_share_consumer_that_its_state_is_missing() {
+    let options = options(1).set("share.coordinator.state.topic.replication.factor", "2");
+    for_highwater_cluster(&options, |cluster| {
+        let partition = (cluster.create_topic("jobs", &[&[1, 2]], &[]), 0);
+        let mut connection = cluster.connect(1).unwrap();
+        let share_fetch = |connection: &mut Connection| {
+            let fetched = ShareSession::new("g", "m").fetch(connection, &[partition], &[]);
+            fetched.unwrap().responses[0].partitions[0].error_code
+        };
+        eventually(Cluster::PATIENCE, "the error for a missing state", || {
+            (share_fetch(&mut connection) == code::UNKNOWN_SERVER_ERROR).then_some(())
+        });
+        cluster.kill(3001).unwrap();
+        eventually(Cluster::PATIENCE, "the end of the session", || {
+            (offset_at(&mut connection, "jobs", LATEST).0 != code::NONE).then_some(())
+        });
+        // Another coordinator may have been elected, and have initialized the state.
+        assert_eq!(share_fetch(&mut connection), code::NONE);
     });
 }
 

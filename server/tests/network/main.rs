@@ -414,9 +414,13 @@ fn a_client_that_half_closes_gets_its_responses() {
 #[test]
 fn a_parked_request_learns_that_its_client_has_closed_and_those_behind_it_are_handled() {
     let served = Served::start();
-    for behind in [0, 1, 200] {
+    for behind in [
+        &[][..],
+        &[Ask::Read],
+        &[Ask::Read, Ask::MuteBriefly, Ask::Read],
+    ] {
         let mut client = served.connect();
-        let asks = [vec![Ask::AwaitClose], vec![Ask::Read; behind]].concat();
+        let asks = [&[Ask::AwaitClose], behind].concat();
         let ids = client.send(&asks);
         client.stream.shutdown(Shutdown::Write).unwrap();
         assert_eq!(client.receive_many(asks.len()), ids);

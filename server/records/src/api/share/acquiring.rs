@@ -87,7 +87,8 @@ impl Fetch {
         self.targets.iter().filter_map(|target| target.led.as_ref())
     }
 
-    /// Acquires records, and waits until there are any, the time is over or the broker stops. `None` after a panic.
+    /// Acquires records, and waits until there are any, the time is over, the client has gone or the broker stops.
+    /// `None` after a panic.
     pub(super) async fn acquire(mut self) -> Option<Self> {
         // A client that has come to the wrong broker is told so at once.
         let is_misdirected = |target: &Target| {

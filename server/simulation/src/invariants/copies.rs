@@ -252,13 +252,27 @@ impl Copies {
         {
             let is_requested = self.exposure.is_unclean_requested(&self.name);
             let is_allowed = rules.unclean_leader_election || is_requested;
+            let is_unclean_allowed = is_allowed && !is_clean(winner, before, elected);
+            let mut candidates =
+                self.candidates(image, &elected.replicas, before, elected, is_requested);
+            // An unclean election can complete a reassignment, which then removes the replicas that were passed over.
+            if is_unclean_allowed && before.leader.is_none() {
+                let mut removed = before.replicas.to_vec();
+                removed.retain(|id| !elected.replicas.contains(id));
+                let removed = self.candidates(image, &removed, before, elected, is_requested);
+                candidates.extend(
+                    removed
+                        .into_iter()
+                        .filter(|it| it.is_absent || it.is_fenced),
+                );
+            }
             let election = Election {
                 leader_epoch: elected.leader_epoch.0,
                 winner,
-                candidates: self.candidates(image, before, elected, is_requested),
+                candidates,
                 damages: self.damages.clone(),
                 promised_copies: self.promised_copies,
-                is_unclean_allowed: is_allowed && !is_clean(winner, before, elected),
+                is_unclean_allowed,
                 is_compacted: self.is_compacted,
             };
             self.on_election(election, committed);
@@ -312,6 +326,7 @@ impl Copies {
     fn candidates(
         &mut self,
         image: &ClusterImage,
+        replicas: &[BrokerId],
         before: &PartitionImage,
         state: &PartitionImage,
         is_requested: bool,
@@ -351,7 +366,7 @@ impl Copies {
                 is_last_leader: before.leader == Some(id) || before.last_known_elr.contains(&id),
             }
         };
-        state.replicas.iter().map(candidate).collect()
+        replicas.iter().map(candidate).collect()
     }
 
     /// The part of a log that lies before a hole which a fault has made.

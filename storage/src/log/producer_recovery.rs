@@ -9,6 +9,7 @@ use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;
 use crate::producer_state::{ProducerStateManager, read_marker};
+use crate::record_batch::verify_crc;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
@@ -110,17 +111,19 @@ pub(super) fn recover_producers(
 }
 
 /// Whether the log has another batch at the offset where the index of `segment` has the marker of `txn`. Where it has
-/// none, or cannot be read, the index is all that is known of the marker.
+/// none, or a damaged one, the index is all that is known of the marker.
 fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) -> bool {
     let holder = &segments.as_slice()[segments.floor(txn.last_offset)];
     let look = || {
         let found = holder.find(txn.last_offset, holder.size()).ok()??;
         let (header, end) = (found.header, found.end_position());
         let map = holder.map(end).ok()?;
+        let batch = map.get(found.position as usize..end as usize);
+        verify_crc(batch).ok()?;
         let is_its_marker = holder.base_offset() == segment.base_offset()
             && header.is_control()
             && header.producer_id == txn.producer_id
-            && !read_marker(map.get(found.position as usize..end as usize))
+            && !read_marker(batch)
                 .is_ok_and(|marker| marker.is_some_and(|marker| marker.is_commit));
         Some(header.base_offset <= txn.last_offset && !is_its_marker)
     };

@@ -125,3 +125,25 @@ fn an_abort_is_dropped_where_a_restored_log_has_another_batch_in_place_of_its_ma
         assert_eq!(entries.sum::<usize>(), aborts, "{backup}");
     }
 }
+
+#[test]
+fn an_abort_stays_in_the_index_when_its_marker_is_damaged() {
+    // The last bytes of the producer id and of the marker's type.
+    for damaged in [50, 69] {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+        let marker_position = log.size_in_bytes() as usize;
+        end(&log, (7, 0), ABORT, 1).expect("ended");
+        write(&log, (8, 0), 0, 1, TxnCheck::default()).expect("appended");
+        let path = log.active_segment().expect("open").path();
+        log.close().expect("closed");
+        drop(log);
+        let mut bytes = std::fs::read(&path).expect("read");
+        bytes[marker_position + damaged] ^= 1;
+        std::fs::write(&path, bytes).expect("damaged");
+
+        let aborted = fixture.open_with(true, 3).aborted_transactions(0, 3);
+        assert_eq!(aborted.expect("read").len(), 1, "byte {damaged}");
+    }
+}

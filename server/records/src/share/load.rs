@@ -34,7 +34,8 @@ pub(super) fn start(part: Arc<SharePart>, led: Arc<Led>, predecessor: Option<Arc
                 Err(failure) => {
                     led.log_failure(&part, "loaded", &failure);
                     // A broker that is cut off may have asked a deposed coordinator, which lacks the newer states.
-                    let may_be_stale = part.records.replicas.context().is_session_expired();
+                    let may_be_stale = failure.error == ResponseError::InvalidRequest
+                        && part.records.replicas.context().is_session_expired();
                     if may_be_stale || failure.error == ResponseError::CoordinatorNotAvailable {
                         tokio::time::sleep(PAUSE_BETWEEN_ATTEMPTS).await;
                     } else {

@@ -259,12 +259,7 @@ impl Copies {
             if is_unclean_allowed && before.leader.is_none() {
                 let mut removed = before.replicas.to_vec();
                 removed.retain(|id| !elected.replicas.contains(id));
-                let removed = self.candidates(image, &removed, before, elected, is_requested);
-                candidates.extend(
-                    removed
-                        .into_iter()
-                        .filter(|it| it.is_absent || it.is_fenced),
-                );
+                candidates.extend(self.candidates(image, &removed, before, before, is_requested));
             }
             let election = Election {
                 leader_epoch: elected.leader_epoch.0,

@@ -75,6 +75,19 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "sasl.server.max.receive.size",
         "security.inter.broker.protocol",
     ];
+    const BUDGETS: [crate::Budget; 8] = {
+        use crate::Budget as B;
+        [
+            B::WAITING,
+            B::RESPONSES,
+            B::FETCH_SESSIONS,
+            B::SHARE_SESSIONS,
+            B::COORDINATORS,
+            B::PRODUCERS,
+            B::METADATA,
+            B::HTTP,
+        ]
+    };
     let synonyms: Vec<&str> = highwater_types::log_config::TOPIC_CONFIG_KEYS
         .iter()
         .filter(|key| key.unsupported_reason().is_none())
@@ -85,6 +98,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .map(|(key, _)| *key)
         .chain(READ_BY_HAND)
         .chain(synonyms)
+        .chain(BUDGETS.map(|budget| budget.key))
         .chain(crate::authorizer::KEYS)
         .chain(crate::metrics::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)

@@ -82,6 +82,8 @@ pub use java_options::{check_java_options, java_defaults};
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
 #[doc(hidden)]
+pub use memory_defaults::Budget;
+#[doc(hidden)]
 pub use metrics::MetricsConfig;
 pub use properties::{parse_properties, read_properties_file};
 pub use property::{Property, drop_overridden};

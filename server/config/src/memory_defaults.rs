@@ -1,4 +1,72 @@
-//! Defaults that are lowered where the process has little memory.
+//! Defaults that follow the memory of the process.
+
+use crate::error::Findings;
+use crate::{BrokerConfig, StaticConfig};
+
+/// A part of the memory that clients can make a node hold. Each has a setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Budget {
+    /// The name of the setting.
+    pub key: &'static str,
+    /// The default is the memory divided by this.
+    divisor: usize,
+}
+
+impl Budget {
+    /// Requests while they arrive and are handled.
+    pub const REQUESTS: Self = Self::new("queued.max.request.bytes", 4);
+    /// Requests that wait for their response.
+    pub const WAITING: Self = Self::new("queued.max.waiting.bytes", 8);
+    /// Responses that their clients have not read.
+    pub const RESPONSES: Self = Self::new("queued.max.response.bytes", 8);
+    /// Fetch sessions.
+    pub const FETCH_SESSIONS: Self = Self::new("fetch.sessions.max.bytes", 16);
+    /// Share sessions, and share partitions on their leader.
+    pub const SHARE_SESSIONS: Self = Self::new("share.sessions.max.bytes", 8);
+    /// The state of the three coordinators.
+    pub const COORDINATORS: Self = Self::new("coordinator.state.max.bytes", 3);
+    /// The state of idempotent producers.
+    pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 8);
+    /// The metadata, and the replicas that it gives this node.
+    pub const METADATA: Self = Self::new("metadata.state.max.bytes", 3);
+    /// Responses of the HTTP port.
+    pub const HTTP: Self = Self::new("http.max.response.bytes", 8);
+
+    const fn new(key: &'static str, divisor: usize) -> Self {
+        Budget { key, divisor }
+    }
+
+    /// The default in a process that may use `memory_bytes`.
+    pub fn within(self, memory_bytes: usize) -> usize {
+        memory_bytes / self.divisor
+    }
+}
+
+impl StaticConfig {
+    /// The bytes of a budget in a process that may use `memory_bytes`.
+    #[doc(hidden)]
+    pub fn budget(&self, budget: Budget, memory_bytes: usize) -> usize {
+        let given = self.entries().get(budget.key);
+        let given = given.and_then(|text| text.trim().parse().ok());
+        (given.filter(|bytes| *bytes > 0)).unwrap_or(budget.within(memory_bytes))
+    }
+
+    /// Warns of a default that the memory has lowered below a setting that needs it.
+    pub(crate) fn judge_memory(&self, config: &BrokerConfig, findings: &mut Findings) {
+        let batch_bytes = self.entries().get("message.max.bytes");
+        let batch_bytes = batch_bytes
+            .and_then(|text| text.trim().parse().ok())
+            .unwrap_or(0);
+        let request_bytes = config.socket_request_max_bytes;
+        if batch_bytes > request_bytes && !self.entries().contains_key("socket.request.max.bytes") {
+            findings.warnings.push(format!(
+                "message.max.bytes={batch_bytes} cannot be used in full: socket.request.max.bytes is {request_bytes}, \
+                 its default for this much memory. Set that too, or give the broker more memory"
+            ));
+        }
+    }
+}
 
 /// Keys whose default is at most the memory limit divided by this.
 const SHARES: [(&str, u64); 2] = [
@@ -20,6 +88,7 @@ pub(crate) fn within_memory(key: &str, default: i64) -> i64 {
 mod tests {
     use std::sync::Arc;
 
+    use super::*;
     use crate::layers::{Entries, Layers};
 
     struct Container(Option<u64>);
@@ -47,5 +116,26 @@ mod tests {
         }
         let set = Entries::from([(KEY.to_owned(), "67108864".to_owned())]);
         assert_eq!(mib_within(Some(128), &set), 64);
+    }
+
+    #[test]
+    fn a_budget_is_a_share_of_the_memory_unless_it_is_set() {
+        let budget = |given: &str| {
+            let config = StaticConfig::from_entries([(Budget::HTTP.key, given)]).unwrap();
+            config.budget(Budget::HTTP, 800)
+        };
+        assert_eq!([budget("-1"), budget(" 5000 ")], [100, 5000]);
+    }
+
+    #[test]
+    fn a_batch_limit_that_the_memory_contradicts_is_said_at_the_start() {
+        let warnings = |limit_mib: u64| {
+            let _entered = highwater_host::enter(Arc::new(Container(Some(limit_mib << 20))));
+            let given = StaticConfig::from_entries([("message.max.bytes", "50000000")]).unwrap();
+            let config = BrokerConfig::from_static(&given).unwrap();
+            given.check_protection(&config).unwrap().concat()
+        };
+        assert!(warnings(256).contains("socket.request.max.bytes is 33554432"));
+        assert_eq!(warnings(1024), "");
     }
 }

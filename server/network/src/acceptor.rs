@@ -32,10 +32,6 @@ const BACKOFF: Duration = Duration::from_millis(100);
 /// Refused sockets that are kept open for a while, so that their clients do not come again at once.
 const MAX_HELD: usize = 256;
 
-/// Accepted sockets that wait for room at `max.connections`. Left in the kernel's queue, those of one address would
-/// hide the clients behind them, for whom room is made.
-const MAX_WAITING: usize = 128;
-
 /// Accepts for as long as the server runs.
 pub(super) async fn accept(
     mut socket: Box<dyn ListeningSocket>,
@@ -45,6 +41,7 @@ pub(super) async fn accept(
 ) {
     let mut reserve = Reserve::new();
     let held = Arc::new(Semaphore::new(MAX_HELD));
+    // Left in the kernel's queue, the sockets of one address would hide the clients behind them, for whom there is room.
     let mut waiting: VecDeque<(Stream, SocketAddr)> = VecDeque::new();
     let admit_from = |stream, peer| {
         let ctx = context(peer, &listener, &shared);
@@ -53,13 +50,11 @@ pub(super) async fn accept(
     loop {
         let mut changed = pin!(shared.changed.notified());
         changed.as_mut().enable();
-        let first = waiting
-            .front()
-            .map(|(_, peer)| shared.make_room(&listener, peer.ip()));
+        let first = next_waiting(&waiting, &listener, &shared);
         let accepted = match first {
             None => socket.accept().await,
-            Some(Ok(())) => {
-                if let Some((stream, peer)) = waiting.pop_front() {
+            Some(Ok(next)) => {
+                if let Some((stream, peer)) = waiting.remove(next) {
                     admit_from(stream, peer).await;
                 }
                 continue;
@@ -80,15 +75,19 @@ pub(super) async fn accept(
         };
         match accepted {
             Ok((stream, peer)) => {
-                if shared.make_room(&listener, peer.ip()).is_ok() {
+                if shared.make_room(&listener, peer.ip(), false).is_ok() {
                     admit_from(stream, peer).await;
                     continue;
                 }
                 // As in Kafka, it waits until a connection ends.
                 waiting.push_back((stream, peer));
-                if waiting.len() > MAX_WAITING
-                    && let Some((_, peer)) = waiting.pop_front()
+                if waiting.len() > shared.max_waiting(&listener)
+                    && let Some((stream, peer)) = waiting.pop_front()
                 {
+                    if shared.make_room(&listener, peer.ip(), true).is_ok() {
+                        admit_from(stream, peer).await;
+                        continue;
+                    }
                     let detail = "too many connections wait at max.connections";
                     audit::refused(
                         &context(peer, &listener, &shared),
@@ -113,6 +112,26 @@ pub(super) async fn accept(
             }
         }
     }
+}
+
+/// The index of the waiting socket that gets room now. `None` if none waits.
+fn next_waiting(
+    waiting: &VecDeque<(Stream, SocketAddr)>,
+    listener: &Listener,
+    shared: &Shared,
+) -> Option<Result<usize, NoRoom>> {
+    let ip = |at: usize| waiting[at].1.ip();
+    let with_room = |at| shared.make_room(listener, ip(at), false).map(|()| at);
+    let newest = waiting.len().checked_sub(1)?;
+    if !shared.has_login(listener) {
+        return Some(with_room(0));
+    }
+    // Places for logins come free every second, also in a flood, and the oldest clients have given up by then.
+    Some(with_room(newest).or_else(|no_room| {
+        // That address may only have used up its own share.
+        let other = (0..newest).rfind(|at| ip(*at) != ip(newest));
+        other.and_then(|at| with_room(at).ok()).ok_or(no_room)
+    }))
 }
 
 /// Serves a connection for which there is room, as far as the rates allow.

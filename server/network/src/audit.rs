@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_wire::CloseReason;
+use highwater_wire::{Api, CloseReason};
 
 use crate::context::RequestContext;
 use crate::login::Failure;
@@ -14,13 +14,23 @@ pub(crate) fn refused(ctx: &RequestContext, reason: CloseReason, detail: &str) {
     tracing::info!(%peer, listener, %reason, detail, "connection refused");
 }
 
-pub(crate) fn short_of_memory(ctx: &RequestContext, shortage: Shortage, detail: &str) {
+pub(crate) fn api_name(api_key: i16) -> Option<&'static str> {
+    Api::of(api_key).map(Api::name)
+}
+
+pub(crate) fn short_of_memory(
+    ctx: &RequestContext,
+    api_key: i16,
+    shortage: Shortage,
+    detail: &str,
+) {
     ctx.metrics.shortages[shortage as usize].fetch_add(1, Relaxed);
     tracing::warn!(
         peer = %ctx.peer,
         listener = ctx.listener.name,
         principal = ctx.session.principal(),
-        reason = %shortage.as_str(),
+        api = api_name(api_key),
+        reason = %Shortage::NAMES[shortage as usize],
         detail,
         "closing connection"
     );
@@ -49,24 +59,14 @@ pub(crate) fn login_failed(ctx: &RequestContext, failure: &Failure) {
     );
 }
 
-/// Why a connection is ended from outside, without its responses.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Cut {
-    /// A later connection needs its place.
-    Displaced(CloseReason),
-    /// It holds much of what all connections together hold too much of.
-    Memory(Shortage),
-}
-
-pub(crate) fn cut_off(ctx: &RequestContext, cut: Cut) {
-    match cut {
-        Cut::Displaced(reason) => {
-            let detail = "a later connection needs its place: this one is a stranger, or of the address that has most";
-            refused(ctx, reason, detail);
+pub(crate) fn displaced(ctx: &RequestContext, reason: CloseReason) {
+    let detail = match reason {
+        CloseReason::TooManyLogins => {
+            "a later connection needs its place at max.connections.before.login"
         }
-        Cut::Memory(shortage) => {
-            let detail = "all connections together hold too much, and this one most for longest";
-            short_of_memory(ctx, shortage, detail);
+        _ => {
+            "a later connection needs its place at max.connections: this one is a stranger, or of the address that has most"
         }
-    }
+    };
+    refused(ctx, reason, detail);
 }

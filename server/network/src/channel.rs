@@ -63,6 +63,13 @@ impl PieceWriter for Channel {
 }
 
 impl Channel {
+    pub(crate) fn socket(&self) -> &Stream {
+        match self {
+            Self::Plain(stream) => stream,
+            Self::Tls(tls) => tls.socket(),
+        }
+    }
+
     /// Pending while a read is known to find nothing.
     #[inline]
     pub(crate) fn poll_read_ready(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

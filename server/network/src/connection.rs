@@ -26,7 +26,7 @@ use self::holding::Holdings;
 use self::turn::{Turn, aside_if};
 use super::audit;
 use super::channel::Channel;
-use super::frame::FrameReader;
+use super::frame::{FrameReader, MAX_BATCH_BYTES};
 use super::handler::DynHandler;
 use super::login::{Login, api_key};
 use super::memory::Grant;
@@ -83,8 +83,6 @@ pub(super) struct Connection {
     idle_timer: Pin<Box<Sleep>>,
     idle_limit: Option<Duration>,
     last_active: Instant,
-    /// When the latest request that was handled had arrived.
-    last_handled: Instant,
     client_closed: bool,
     /// No further request is handled; what is in the queue is sent.
     closing: bool,
@@ -120,7 +118,6 @@ impl Connection {
             idle_timer: Box::pin(sleep(idle_limit.unwrap_or(Duration::from_secs(3600)))),
             idle_limit,
             last_active: clock::now(),
-            last_handled: clock::now(),
             client_closed: false,
             closing: false,
             has_failed_login: false,
@@ -132,6 +129,9 @@ impl Connection {
     pub(super) async fn run(mut self) {
         let end = poll_fn(|cx| self.poll(cx)).await;
         tracing::debug!(peer = %self.ctx.peer, connection_id = self.ctx.connection_id, ?end, "connection ends");
+        // In this order, so that the handler has back what was never sent when it releases the rest.
+        self.ctx.session.closed().set();
+        self.queue = ResponseQueue::default();
         self.handler.on_connection_end(&self.ctx);
         if matches!(end, End::ByBroker) {
             self.linger().await;
@@ -155,8 +155,8 @@ impl Connection {
         loop {
             if self.open.is_stopping() {
                 self.closing = true;
-                if let Some(cut) = self.open.cut() {
-                    audit::cut_off(&self.ctx, cut);
+                if let Some(reason) = self.open.cut() {
+                    audit::displaced(&self.ctx, reason);
                 }
                 self.heed_revocation();
                 if self.open.is_aborting() {
@@ -262,7 +262,7 @@ impl Connection {
         let Poll::Ready(most) = self.poll_may_read(cx) else {
             return Ok(Poll::Pending);
         };
-        self.frames.allow_wide_reads(self.may_read_wide());
+        self.frames.set_room(self.room());
         let Poll::Ready(read) = self.frames.poll_read_from(&mut self.stream, most, cx)? else {
             self.frames.release();
             return Ok(Poll::Pending);
@@ -282,11 +282,17 @@ impl Connection {
         if !self.queue.has_outgoing() {
             return self.poll_send(cx);
         }
+        // The connections of a killed process end together. What one of them releases can reach the parked fetch of the
+        // next before that one's task has seen its own end.
+        if std::mem::take(&mut self.queue.has_new_guard) && self.stream.socket().has_peer_closed() {
+            self.ctx.session.closed().set();
+        }
         let before = self.queue.queued_bytes();
         let written = self.queue.poll_write_to(&mut self.stream, cx)?;
         let bytes = before - self.queue.queued_bytes();
         if bytes > 0 {
             self.turn.bytes += bytes;
+            self.holdings.has_written = true;
             self.ctx.metrics.bytes_out.fetch_add(bytes as u64, Relaxed);
             self.last_active = clock::now();
         }
@@ -323,29 +329,32 @@ impl Connection {
                     tracing::warn!(
                         peer = %self.ctx.peer,
                         listener = self.ctx.listener.name,
+                        api = audit::api_name(self.frames.claimed_api_key()),
                         %error,
+                        setting = match self.opening {
+                            Some(_) => "sasl.server.max.receive.size",
+                            None => "socket.request.max.bytes",
+                        },
                         client = error.likely_client(),
                         "closing connection"
                     );
                     return self.close(CloseReason::InvalidFrameLength);
                 }
             };
-            let (frame, ungranted_bytes) = self.holdings.lend(frame);
+            let bytes = frame.len() + self.frames.pinned_bytes();
+            self.holdings.on_handled(bytes);
+            // Handlers that park drop the buffer of a large frame, or say what they keep.
+            let bytes = if frame.len() > MAX_BATCH_BYTES {
+                frame.len()
+            } else {
+                bytes
+            };
             let dispatched = aside_if(self.working.is_some(), || match self.login {
                 None => self.handler.handle(&mut self.ctx, frame),
                 Some(_) => self.handle_with_login(frame),
             });
-            // A large frame that is parked has mostly been dropped by its handler.
-            let keeps_buffer = ungranted_bytes > 0 || matches!(dispatched, Dispatched::Running(_));
-            let bytes = weight
-                + ungranted_bytes
-                + if keeps_buffer {
-                    self.frames.pinned_bytes()
-                } else {
-                    0
-                };
             let parked_bytes = self.ctx.session.take_parked_bytes();
-            self.enqueue(dispatched, bytes, parked_bytes);
+            self.enqueue(dispatched, (weight, bytes), parked_bytes);
         }
     }
 
@@ -363,8 +372,9 @@ impl Connection {
         // Of the last frame, the only one whose handler may still be running, with the buffer that it lies in.
         let mut bytes = 0;
         let mut frames = (0..count).map_while(|_| {
-            let (frame, frame_bytes) = holdings.lend(reader.next_frame().ok()??);
-            bytes = frame_bytes + reader.pinned_bytes();
+            let frame = reader.next_frame().ok()??;
+            bytes = frame.len() + reader.pinned_bytes();
+            holdings.on_handled(bytes);
             Some(frame)
         });
         let mut all = Vec::with_capacity(count);
@@ -376,20 +386,24 @@ impl Connection {
         for (dispatched, parked_bytes) in all {
             // No response may follow one that cannot be given.
             if !self.closing {
-                self.enqueue(dispatched, bytes, parked_bytes);
+                self.enqueue(dispatched, (0, bytes), parked_bytes);
             }
         }
         true
     }
 
-    /// Gives a request that was handled its place among the responses. It keeps `bytes` alive, or `parked_bytes` if it
-    /// is parked and its handler has said so.
-    fn enqueue(&mut self, dispatched: Dispatched, bytes: usize, parked_bytes: Option<usize>) {
+    /// Gives a request that was handled its place among the responses. If it is parked, it is taken to keep its
+    /// weight and the bytes of its frame, unless its handler has said that it keeps `parked_bytes`.
+    fn enqueue(
+        &mut self,
+        dispatched: Dispatched,
+        (weight, bytes): (usize, usize),
+        parked_bytes: Option<usize>,
+    ) {
         if self.opening.is_none() {
             self.open.note_known();
         }
         self.note_mute();
-        self.last_handled = self.last_active;
         let mut stamp = RequestStamp {
             api_key: self.ctx.api_key,
             received_at: self.last_active,
@@ -397,18 +411,18 @@ impl Connection {
             // Those who fetch from a controller follow the metadata log.
             is_of_follower: self.ctx.session.is_follower()
                 || self.ctx.listener.kind == ListenerKind::Controller,
-            bytes,
+            bytes: weight,
         };
         match dispatched {
             Dispatched::Done(Reply::Ready(body)) => self.push_ready(stamp, body),
             Dispatched::Done(Reply::Parked(future)) => {
-                stamp.bytes = parked_bytes.unwrap_or(bytes);
+                stamp.bytes = parked_bytes.unwrap_or(weight + bytes);
                 self.queue.push_parked(stamp, future);
             }
             Dispatched::Done(Reply::Nothing) => self.ctx.metrics.on_answered(&stamp),
             Dispatched::Done(Reply::Close(reason)) => self.close(reason),
             Dispatched::Running(future) => {
-                stamp.bytes = parked_bytes.unwrap_or(0).max(bytes);
+                stamp.bytes = parked_bytes.unwrap_or(0).max(weight);
                 let slot = self.queue.reserve(stamp);
                 self.running = Some(RunningHandler { slot, future });
             }

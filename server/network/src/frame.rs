@@ -17,7 +17,7 @@ const MIN_BUFFER_BYTES: usize = 4 * 1024;
 pub(crate) const MAX_BATCH_BYTES: usize = 64 * 1024;
 /// What is read past the end of a large frame: enough for a small frame or the header of the next large one. Unless
 /// the read was wide, it is the most that has to be moved when the buffer is used again.
-const READ_AHEAD_BYTES: usize = 4 * 1024;
+pub(crate) const READ_AHEAD_BYTES: usize = 4 * 1024;
 /// A read that completes a large Produce may take about this much, if more frames of its size fit. They then share one
 /// write to the log and one to the socket, and are still in the processor's cache when they are checked.
 const WIDE_READ_BYTES: usize = 256 * 1024;
@@ -53,6 +53,17 @@ impl InvalidFrameLength {
     }
 }
 
+/// What a buffer may have space for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Room {
+    /// Little more than what has arrived.
+    Arrived,
+    /// The frame in front.
+    OneFrame,
+    /// Also the frames behind it, which a [wide](WIDE_READ_BYTES) read brings.
+    SeveralFrames,
+}
+
 /// Splits a byte stream into frames. It holds no memory between frames.
 #[derive(Debug)]
 pub(crate) struct FrameReader {
@@ -68,7 +79,7 @@ pub(crate) struct FrameReader {
     pinned_bytes: usize,
     /// Whether the last read was large and took all that it could, so that more has probably arrived.
     was_read_full: bool,
-    may_read_wide: bool,
+    room: Room,
 }
 
 impl FrameReader {
@@ -81,7 +92,7 @@ impl FrameReader {
             allocated_bytes: 0,
             pinned_bytes: 0,
             was_read_full: false,
-            may_read_wide: false,
+            room: Room::OneFrame,
         }
     }
 
@@ -172,15 +183,24 @@ impl FrameReader {
         self.max_frame_bytes = max_frame_bytes;
     }
 
-    /// Says whether reads may [be wide](WIDE_READ_BYTES) from now on.
-    pub(crate) fn allow_wide_reads(&mut self, is_allowed: bool) {
-        self.may_read_wide = is_allowed;
+    /// Holds for the reads from now on.
+    pub(crate) fn set_room(&mut self, room: Room) {
+        self.room = room;
     }
 
-    /// The length of the frame in front, if that is so large that only a wide read shares it with others.
-    pub(crate) fn large_frame_bytes(&self) -> Option<usize> {
-        let bytes = self.front_frame_bytes().ok()??;
-        (bytes > MAX_BATCH_BYTES).then_some(bytes)
+    /// The length of the frame in front with its prefix; 0 while that is not known.
+    pub(crate) fn front_bytes(&self) -> usize {
+        self.front_frame_bytes().ok().flatten().unwrap_or(0)
+    }
+
+    /// How much has arrived and is not taken yet.
+    pub(crate) fn held_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
+    /// The api key behind the length in front, whether or not that is valid.
+    pub(crate) fn claimed_api_key(&self) -> i16 {
+        crate::login::api_key(self.buffer.get(LENGTH_BYTES..).unwrap_or_default())
     }
 
     /// Whether so little is held that another read may go ahead of its handling.
@@ -201,13 +221,14 @@ impl FrameReader {
     }
 
     /// Moves what is held out of a buffer that is far too large for it, as is the rest behind a large frame, and returns
-    /// the size of the buffer. With `is_reading`, there stays space for all of a large frame in front.
-    pub(crate) fn shrink(&mut self, is_reading: bool) -> usize {
+    /// the size of the buffer.
+    pub(crate) fn shrink(&mut self, room: Room) -> usize {
         self.release();
-        let awaited = self.large_frame_bytes().filter(|_| is_reading);
-        let needed = awaited.map_or(0, |bytes| bytes + READ_AHEAD_BYTES);
-        let needed = needed.max(self.buffer.len());
-        if self.allocated_bytes > 2 * needed + MAX_BATCH_BYTES {
+        let (needed, slack) = match room {
+            Room::Arrived => (self.buffer.len(), READ_AHEAD_BYTES),
+            _ => (self.buffer.len().max(self.front_bytes()), MAX_BATCH_BYTES),
+        };
+        if self.allocated_bytes > 2 * needed + slack {
             let mut smaller = BytesMut::with_capacity(needed);
             smaller.extend_from_slice(&self.buffer);
             (self.buffer, self.allocated_bytes) = (smaller, needed);
@@ -230,7 +251,7 @@ impl FrameReader {
             }
             return self.buffer.capacity() - held;
         }
-        let is_wide = self.may_read_wide
+        let is_wide = self.room == Room::SeveralFrames
             && self.was_read_full
             && frame_bytes < WIDE_READ_BYTES * 2 / 3
             && self.front().starts_with(&PRODUCE);
@@ -241,8 +262,18 @@ impl FrameReader {
             1
         };
         let whole = frames * frame_bytes + READ_AHEAD_BYTES;
-        let earned = MAX_PREALLOCATED_BYTES.max(held.saturating_mul(2));
+        let earned = match self.room {
+            Room::Arrived => held + (held / 4).max(4 * READ_AHEAD_BYTES),
+            _ => MAX_PREALLOCATED_BYTES.max(held.saturating_mul(2)),
+        };
         if spare < READ_AHEAD_BYTES.min(whole - held) || (whole <= earned && spare < whole - held) {
+            // `reserve` would double a buffer that is to grow by less.
+            if self.room == Room::Arrived {
+                let mut grown = Vec::from(std::mem::take(&mut self.buffer));
+                grown.reserve_exact(whole.min(earned) - held);
+                self.allocated_bytes = grown.capacity();
+                self.buffer = Bytes::from(grown).into();
+            }
             self.buffer.reserve(whole.min(earned) - held);
         }
         self.buffer_bytes = self.buffer_bytes.max(whole.min(MAX_PREALLOCATED_BYTES));
@@ -378,7 +409,7 @@ mod tests {
                 })
                 .collect();
             let mut reader = FrameReader::new(1 << 20);
-            reader.allow_wide_reads(wide);
+            reader.set_room(if wide { Room::SeveralFrames } else { Room::Arrived });
             let mut read = read_all(&mut reader, pieces(stream_of(&frames), sizes)).unwrap();
             if !kept {
                 read.iter_mut().for_each(|frame| *frame = Bytes::copy_from_slice(frame));
@@ -475,7 +506,11 @@ mod tests {
     /// How many frames each read completes, of eight that have `frame`'s bytes and arrive in pieces of `piece_bytes`.
     fn frames_by_read(frame: Vec<u8>, piece_bytes: usize, may_read_wide: bool) -> Vec<usize> {
         let mut reader = FrameReader::new(1 << 20);
-        reader.allow_wide_reads(may_read_wide);
+        reader.set_room(if may_read_wide {
+            Room::SeveralFrames
+        } else {
+            Room::OneFrame
+        });
         let mut cx = Context::from_waker(noop_waker_ref());
         let mut pieces = pieces(stream_of(&vec![frame.clone(); 8]), vec![piece_bytes; 1000]);
         let mut counts = Vec::new();
@@ -504,7 +539,7 @@ mod tests {
         let mut bytes = stream_of(&[vec![1; 3 << 20]]);
         bytes.push(0);
         let frames = read_all(&mut reader, pieces(bytes, [])).unwrap();
-        assert_eq!(reader.shrink(true), 1);
+        assert_eq!(reader.shrink(Room::OneFrame), 1);
         assert!(frames[0].is_unique());
     }
 
@@ -515,6 +550,19 @@ mod tests {
         let frames = read_all(&mut reader, pieces(bytes, [])).unwrap();
         assert!(frames[0].is_unique());
         assert_eq!((frames[1].len(), reader.pinned_bytes()), (1000, 0));
+    }
+
+    #[test]
+    fn with_little_room_a_buffer_follows_what_has_arrived() {
+        for arrived in [10, 100_000, 700_000] {
+            let mut reader = FrameReader::new(100 << 20);
+            reader.set_room(Room::Arrived);
+            let mut bytes = stream_of(&[vec![1; 1 << 20]]);
+            bytes.truncate(arrived);
+            read_all(&mut reader, pieces(bytes, [])).unwrap();
+            let most = arrived + arrived / 4 + 4 * READ_AHEAD_BYTES;
+            assert!((arrived..=most).contains(&reader.shrink(Room::Arrived)));
+        }
     }
 
     #[test]

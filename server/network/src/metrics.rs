@@ -74,9 +74,9 @@ pub struct NetworkMetrics {
     pub logins_failed: AtomicU64,
     /// Times that a listener paused for `max.connection.creation.rate`.
     pub accept_pauses: AtomicU64,
-    /// Requests that had to wait for `queued.max.request.bytes`, or for other heavy ones.
+    /// Requests that had to wait for memory.
     pub memory_waits: AtomicU64,
-    pub(crate) shortages: [AtomicU64; Shortage::ALL.len()],
+    pub(crate) shortages: [AtomicU64; Shortage::NAMES.len()],
 }
 
 impl Default for NetworkMetrics {
@@ -215,7 +215,7 @@ impl NetworkMetrics {
     #[doc(hidden)]
     pub fn refused_for_memory(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.shortages.iter().map(|count| count.load(Relaxed));
-        Shortage::ALL.map(Shortage::as_str).into_iter().zip(counts)
+        Shortage::NAMES.into_iter().zip(counts)
     }
 
     /// How many connections the broker ended for `reason`.

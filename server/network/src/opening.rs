@@ -5,7 +5,9 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use highwater_host::clock;
 use highwater_host::net::Stream;
 use highwater_tls::ServerTls;
 use highwater_wire::CloseReason;
@@ -17,16 +19,26 @@ use crate::context::RequestContext;
 use crate::registry::OpenConnection;
 use crate::session::{Proof, Session};
 
+/// So many arrivals of bytes in a TLS handshake count as progress. A client sends two or three flights.
+const HANDSHAKE_STEPS: usize = 4;
+
 /// A connection that has yet to get through TLS and SASL.
 pub(crate) struct Opening {
     deadline: Pin<Box<Sleep>>,
+    /// For each step. A login has few of them.
+    limit: Duration,
 }
 
 impl Opening {
     pub(crate) fn begin(open: &OpenConnection) -> Self {
-        Opening {
-            deadline: Box::pin(sleep(open.config().connections_max_login)),
-        }
+        let limit = open.config().connections_max_login;
+        let deadline = Box::pin(sleep(limit));
+        Opening { deadline, limit }
+    }
+
+    /// The client has completed the handshake or a request.
+    pub(crate) fn on_step(&mut self) {
+        self.deadline.set(sleep(self.limit));
     }
 
     /// Ready when its time is over, which is counted and logged.
@@ -36,7 +48,7 @@ impl Opening {
         cx: &mut Context<'_>,
     ) -> Poll<()> {
         self.deadline.as_mut().poll(cx).map(|()| {
-            let detail = "no login within connections.max.login.ms";
+            let detail = "the login has not gone on within connections.max.login.ms";
             audit::refused(ctx, CloseReason::LoginTimedOut, detail);
         })
     }
@@ -50,12 +62,19 @@ impl Opening {
         ctx: &mut RequestContext,
         open: &mut OpenConnection,
     ) -> Option<Channel> {
+        let has_spoken = poll_fn(|cx| Poll::Ready(stream.poll_read_ready(cx).is_ready())).await;
+        let mut wakes = usize::from(has_spoken);
         let mut handshake = pin!(tls.accept(stream));
         let ended = poll_fn(|cx| {
             open.register(cx.waker());
-            if let Some(cut) = open.cut() {
-                audit::cut_off(ctx, cut);
+            if let Some(reason) = open.cut() {
+                audit::displaced(ctx, reason);
             }
+            // What wakes a handshake is its client.
+            if (1..=HANDSHAKE_STEPS).contains(&wakes) {
+                open.note_step(clock::now());
+            }
+            wakes += 1;
             match open.is_stopping() || self.poll_timed_out(ctx, cx).is_ready() {
                 true => Poll::Ready(None),
                 false => handshake.as_mut().poll(cx).map(Some),
@@ -74,6 +93,8 @@ impl Opening {
                 return None;
             }
         };
+        self.on_step();
+        open.note_step(clock::now());
         if let Some(chain) = stream.peer_chain() {
             open.note_chain(chain, tls);
         }

@@ -7,7 +7,7 @@ mod room;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -19,13 +19,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+pub(super) use self::entry::OpenConnection;
 use self::entry::StopSignal;
-pub(super) use self::entry::{OpenConnection, UNREPORTED_BYTES};
-pub(super) use self::room::NoRoom;
-use super::audit::Cut;
+pub(super) use self::room::{MAX_SILENCE, NoRoom};
 use super::connection_rates::{AddressRates, ConnectionRates, Pace};
 use super::listener::{Listener, ListenerConfig, ListenerKind};
-use super::memory::{self, Burden, Holder, Memory};
+use super::memory::Memory;
 use super::metrics::NetworkMetrics;
 use super::security::ListenerSecurity;
 
@@ -39,12 +38,6 @@ pub(super) struct Shared {
     security: ArcSwap<BTreeMap<String, ListenerSecurity>>,
     rates: Mutex<ConnectionRates>,
     memory: Memory,
-    /// What all connections have reported, by [`Burden`].
-    burdens: [AtomicUsize; Burden::ALL.len()],
-    /// The bytes of the largest holder when they were last compared, by which a burden may exceed its limit.
-    exempt: [AtomicUsize; Burden::ALL.len()],
-    /// Connections that were cut off for their memory and have not ended yet.
-    ending_for_memory: AtomicUsize,
     /// The most strangers of a listener without a login: a quarter of the process's file descriptors.
     max_silent: usize,
     began: Instant,
@@ -52,7 +45,7 @@ pub(super) struct Shared {
     aborting: AtomicBool,
     next_connection_id: AtomicU64,
     open: Mutex<OpenConnections>,
-    /// A connection has ended, or the settings are others.
+    /// A connection has ended or logged in, or the settings are others.
     pub(super) changed: Notify,
 }
 
@@ -63,6 +56,8 @@ struct OpenConnections {
     by_listener: BTreeMap<String, ListenerCounts>,
     /// Brokers and controllers each have `max.connections` for themselves.
     by_kind: [usize; 2],
+    /// For whom no silent stranger was found last, and until when that answer stands for its logins.
+    last_search: Option<(IpAddr, Instant)>,
 }
 
 #[derive(Default)]
@@ -103,9 +98,6 @@ impl Shared {
             security: ArcSwap::default(),
             rates: Mutex::default(),
             memory: Memory::new(memory_bytes, &config),
-            burdens: Default::default(),
-            exempt: Default::default(),
-            ending_for_memory: AtomicUsize::new(0),
             max_silent: highwater_host::system::descriptor_limit() / 4,
             began: clock::now(),
             config: ArcSwap::from_pointee(config),
@@ -128,6 +120,13 @@ impl Shared {
         let is_plain = || !self.config.load().secure_listeners.contains(&listener.name);
         let security = self.security.load().get(&listener.name).cloned();
         security.or_else(|| is_plain().then(ListenerSecurity::default))
+    }
+
+    /// `max.connections.before.login`, if the listener has TLS or SASL.
+    fn max_logins(&self, listener: &Listener, config: &NetworkConfig) -> Option<usize> {
+        let security = self.security(listener)?;
+        let has_tls = security.tls.is_some();
+        (has_tls || security.sasl.is_some()).then(|| self.memory.max_logins(config, has_tls))
     }
 
     /// Counts a new connection against the rates.
@@ -176,19 +175,9 @@ impl Shared {
         let id = self.next_connection_id.fetch_add(1, Ordering::Relaxed);
         let signal = Arc::new(StopSignal::new(listener, ip, self.ms_at(clock::now())));
         let max_connections = self.memory.max_connections(&config);
-        let security = self.security(listener).unwrap_or_default();
-        let (max_strangers, reason) = if security.tls.is_some() || security.sasl.is_some() {
-            let limit = match security.tls {
-                Some(_) => self.memory.max_handshakes(&config),
-                None => config.max_connections_before_login,
-            };
-            // Half of all connections stay for those who have logged in.
-            (
-                limit.min(max_connections.div_ceil(2)),
-                CloseReason::TooManyLogins,
-            )
-        } else {
-            (self.max_silent, CloseReason::MadeRoom)
+        let (max_strangers, reason) = match self.max_logins(listener, &config) {
+            Some(limit) => (limit, CloseReason::TooManyLogins),
+            None => (self.max_silent, CloseReason::MadeRoom),
         };
         let in_the_way = {
             let mut open = self.open.lock();
@@ -205,7 +194,7 @@ impl Shared {
             counts.open += 1;
             counts.strangers.insert(ip, id, Arc::clone(&signal));
             if let Some(stranger) = counts.strangers.displace_above(max_strangers) {
-                stranger.cut_off(Cut::Displaced(reason));
+                stranger.cut_off(reason);
             }
             open.by_kind[listener.kind as usize] += 1;
             let is_too_many = listener.kind == ListenerKind::Broker
@@ -240,40 +229,10 @@ impl Shared {
                     open.by_ip.remove(&ip);
                 }
             }
-            if let Some(Cut::Memory(_)) = signal.cut.get() {
-                self.ending_for_memory.fetch_sub(1, Ordering::Relaxed);
-            }
         }
         self.metrics.connections.fetch_sub(1, Ordering::Relaxed);
         self.metrics.census().on_closed(id);
         self.changed.notify_waiters();
-    }
-
-    /// Cuts off connections until the others' `burden` is within its limit.
-    #[cold]
-    fn relieve(&self, burden: Burden) {
-        let (config, now_ms) = (self.config.load(), self.ms_at(clock::now()));
-        let open = self.open.lock();
-        let staying = open
-            .signals
-            .values()
-            .filter(|each| each.cut.get().is_none());
-        let holders = staying.filter_map(|signal| {
-            let holder = Holder {
-                bytes: signal.burdens[burden as usize].load(Ordering::Relaxed),
-                age_ms: now_ms.saturating_sub(signal.handled_ms.load(Ordering::Relaxed)),
-                is_stranger: signal.is_stranger.load(Ordering::Relaxed),
-                is_unserved: signal.is_unserved.load(Ordering::Relaxed),
-                is_protected: signal.listener.is_protected(&config),
-            };
-            (holder.bytes > 0).then_some((holder, signal))
-        });
-        let (closed, largest) = memory::to_close(holders.collect(), self.memory.limit(burden));
-        self.exempt[burden as usize].store(largest, Ordering::Relaxed);
-        for signal in closed {
-            self.ending_for_memory.fetch_add(1, Ordering::Relaxed);
-            signal.cut_off(Cut::Memory(burden.into()));
-        }
     }
 
     fn wake_all(&self) {
@@ -304,6 +263,17 @@ impl NetworkSettings {
     pub fn replace(&self, config: NetworkConfig) {
         self.0.config.store(Arc::new(config));
         self.0.changed.notify_waiters();
+    }
+
+    /// Sets `queued.max.waiting.bytes` and `queued.max.response.bytes`.
+    #[doc(hidden)]
+    pub fn set_budgets(&self, waiting_bytes: usize, response_bytes: usize) {
+        let memory = &self.0.memory;
+        memory.waiting.limit.store(waiting_bytes, Ordering::Relaxed);
+        memory
+            .responses
+            .limit
+            .store(response_bytes, Ordering::Relaxed);
     }
 
     /// Gives listeners, by name, their TLS and SASL for the connections to come.

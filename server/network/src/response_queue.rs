@@ -66,6 +66,8 @@ pub(crate) struct ResponseQueue {
     request_bytes: usize,
     /// The slot and the api key of the latest request that was parked, until it is answered.
     last_parked: Option<(SlotId, i16)>,
+    /// A response with a [guard](ResponseBody::has_guard) has been added to `outgoing`.
+    pub(crate) has_new_guard: bool,
 }
 
 impl ResponseQueue {
@@ -203,6 +205,7 @@ impl ResponseQueue {
             return Err(ResponseFailed);
         }
         self.outgoing_bytes += body.len();
+        self.has_new_guard |= body.has_guard();
         let memory = body.own_bytes();
         self.outgoing
             .extend(body.into_pieces().map(|piece| (piece, 0)));

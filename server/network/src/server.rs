@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use highwater_config::settings::NetworkConfig;
+use highwater_host::process_memory;
 use tokio::task::JoinHandle;
 
 use super::handler::RequestHandler;
 use super::listener::{self, BindError, Listener, ListenerConfig, ListenerKind};
 use super::listening::{Acceptors, Bound};
-use super::memory::process_memory;
 use super::metrics::NetworkMetrics;
 use super::registry::{NetworkSettings, Shared};
 

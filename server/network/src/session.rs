@@ -1,9 +1,12 @@
 //! Who is at the other end of a connection.
 
 use std::any::Any;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::task::Poll;
 use std::time::Duration;
 
 use highwater_host::clock;
@@ -48,6 +51,7 @@ pub struct Session {
     is_follower: AtomicBool,
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
     closed: StopFlag,
+    is_hurried: AtomicBool,
 }
 
 impl Session {
@@ -62,6 +66,7 @@ impl Session {
             is_follower: AtomicBool::new(false),
             produce_state: OnceLock::new(),
             closed: StopFlag::default(),
+            is_hurried: AtomicBool::new(false),
         }
     }
 
@@ -139,11 +144,31 @@ impl Session {
         &self.produce_state
     }
 
-    /// Set when the client has closed its side of the connection. Responses are still sent, but a process that was
+    /// Set when the connection ends, or the client has closed its side. Responses are still sent, but a process that was
     /// killed looks the same, so none may hand over what would be lost with it.
     #[doc(hidden)]
     pub fn closed(&self) -> &StopFlag {
         &self.closed
+    }
+
+    pub(crate) fn hurry(&self, is_hurried: bool) {
+        self.is_hurried.store(is_hurried, Relaxed);
+    }
+
+    /// Waits for `future`, for a parked request that may be answered at any time. `None` when the client has gone, or
+    /// the broker needs the request's memory. A consumer would then ask again at once, so its connection rests a little.
+    #[doc(hidden)]
+    pub async fn long_poll<F: Future>(&self, future: F) -> Option<F::Output> {
+        const REST_MS: u32 = 100;
+        let mut future = pin!(future);
+        let unless_hurried = poll_fn(|cx| match future.as_mut().poll(cx) {
+            Poll::Pending if self.is_hurried.load(Relaxed) => {
+                self.mute(if self.is_follower() { 0 } else { REST_MS });
+                Poll::Ready(None)
+            }
+            polled => polled.map(Some),
+        });
+        self.closed.until_set(unless_hurried).await?
     }
 
     /// Whether the client has logged in with a delegation token, here or at the broker that forwards.

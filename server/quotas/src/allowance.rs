@@ -14,8 +14,9 @@ use crate::rate::{Rate, Window};
 use crate::rules::{QuotaKind, QuotaRules};
 use crate::token_bucket::TokenBucket;
 
-/// Clients choose their ids, so the accounts are bounded: beyond so many, newcomers share one of each kind.
-const MAX_ACCOUNTS: usize = 100_000;
+/// Clients choose their ids, so the accounts are bounded: beyond one for so much of the process's memory, newcomers share
+/// one of each kind.
+const MEMORY_PER_ACCOUNT: usize = 8 * 1024;
 /// Accounts that are as new are dropped so often, when another one is needed.
 const SWEEP_INTERVAL_MS: u64 = 10_000;
 
@@ -54,6 +55,7 @@ struct Book {
     hasher: RandomState,
     swept_ms: u64,
     changes: u64,
+    max_accounts: usize,
 }
 
 /// The quotas of a node's clients.
@@ -74,7 +76,10 @@ impl ClientQuotas {
             windows,
             began: clock::now(),
             generation: AtomicU64::new(0),
-            book: Mutex::default(),
+            book: Mutex::new(Book {
+                max_accounts: highwater_host::process_memory() / MEMORY_PER_ACCOUNT,
+                ..Book::default()
+            }),
             throttled: Default::default(),
         })
     }
@@ -150,7 +155,7 @@ impl Book {
             limit.by_client_id.then_some(client_id),
         );
         let mut key = (kind, Some(self.hasher.hash_one(who)));
-        if self.accounts.len() >= MAX_ACCOUNTS && !self.accounts.contains_key(&key) {
+        if self.accounts.len() >= self.max_accounts && !self.accounts.contains_key(&key) {
             key = (kind, None);
         }
         let account = Arc::clone(self.accounts.entry(key).or_default());
@@ -316,9 +321,10 @@ mod tests {
     fn ever_new_client_ids_do_not_make_ever_more_accounts() {
         let quotas = quotas(Name::Absent, Name::Default);
         let mut book = quotas.book.lock();
-        for id in 0..MAX_ACCOUNTS + 10 {
+        book.max_accounts = 100;
+        for id in 0..110 {
             book.meter(QuotaKind::Produce, "a", &id.to_string());
         }
-        assert_eq!(book.accounts.len(), MAX_ACCOUNTS + 1);
+        assert_eq!(book.accounts.len(), 101);
     }
 }

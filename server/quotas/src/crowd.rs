@@ -26,6 +26,17 @@ impl<T> Crowd<T> {
         self.size
     }
 
+    /// How many of them an address has.
+    pub fn size_of(&self, address: IpAddr) -> usize {
+        self.by_address.get(&address).map_or(0, BTreeMap::len)
+    }
+
+    /// All with their numbers, those of each address from the oldest on.
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
+        let all = self.by_address.values().flatten();
+        all.map(|(number, connection)| (*number, connection))
+    }
+
     /// Adds a connection.
     pub fn insert(&mut self, address: IpAddr, number: u64, connection: T) {
         let of_address = self.by_address.entry(address).or_default();

@@ -43,8 +43,13 @@ impl Client {
 
     /// SaslHandshake of version 0, then a bare token.
     fn log_in(&mut self) {
+        self.log_in_slowly(Duration::ZERO);
+    }
+
+    fn log_in_slowly(&mut self, pause: Duration) {
         self.write_frame(b"\0\x11\0\0\0\0\0\x07\xff\xff\0\x05PLAIN");
         assert_eq!(self.receive(), 7);
+        std::thread::sleep(pause);
         self.write_frame(b"\0a\x001");
         let mut empty_token = [1; 4];
         self.stream.read_exact(&mut empty_token).unwrap();
@@ -201,24 +206,81 @@ fn a_large_request_waits_for_memory_and_small_ones_do_not() {
         queued_max_request_bytes: Some(BYTES),
         ..NetworkConfig::default()
     });
-    let request = [&(BYTES as u32).to_be_bytes()[..], &padded(BYTES)].concat();
-    let (begin, rest) = request.split_at(10);
-    let mut clients = [served.connect(), served.connect()];
-    for client in &mut clients {
-        client.stream.write_all(begin).unwrap();
-    }
-    served.wait_until("one waits", |served| {
-        served.metrics.memory_waits.load(Relaxed) == 1
-    });
-    served.connect().expect_service();
+    let request = client::with_length(&padded(BYTES));
+    let (begin, rest) = request.split_at(BYTES - 10);
+    let mut clients = [(); 4].map(|()| served.connect());
     std::thread::scope(|scope| {
+        let (go_on, served) = (served.script.gate.subscribe(), &served);
         for client in &mut clients {
-            scope.spawn(|| {
+            let go_on = go_on.clone();
+            scope.spawn(move || {
+                client.stream.write_all(begin).unwrap();
+                served.wait_until("the gate opens", |_| *go_on.borrow());
                 client.stream.write_all(rest).unwrap();
                 assert_eq!(client.receive(), 9);
             });
         }
+        served.wait_until("one waits", |served| {
+            served.metrics.memory_waits.load(Relaxed) > 0
+        });
+        served.connect().expect_service();
+        served.open_gate();
     });
+}
+
+#[test]
+fn a_fleet_that_returns_at_once_logs_in_in_turn() {
+    let served = with_sasl(NetworkConfig {
+        max_connections_before_login: 8,
+        socket_listen_backlog_size: 128,
+        ..NetworkConfig::default()
+    });
+    std::thread::scope(|scope| {
+        for _ in 0..100 {
+            scope.spawn(|| {
+                let mut client = served.connect();
+                client.log_in_slowly(Duration::from_millis(50));
+                client.expect_service();
+            });
+        }
+    });
+    assert_eq!(served.metrics.refused(CloseReason::TooManyLogins), 0);
+}
+
+#[test]
+fn a_stranger_cannot_keep_its_place_with_a_byte_now_and_then() {
+    let served = with_sasl(NetworkConfig {
+        max_connections_before_login: 1,
+        connections_max_login: Duration::from_secs(3600),
+        ..NetworkConfig::default()
+    });
+    let mut trickling = served.connect();
+    trickling
+        .stream
+        .write_all(&100_000_u32.to_be_bytes())
+        .unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while trickling.stream.write_all(&[0]).is_ok() {
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        });
+        let mut client = served.connect();
+        client.log_in_slowly(Duration::ZERO);
+        client.expect_service();
+    });
+}
+
+#[test]
+fn each_step_of_a_login_has_its_own_time() {
+    let served = with_sasl(NetworkConfig {
+        connections_max_login: Duration::from_secs(5),
+        ..NetworkConfig::default()
+    });
+    let mut client = served.connect();
+    std::thread::sleep(Duration::from_secs(3));
+    client.log_in_slowly(Duration::from_secs(3));
+    client.expect_service();
 }
 
 #[test]

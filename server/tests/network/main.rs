@@ -4,6 +4,7 @@
 mod client;
 mod limits;
 mod memory;
+mod serving;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -25,7 +26,9 @@ use tokio::sync::watch;
 #[derive(Clone, Copy)]
 #[repr(u8)]
 enum Ask {
-    Answer = 1,
+    /// Eight megabytes that are no records. With a small id, its first two bytes are the key of an API.
+    Describe,
+    Answer,
     /// Parked until the gate opens.
     Park,
     /// An asynchronous handler that ends when the gate opens.
@@ -41,10 +44,8 @@ enum Ask {
     /// An answer to a client above its quota.
     MuteBriefly,
     MuteForLong,
-    /// Parked until the gate opens, and keeps its frame.
-    ParkWithFrame,
-    /// Eight megabytes that are no records.
-    Describe,
+    /// As `Heavy`, but may be answered early, like a fetch.
+    LongPoll,
     /// As `Park`, and weighs as many KiB as its id says.
     Heavy,
     /// As `Answer`, but not beside a parked request.
@@ -61,6 +62,18 @@ static LARGE: [u8; LARGE_BYTES] = [7; LARGE_BYTES];
 struct Script {
     gate: watch::Sender<bool>,
     handled: Mutex<Vec<i32>>,
+    /// The requests for `Describe` and `Grind` whose response has ended with its connection.
+    unsent: Mutex<Vec<i32>>,
+}
+
+struct Unsent(Arc<Script>, RequestContext);
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        if self.1.session.closed().is_set() {
+            self.0.unsent.lock().push(self.1.correlation_id);
+        }
+    }
 }
 
 fn answer(ctx: &RequestContext) -> ResponseBody {
@@ -70,14 +83,13 @@ fn answer(ctx: &RequestContext) -> ResponseBody {
 impl RequestHandler for Script {
     fn handle(self: &Arc<Self>, ctx: &mut RequestContext, mut frame: Bytes) -> Dispatched {
         let asked = frame.get_u8();
+        ctx.api_key = i16::from_be_bytes([asked, frame[0]]);
         ctx.correlation_id = frame.get_i32();
         self.handled.lock().push(ctx.correlation_id);
         let mut gate = self.gate.subscribe();
         let own = ctx.clone();
-        let kept = (asked == Ask::ParkWithFrame as u8).then_some(frame);
         let gated = async move {
             gate.wait_for(|open| *open).await.expect("the script lives");
-            drop(kept);
             answer(&own)
         };
         let is = |ask: Ask| asked == ask as u8;
@@ -95,36 +107,43 @@ impl RequestHandler for Script {
             // What dispatch makes of a panic of a synchronous handler.
             return Dispatched::Done(Reply::Close(CloseReason::Internal));
         }
-        Dispatched::Done(
-            if is(Ask::Park) || is(Ask::ParkWithFrame) || is(Ask::Heavy) {
-                Reply::Parked(Box::pin(gated))
-            } else if is(Ask::AwaitClose) {
-                let ctx = ctx.clone();
-                Reply::Parked(Box::pin(async move {
-                    ctx.session.closed().until_set(gated).await;
-                    answer(&ctx)
-                }))
-            } else if is(Ask::PanicWhenParked) {
-                Reply::Parked(Box::pin(async { panic!("a handler's bug") }))
-            } else if is(Ask::Nothing) {
-                Reply::Nothing
-            } else if is(Ask::Close) {
-                Reply::Close(CloseReason::FailedWithoutResponse)
-            } else if is(Ask::Large) {
-                let mut writer = ctx.response_writer::<ApiVersionsResponse>();
-                writer.splice(Bytes::from_static(&LARGE));
-                writer.finish().into()
-            } else if is(Ask::Describe) {
-                let mut writer = ctx.response_writer::<ApiVersionsResponse>();
-                writer.buffer().extend_from_slice(&vec![0; 8 << 20]);
-                writer.finish().into()
-            } else if is(Ask::Unencodable) {
-                ctx.encode(&ApiVersionsResponse::default().with_throttle_time_ms(1))
-                    .into()
-            } else {
-                answer(ctx).into()
-            },
-        )
+        Dispatched::Done(if is(Ask::Park) || is(Ask::Heavy) {
+            Reply::Parked(Box::pin(gated))
+        } else if is(Ask::LongPoll) {
+            let ctx = ctx.clone();
+            Reply::Parked(Box::pin(async move {
+                ctx.session.long_poll(gated).await;
+                answer(&ctx)
+            }))
+        } else if is(Ask::AwaitClose) {
+            let ctx = ctx.clone();
+            Reply::Parked(Box::pin(async move {
+                ctx.session.closed().until_set(gated).await;
+                answer(&ctx)
+            }))
+        } else if is(Ask::PanicWhenParked) {
+            Reply::Parked(Box::pin(async { panic!("a handler's bug") }))
+        } else if is(Ask::Nothing) {
+            Reply::Nothing
+        } else if is(Ask::Close) {
+            Reply::Close(CloseReason::FailedWithoutResponse)
+        } else if is(Ask::Large) {
+            let mut writer = ctx.response_writer::<ApiVersionsResponse>();
+            writer.splice(Bytes::from_static(&LARGE));
+            writer.finish().into()
+        } else if is(Ask::Describe) || is(Ask::Grind) {
+            let mut writer = ctx.response_writer::<ApiVersionsResponse>();
+            let bytes = if is(Ask::Describe) { 8 << 20 } else { 0 };
+            writer.buffer().extend_from_slice(&vec![0; bytes]);
+            let mut body = writer.finish();
+            body.keep_until_sent(Unsent(Arc::clone(self), ctx.clone()));
+            body.into()
+        } else if is(Ask::Unencodable) {
+            ctx.encode(&ApiVersionsResponse::default().with_throttle_time_ms(1))
+                .into()
+        } else {
+            answer(ctx).into()
+        })
     }
 
     fn may_overlap(&self, _parked_api_key: i16, api_key: i16) -> bool {
@@ -133,7 +152,9 @@ impl RequestHandler for Script {
 
     fn weight(&self, mut frame: &[u8], _limit: usize) -> usize {
         match frame.try_get_u8() {
-            Ok(asked) if asked == Ask::Heavy as u8 || asked == Ask::Grind as u8 => {
+            Ok(asked)
+                if [Ask::Heavy as u8, Ask::Grind as u8, Ask::LongPoll as u8].contains(&asked) =>
+            {
                 frame.get_u32() as usize * 1024
             }
             _ => 0,
@@ -173,6 +194,7 @@ impl Served {
         let script = Arc::new(Script {
             gate: watch::Sender::new(false),
             handled: Mutex::default(),
+            unsent: Mutex::default(),
         });
         let metrics = Arc::new(NetworkMetrics::default());
         let guard = runtime.enter();
@@ -284,371 +306,4 @@ impl Client {
             .expect("an orderly end, not a reset");
         assert_eq!(rest, [0; 0]);
     }
-}
-
-#[test]
-fn pipelined_responses_keep_the_order_of_their_requests() {
-    let served = Served::start();
-    let mut client = served.connect();
-    let asks = [
-        Ask::Park,
-        Ask::Answer,
-        Ask::RunAsync,
-        Ask::Answer,
-        Ask::Park,
-        Ask::Answer,
-    ];
-    let ids = client.send(&asks);
-    // The connection goes on past a parked request, up to the asynchronous one.
-    served.wait_until("the first three are handled", |served| {
-        served.handled().len() == 3
-    });
-    served.open_gate();
-    assert_eq!(client.receive_many(ids.len()), ids);
-    assert_eq!(served.handled(), ids);
-}
-
-#[test]
-fn an_asynchronous_handler_runs_without_any_other_traffic() {
-    let served = Served::start();
-    served.open_gate();
-    let mut client = served.connect();
-    for _ in 0..3 {
-        let ids = client.send(&[Ask::RunAsync]);
-        assert_eq!(client.receive_many(1), ids);
-    }
-}
-
-#[test]
-fn a_request_without_a_response_leaves_no_hole() {
-    let served = Served::start();
-    let mut client = served.connect();
-    let ids = client.send(&[Ask::Answer, Ask::Nothing, Ask::Answer, Ask::Nothing]);
-    assert_eq!(client.receive_many(2), [ids[0], ids[2]]);
-    let ids = client.send(&[Ask::Answer]);
-    assert_eq!(client.receive_many(1), ids);
-}
-
-#[test]
-fn closing_sends_earlier_responses_and_then_a_fin_although_input_is_unread() {
-    let served = Served::start();
-    let mut client = served.connect();
-    let ids = client.send(&[Ask::Park, Ask::Answer, Ask::Close, Ask::Answer, Ask::Large]);
-    served.wait_until("the request that closes is handled", |served| {
-        served.handled().len() == 3
-    });
-    served.open_gate();
-    assert_eq!(client.receive_many(2), ids[..2]);
-    client.expect_end();
-    assert_eq!(
-        served.metrics.refused(CloseReason::FailedWithoutResponse),
-        1
-    );
-}
-
-#[test]
-fn a_handler_that_fails_ends_its_connection_and_no_other() {
-    for ask in [Ask::Panic, Ask::PanicWhenParked, Ask::Unencodable] {
-        let served = Served::start();
-        let mut other = served.connect();
-        let mut client = served.connect();
-        let ids = client.send(&[Ask::Answer, ask, Ask::Answer]);
-        assert_eq!(client.receive_many(1), ids[..1]);
-        client.expect_end();
-        let ids = other.send(&[Ask::Answer]);
-        assert_eq!(other.receive_many(1), ids);
-        assert_eq!(served.metrics.refused(CloseReason::Internal), 1);
-    }
-}
-
-#[test]
-fn bad_lengths_and_foreign_protocols_end_the_connection() {
-    let served = Served::start();
-    let inputs: [&[u8]; 5] = [
-        b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
-        b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
-        b"\x7f\xff\xff\xff",
-        b"\xff\xff\xff\xff",
-        b"\0\0\0\0",
-    ];
-    for (count, input) in inputs.into_iter().enumerate() {
-        let mut client = served.connect();
-        client.stream.write_all(input).unwrap();
-        client.expect_end();
-        let refused = served.metrics.refused(CloseReason::InvalidFrameLength);
-        assert_eq!(refused, count as u64 + 1);
-    }
-}
-
-#[test]
-fn the_largest_request_is_served_and_one_byte_more_is_not() {
-    let config = NetworkConfig {
-        socket_request_max_bytes: 100_000,
-        ..NetworkConfig::default()
-    };
-    let served = Served::with(config);
-    let mut client = served.connect();
-    let mut frame = 100_000_i32.to_be_bytes().to_vec();
-    frame.push(Ask::Answer as u8);
-    frame.extend_from_slice(&77_i32.to_be_bytes());
-    frame.resize(4 + 100_000, 0);
-    client.stream.write_all(&frame).unwrap();
-    assert_eq!(client.receive(), 77);
-    client.stream.write_all(&100_001_i32.to_be_bytes()).unwrap();
-    client.expect_end();
-}
-
-#[test]
-fn a_client_that_half_closes_gets_its_responses() {
-    let served = Served::start();
-    let mut client = served.connect();
-    let ids = client.send(&[Ask::Park, Ask::Answer]);
-    client.stream.shutdown(Shutdown::Write).unwrap();
-    served.wait_until("both are handled", |served| served.handled().len() == 2);
-    served.open_gate();
-    assert_eq!(client.receive_many(2), ids);
-    client.expect_end();
-    served.wait_until("the connection is gone", |served| served.connections() == 0);
-}
-
-#[test]
-fn a_parked_request_learns_that_its_client_has_closed_and_those_behind_it_are_handled() {
-    let served = Served::start();
-    for behind in [
-        &[][..],
-        &[Ask::Read],
-        &[Ask::Read, Ask::MuteBriefly, Ask::Read],
-    ] {
-        let mut client = served.connect();
-        let asks = [&[Ask::AwaitClose], behind].concat();
-        let ids = client.send(&asks);
-        client.stream.shutdown(Shutdown::Write).unwrap();
-        assert_eq!(client.receive_many(asks.len()), ids);
-        client.expect_end();
-    }
-}
-
-#[test]
-fn a_client_that_does_not_read_is_not_read_from() {
-    let served = Served::start();
-    let mut slow = served.connect();
-    let requests = 500;
-    let ids = slow.send(&vec![Ask::Large; requests]);
-    let mut other = served.connect();
-    // Whatever the kernel buffers, it is far below 500 MiB: only so many requests are taken up. Others are served.
-    for _ in 0..100 {
-        let ids = other.send(&[Ask::Answer]);
-        assert_eq!(other.receive_many(1), ids);
-    }
-    assert!(
-        served.handled().len() - 100 < 100,
-        "handled {}",
-        served.handled().len()
-    );
-    assert_eq!(slow.receive_many(requests), ids);
-}
-
-#[test]
-fn requests_in_flight_are_bounded() {
-    let served = Served::start();
-    let mut client = served.connect();
-    let ids = client.send(&[Ask::Park; 1000]);
-    served.wait_until("some are handled", |served| served.handled().len() >= 128);
-    let mut other = served.connect();
-    other.send(&[Ask::Answer]);
-    other.receive();
-    assert_eq!(served.handled().len(), 129);
-    served.open_gate();
-    assert_eq!(client.receive_many(1000), ids);
-}
-
-#[test]
-fn an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_handler_runs() {
-    let config = NetworkConfig {
-        connections_max_idle: Some(Duration::from_secs(1)),
-        ..NetworkConfig::default()
-    };
-    let served = Served::with(config);
-    let (mut parked, mut running) = (served.connect(), served.connect());
-    parked.send(&[Ask::Park]);
-    let ids = running.send(&[Ask::RunAsync]);
-    served.wait_until("the requests are handled", |served| {
-        served.handled().len() == 2
-    });
-    let mut silent = served.connect();
-    silent.expect_end();
-    parked.expect_end();
-    assert_eq!(served.metrics.refused(CloseReason::Idle), 2);
-    served.open_gate();
-    assert_eq!(running.receive_many(1), ids);
-    running.expect_end();
-    assert_eq!(served.metrics.refused(CloseReason::Idle), 3);
-}
-
-#[test]
-fn connections_from_one_address_are_limited_and_counted_again_when_one_ends() {
-    let config = NetworkConfig {
-        max_connections_per_ip: 2,
-        ..NetworkConfig::default()
-    };
-    let served = Served::with(config);
-    let (mut first, mut second) = (served.connect(), served.connect());
-    for client in [&mut first, &mut second] {
-        client.send(&[Ask::Answer]);
-        client.receive();
-    }
-    served.connect().expect_end();
-    assert_eq!(
-        served
-            .metrics
-            .refused(CloseReason::TooManyConnectionsFromAddress),
-        1
-    );
-    drop(first);
-    served.wait_until("the first is gone", |served| served.connections() == 1);
-    let mut third = served.connect();
-    third.send(&[Ask::Answer]);
-    third.receive();
-}
-
-#[test]
-fn an_override_lets_an_address_have_more_connections() {
-    let overrides = [([127, 0, 0, 1].into(), 1)].into();
-    let config = NetworkConfig {
-        max_connections_per_ip: 0,
-        max_connections_per_ip_overrides: overrides,
-        ..NetworkConfig::default()
-    };
-    let served = Served::with(config);
-    let mut client = served.connect();
-    client.send(&[Ask::Answer]);
-    client.receive();
-    served.connect().expect_end();
-}
-
-#[test]
-fn at_max_connections_a_client_waits_until_another_ends() {
-    let config = NetworkConfig {
-        max_connections: 1,
-        ..NetworkConfig::default()
-    };
-    let served = Served::with(config);
-    let mut first = served.connect();
-    first.send(&[Ask::Answer]);
-    first.receive();
-    let mut second = served.connect();
-    second.send(&[Ask::Answer]);
-    second.stream.set_nonblocking(true).unwrap();
-    let early = second.stream.read(&mut [0; 1]);
-    assert_eq!(early.unwrap_err().kind(), ErrorKind::WouldBlock);
-    second.stream.set_nonblocking(false).unwrap();
-    drop(first);
-    assert_eq!(second.receive(), 1);
-}
-
-#[test]
-fn connections_that_come_and_go_leave_nothing_behind() {
-    let served = Served::start();
-    let descriptors = || std::fs::read_dir("/dev/fd").unwrap().count();
-    let mut warm = served.connect();
-    warm.send(&[Ask::Answer]);
-    warm.receive();
-    for _ in 0..1000 {
-        let mut client = served.connect();
-        client.stream.write_all(&[0, 0, 1]).unwrap();
-    }
-    served.wait_until("all are gone", |served| served.connections() == 1);
-    // Other tests of this process open descriptors too.
-    assert!(descriptors() < 500);
-}
-
-#[test]
-fn stopping_answers_what_is_parked_and_closes() {
-    let mut served = Served::start();
-    let mut client = served.connect();
-    let ids = client.send(&[Ask::Park, Ask::Answer]);
-    served.wait_until("both are handled", |served| served.handled().len() == 2);
-    let mut idle = served.connect();
-    served.wait_until("both are open", |served| served.connections() == 2);
-    let reader = std::thread::spawn(move || {
-        assert_eq!(client.receive_many(2), ids);
-        client.expect_end();
-        idle.expect_end();
-    });
-    served.open_gate();
-    served.stop(Duration::from_secs(30));
-    reader.join().unwrap();
-    assert_eq!(served.connections(), 0);
-    assert!(TcpStream::connect(served.address).is_err());
-}
-
-#[test]
-fn stopping_cuts_off_what_does_not_end() {
-    let mut served = Served::start();
-    let mut client = served.connect();
-    client.send(&[Ask::Park]);
-    served.wait_until("the request is handled", |served| {
-        served.handled().len() == 1
-    });
-    served.stop(Duration::from_millis(50));
-    assert_eq!(served.connections(), 0);
-    assert!(!matches!(client.stream.read(&mut [0; 1]), Ok(1)));
-}
-
-#[test]
-fn an_ipv6_listener_may_have_the_port_of_the_ipv4_wildcard() {
-    let runtime = Runtime::new().unwrap();
-    let _guard = runtime.enter();
-    let on = |host: &str, port| ListenerConfig {
-        host: host.to_owned(),
-        port,
-        ..listener(host)
-    };
-    let bind =
-        |listeners: &[_]| SocketServer::bind(listeners, NetworkConfig::default(), Arc::default());
-    let has_ipv6 = std::net::TcpListener::bind("[::1]:0").is_ok();
-    // Another test may take the port between the two binds.
-    let is_bound = (0..5).any(|_| {
-        let alone = bind(&[on("0.0.0.0", 0)]).unwrap();
-        let port = alone.listeners()[0].local_address.port();
-        assert_eq!(TcpStream::connect(("::1", port)).is_ok(), has_ipv6);
-        drop(alone);
-        bind(&[on("0.0.0.0", port), on("::1", port)]).is_ok()
-    });
-    assert_eq!(is_bound, has_ipv6);
-}
-
-#[test]
-fn listeners_know_their_real_port_and_may_advertise_another_host() {
-    let runtime = Runtime::new().unwrap();
-    let _guard = runtime.enter();
-    let other = ListenerConfig {
-        advertised_port: 9999,
-        ..listener("EXTERNAL")
-    };
-    let listeners = [listener("INTERNAL"), other];
-    let config = NetworkConfig::default();
-    let server = SocketServer::bind(&listeners, config, Arc::default()).unwrap();
-    let [internal, external] = server.listeners() else {
-        panic!("two listeners")
-    };
-    assert_ne!(internal.local_address.port(), 0);
-    assert_eq!(
-        internal.advertised_port,
-        i32::from(internal.local_address.port())
-    );
-    assert_eq!(
-        (&*external.advertised_host, external.advertised_port),
-        ("broker.example", 9999)
-    );
-    let taken = ListenerConfig {
-        port: internal.local_address.port(),
-        ..listener("TAKEN")
-    };
-    let error = SocketServer::bind(&[taken], NetworkConfig::default(), Arc::default());
-    let text = error.err().expect("the port is taken").to_string();
-    assert!(
-        text.contains("TAKEN") && text.contains("127.0.0.1"),
-        "{text}"
-    );
 }

@@ -23,42 +23,72 @@ fn request(ask: Ask, id: usize, bytes: usize) -> Vec<u8> {
     frame
 }
 
+fn framed(request: &[u8]) -> Vec<u8> {
+    client::with_length(request)
+}
+
+/// 12 MiB are on their way at once, for longer than a client may be silent, and there is room for 1 MiB.
 #[test]
-fn a_parked_request_has_its_memory_for_as_long_as_it_keeps_its_frame() {
-    let served = small();
-    let mut client = served.connect();
-    for id in 0..4 {
-        client.write_frame(&request(Ask::Park, id, 4 * MIB));
-    }
-    client.write_frame(&request(Ask::ParkWithFrame, 4, 4 * MIB));
-    served.wait_until("all are parked", |served| served.handled().len() == 5);
-    assert_eq!(served.metrics.memory_waits.load(Relaxed), 0);
-    let mut other = served.connect();
-    std::thread::scope(|scope| {
-        scope.spawn(|| other.write_frame(&request(Ask::Answer, 5, 4 * MIB)));
-        served.wait_until("the next waits", |served| {
-            served.metrics.memory_waits.load(Relaxed) == 1
-        });
-        served.open_gate();
+fn slow_senders_wait_for_each_other_and_all_finish() {
+    let served = Served::with(NetworkConfig {
+        queued_max_request_bytes: Some(MIB),
+        ..NetworkConfig::default()
     });
-    assert_eq!(other.receive(), 5);
+    std::thread::scope(|scope| {
+        for id in 0..12 {
+            let mut client = served.connect();
+            scope.spawn(move || {
+                for piece in framed(&request(Ask::Answer, id, MIB)).chunks(16 * 1024) {
+                    client.stream.write_all(piece).unwrap();
+                    std::thread::sleep(Duration::from_millis(100));
+                }
+                assert_eq!(client.receive(), id as i32);
+            });
+        }
+    });
+    assert!(served.metrics.memory_waits.load(Relaxed) > 0);
+    assert_eq!(served.closed_for("request_stalled"), 0);
 }
 
 #[test]
-fn a_client_that_stops_amid_a_request_loses_its_memory_to_one_that_waits() {
+fn a_length_alone_takes_no_memory_from_others() {
     let served = small();
-    let mut stalled = [served.connect(), served.connect()];
-    for client in &mut stalled {
-        let length = (4 * MIB as u32).to_be_bytes();
-        client.stream.write_all(&length).unwrap();
+    let mut claims = Vec::from_iter((0..200).map(|_| served.connect()));
+    for client in &mut claims {
+        client.expect_service();
+        client
+            .stream
+            .write_all(&(4 * MIB as u32).to_be_bytes())
+            .unwrap();
     }
-    served.wait_until("one waits", |served| {
-        served.metrics.memory_waits.load(Relaxed) == 1
-    });
     let mut client = served.connect();
     client.write_frame(&request(Ask::Answer, 9, 4 * MIB));
     assert_eq!(client.receive(), 9);
-    assert_eq!(served.closed_for("request_stalled"), 2);
+}
+
+#[test]
+fn a_client_that_only_trickles_loses_its_memory_to_one_that_waits() {
+    let served = Served::with(NetworkConfig {
+        queued_max_request_bytes: Some(MIB),
+        ..NetworkConfig::default()
+    });
+    let mut trickling = served.connect();
+    let begun = framed(&request(Ask::Answer, 1, 4 * MIB));
+    trickling.stream.write_all(&begun[..2 * MIB]).unwrap();
+    served.wait_until("it is read", |served| {
+        served.metrics.bytes_in.load(Relaxed) == 2 * MIB as u64
+    });
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while trickling.stream.write_all(&[0; 512]).is_ok() {
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        });
+        let mut client = served.connect();
+        client.write_frame(&request(Ask::Answer, 9, 4 * MIB));
+        assert_eq!(client.receive(), 9);
+    });
+    assert_eq!(served.closed_for("request_stalled"), 1);
 }
 
 #[test]
@@ -70,9 +100,63 @@ fn responses_that_nobody_reads_are_bounded_over_all_connections() {
         client.send(&[Ask::Describe; 8]);
     }
     served.wait_until("one is left", |served| {
-        served.closed_for("unread_responses") == 3 && served.connections() == 1
+        served.closed_for("unread_responses") >= 3 && served.connections() <= 1
     });
     served.connect().expect_service();
+}
+
+/// Their responses have six times the budget.
+#[test]
+fn slow_readers_of_large_responses_wait_for_each_other_and_all_finish() {
+    let served = Served::within(128 * MIB, &["PLAINTEXT"], NetworkConfig::default());
+    std::thread::scope(|scope| {
+        for _ in 0..12 {
+            let mut client = served.connect();
+            scope.spawn(move || {
+                client.send(&[Ask::Describe]);
+                let mut piece = vec![0; MIB / 4];
+                for _ in 0..32 {
+                    client.stream.read_exact(&mut piece).unwrap();
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+            });
+        }
+    });
+    assert_eq!(served.closed_for("unread_responses"), 0);
+}
+
+#[test]
+fn a_handler_learns_which_responses_have_ended_with_their_connection() {
+    let served = Served::start();
+    let mut client = served.connect();
+    client.send(&[Ask::Describe]);
+    assert_eq!(client.receive(), 1);
+    client.send(&[Ask::Describe]);
+    served.wait_until("it is answered", |served| served.handled().len() == 2);
+    drop(client);
+    served.wait_until("it is gone", |served| served.connections() == 0);
+    assert_eq!(*served.script.unsent.lock(), [2]);
+}
+
+/// The socket would take the small response, and the connection's task has had no chance to read the end.
+#[test]
+fn a_response_to_a_client_that_has_just_gone_counts_as_unsent() {
+    let served = Served::start();
+    let mut client = served.connect();
+    client.write_frame(&request(Ask::Grind, 2048, 5));
+    served.wait_until("it runs", |served| served.handled().len() == 1);
+    drop(client);
+    served.open_gate();
+    served.wait_until("it is gone", |served| served.connections() == 0);
+    assert_eq!(*served.script.unsent.lock(), [2048]);
+}
+
+#[test]
+fn a_long_poll_does_not_keep_the_memory_of_the_responses_behind_it() {
+    let served = small();
+    let mut client = served.connect();
+    let ids = client.send(&[Ask::LongPoll, Ask::Describe]);
+    assert_eq!(client.receive_many(2), ids);
 }
 
 #[test]
@@ -89,19 +173,50 @@ fn records_that_nobody_reads_take_no_memory() {
 }
 
 #[test]
-fn parked_requests_are_bounded_by_their_weight_over_all_connections() {
+fn above_the_budget_heavy_requests_wait_unhandled_and_light_ones_do_not() {
     let served = small();
-    let mut light = served.connect();
-    light.write_frame(&request(Ask::Heavy, 20, 5));
     let mut heavy: Vec<_> = (0..6).map(|_| served.connect()).collect();
-    for client in &mut heavy {
+    for (index, client) in heavy.iter_mut().enumerate() {
         client.write_frame(&request(Ask::Heavy, 5 * 1024, 5));
+        served.wait_until("it is parked or waits", |served| {
+            served.handled().len() + served.metrics.memory_waits.load(Relaxed) as usize > index
+        });
+        served.connect().expect_service();
+        served.script.handled.lock().retain(|id| *id != 1);
     }
-    served.wait_until("two are left", |served| {
-        served.closed_for("waiting_requests") == 4
-    });
+    assert!(served.handled().len() < 4);
     served.open_gate();
-    assert_eq!(light.receive(), 20);
+    for client in &mut heavy {
+        assert_eq!(client.receive(), 5 * 1024);
+    }
+}
+
+#[test]
+fn above_the_budget_long_polls_are_answered_early_and_within_it_they_wait() {
+    let served = small();
+    let [mut light, mut old, mut new] = [(); 3].map(|()| served.connect());
+    light.write_frame(&request(Ask::LongPoll, 4, 5));
+    old.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
+    served.wait_until("both are parked", |served| served.handled().len() == 2);
+    new.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
+    std::thread::scope(|scope| {
+        let asking = scope.spawn(|| {
+            while served.handled().last() != Some(&1) {
+                new.receive();
+                new.write_frame(&request(Ask::LongPoll, 5 * 1024, 5));
+                // Once the other has made room, this one stays.
+                new.stream.peek(&mut [0]).unwrap();
+            }
+        });
+        assert_eq!(old.receive(), 5 * 1024);
+        light.stream.set_nonblocking(true).unwrap();
+        assert!(light.stream.peek(&mut [0]).is_err());
+        served.open_gate();
+        while !asking.is_finished() {
+            old.next_id = 1;
+            old.expect_service();
+        }
+    });
 }
 
 #[test]

@@ -85,11 +85,11 @@ pub enum CloseReason {
     LoginFailed,
     /// A request came that the state of the SASL login does not allow.
     NotLoggedIn,
-    /// TLS and SASL were not through within `connections.max.login.ms`.
+    /// The TLS handshake or a step of the SASL login was not through within `connections.max.login.ms`.
     LoginTimedOut,
     /// A request came after the end of the login's lifetime.
     SessionExpired,
-    /// `max.connections.before.login` is reached, and a later connection takes the place.
+    /// `max.connections.before.login` is reached, and a later connection takes the place of a silent one.
     TooManyLogins,
     /// The `connection_creation_rate` of the address is exceeded.
     ConnectionRate,
@@ -158,6 +158,7 @@ pub struct ResponseBody {
     rest: Vec<Bytes>,
     /// Bytes of the pieces that were spliced in.
     spliced_bytes: usize,
+    has_guard: bool,
 }
 
 impl ResponseBody {
@@ -172,7 +173,7 @@ impl ResponseBody {
             Ok(length) => ResponseBody {
                 first: Bytes::copy_from_slice(&length.to_be_bytes()),
                 rest: vec![frame],
-                spliced_bytes: 0,
+                ..ResponseBody::default()
             },
             Err(_) => Self::unencodable(),
         }
@@ -215,6 +216,25 @@ impl ResponseBody {
         let raised = crate::throttle::raise(api_key, version, &mut frame, throttle_ms);
         self.first = frame.into();
         raised
+    }
+
+    /// Keeps `guard` until the beginning of the response has gone to the socket, or the response is dropped.
+    #[doc(hidden)]
+    pub fn keep_until_sent(&mut self, guard: impl Send + 'static) {
+        struct Guarded<G>(Bytes, G);
+        impl<G> AsRef<[u8]> for Guarded<G> {
+            fn as_ref(&self) -> &[u8] {
+                &self.0
+            }
+        }
+        self.first = Bytes::from_owner(Guarded(std::mem::take(&mut self.first), guard));
+        self.has_guard = true;
+    }
+
+    /// Whether it [keeps a guard](Self::keep_until_sent), to which it matters whether the client is still there.
+    #[doc(hidden)]
+    pub fn has_guard(&self) -> bool {
+        self.has_guard
     }
 
     /// The pieces in the order they are sent.
@@ -332,8 +352,7 @@ impl ResponseWriter {
             self.tail[..Self::LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
             return ResponseBody {
                 first: Bytes::from(self.tail),
-                rest: Vec::new(),
-                spliced_bytes: 0,
+                ..ResponseBody::default()
             };
         }
         if !self.tail.is_empty() {
@@ -346,6 +365,7 @@ impl ResponseWriter {
             first: Bytes::from(first),
             rest: pieces.collect(),
             spliced_bytes: self.spliced_bytes,
+            has_guard: false,
         }
     }
 }

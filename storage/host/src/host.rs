@@ -264,6 +264,12 @@ pub fn memory_limit() -> Option<u64> {
     with(|host| host.memory_limit())
 }
 
+/// [`memory_limit`], or 4 GiB where the system does not tell.
+#[doc(hidden)]
+pub fn process_memory() -> usize {
+    usize::try_from(memory_limit().unwrap_or(4 << 30)).unwrap_or(usize::MAX)
+}
+
 /// The name under which this thread logs, where one process runs several nodes; elsewhere it is empty. `None` if its
 /// node has been killed, so that nobody is to hear of it any more.
 #[doc(hidden)]

@@ -31,4 +31,4 @@ pub mod text;
 
 #[doc(hidden)]
 pub use host::node_name;
-pub use host::{Entered, Host, enter, inherit, memory_limit};
+pub use host::{Entered, Host, enter, inherit, memory_limit, process_memory};

@@ -1,16 +1,18 @@
 //! A connection: TCP, or what a replaced host uses in its place.
 
 use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
 use std::os::fd::AsFd as _;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
+use rustix::io::ioctl_fionread;
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 use crate::read_errors::source_of;
-use crate::system::{MIN_SENDFILE_BYTES, send_before_more, sendfile};
+use crate::system::{MIN_SENDFILE_BYTES, send_before_more, send_queue_bytes, sendfile};
 
 trait Io: AsyncRead + AsyncWrite + Send + Sync {}
 
@@ -45,17 +47,39 @@ impl Stream {
 
     /// Sets `TCP_NODELAY`, if this is TCP.
     pub fn enable_nodelay(&self) -> io::Result<()> {
-        match &self.0 {
-            Kind::Tcp(tcp) => tcp.set_nodelay(true),
-            Kind::Custom { .. } => Ok(()),
-        }
+        self.tcp().map_or(Ok(()), |tcp| tcp.set_nodelay(true))
     }
 
     /// Sets `SO_KEEPALIVE`, if this is TCP.
     pub fn enable_keepalive(&self) -> io::Result<()> {
+        (self.tcp()).map_or(Ok(()), |tcp| SockRef::from(tcp).set_keepalive(true))
+    }
+
+    /// Asks the kernel whether the peer has closed the connection, which it knows before any task is woken for that.
+    #[doc(hidden)]
+    pub fn has_peer_closed(&self) -> bool {
+        let peek = |tcp| SockRef::from(tcp).peek(&mut [MaybeUninit::uninit()]);
+        matches!(self.tcp().map(peek), Some(Ok(0)))
+    }
+
+    /// The bytes that have arrived and wait in the kernel; 0 if that is not known.
+    #[doc(hidden)]
+    pub fn unread_bytes(&self) -> usize {
+        let unread = self.tcp().and_then(|tcp| ioctl_fionread(tcp).ok());
+        unread.unwrap_or(0) as usize
+    }
+
+    /// The bytes that were written and that the peer has not acknowledged; 0 if that is not known.
+    #[doc(hidden)]
+    pub fn unacknowledged_bytes(&self) -> usize {
+        let queued = self.tcp().and_then(|tcp| send_queue_bytes(tcp.as_fd()));
+        queued.unwrap_or(0)
+    }
+
+    fn tcp(&self) -> Option<&TcpStream> {
         match &self.0 {
-            Kind::Tcp(tcp) => SockRef::from(tcp).set_keepalive(true),
-            Kind::Custom { .. } => Ok(()),
+            Kind::Tcp(tcp) => Some(tcp),
+            Kind::Custom { .. } => None,
         }
     }
 

@@ -49,7 +49,7 @@ pub(super) fn components(
     let broker_sessions = Arc::new(BrokerSessions::new(LivenessConfig::new(session_timeout_ms)));
     let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
-    let memory_bytes = highwater_network::process_memory();
+    let memory_bytes = highwater_host::process_memory();
     let fetch_sessions =
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
             .within(memory_bytes / 16);

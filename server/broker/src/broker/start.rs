@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use highwater_config::Budget;
 use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock::now_ms;
 use highwater_metadata::InertNotices;
@@ -96,6 +97,9 @@ impl RunningBroker {
         let image = Arc::clone(replica.image());
         let current = apply_dynamic_config(&config, &image, id);
         server.settings().replace(current.network());
+        let memory_bytes = highwater_host::process_memory();
+        let budget = |budget| config.static_config().budget(budget, memory_bytes);
+        (server.settings()).set_budgets(budget(Budget::WAITING), budget(Budget::RESPONSES));
         server.settings().set_listeners(current.network_listeners());
         logs.reconfigure(current.log_manager());
         logs.set_cordoned(&config.cordoned_log_dirs());

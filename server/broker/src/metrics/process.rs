@@ -88,7 +88,7 @@ fn memory(families: &mut Families<'_>, stats: &ProcessStats, work: &ProcessWork)
         families.gauges(
             "jvm_memory_bytes_max",
             "Memory that the process may use.",
-            [heap(number(highwater_network::process_memory()))],
+            [heap(number(highwater_host::process_memory()))],
         )?;
     }
     let Some((runs, seconds)) = work.purges else {

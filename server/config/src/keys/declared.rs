@@ -42,11 +42,19 @@ settings! {
         "socket.connection.setup.timeout.ms" as socket_connection_setup_timeout_ms: Long = "10000" => "How long this broker waits for a connection to a peer at first.";
         "background.threads": Int = "10", at_least(1).cluster_wide().no_counterpart("background work runs on the shared runtime") => "Threads for background work.";
         "max.connection.creation.rate" as max_connection_creation_rate: Int = "2147483647", at_least(0).cluster_wide() => "New connections a second; above that, accepting pauses. Also for one listener.";
-        "queued.max.request.bytes" as queued_max_request_bytes: Long = "-1" => "Bytes that requests above 64 KiB may hold together; further ones are not read meanwhile. -1 for an eighth of the memory.";
+        "queued.max.request.bytes" as queued_max_request_bytes: Long = "-1" => "Bytes that requests may hold together while they arrive and are handled; further ones are not read meanwhile. -1 for a quarter of the memory.";
+        "queued.max.waiting.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the requests that wait for their response; above it, fetches are answered early. -1 for an eighth of the memory. Highwater's own key.";
+        "queued.max.response.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the responses that clients have not read yet, without their records. -1 for an eighth of the memory. Highwater's own key.";
+        "fetch.sessions.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of all fetch sessions. -1 for a sixteenth of the memory. Highwater's own key.";
+        "share.sessions.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of all share sessions and of the share partitions that they fetch from. -1 for an eighth of the memory. Highwater's own key.";
+        "coordinator.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the groups, offsets, transactional ids and share state that this broker coordinates. -1 for a third of the memory. Highwater's own key.";
+        "producer.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of what the partitions know of idempotent producers. -1 for an eighth of the memory. Highwater's own key.";
+        "metadata.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the topics, settings, ACLs, quotas and credentials at the active controller, with its own replicas. -1 for a third of the memory. Highwater's own key.";
+        "http.max.response.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the console's answers that are being sent, and the largest download. Scrapes have a quarter as much. -1 for an eighth of the memory. Highwater's own key.";
         "connection.failed.authentication.delay.ms" as connection_failed_authentication_delay_ms: Int = "100", at_least(0) => "Delay before a connection is closed that failed to log in.";
         "connections.max.reauth.ms": Long = "0" => "Longest life of a login before the client must log in again; 0 for no limit. Also for one listener and mechanism.";
-        "connections.max.login.ms" as connections_max_login_ms: Long = "10000", at_least(1) => "Time that a connection has for TLS and SASL together. Not in Apache Kafka.";
-        "max.connections.before.login" as max_connections_before_login: Int = "1024", at_least(1) => "Connections of one listener that may be amid TLS or SASL; then the address that has most loses its oldest. Not in Apache Kafka.";
+        "connections.max.login.ms" as connections_max_login_ms: Long = "10000", at_least(1) => "Time that a connection has for the TLS handshake, and for each step of the SASL login. Not in Apache Kafka.";
+        "max.connections.before.login" as max_connections_before_login: Int = "2147483647", at_least(1) => "Connections of one listener that may be amid TLS or SASL; further ones wait. The default follows the memory. Not in Apache Kafka.";
     }
     not_supported_yet {
         "request.timeout.ms": Int = "30000" => "How long this broker waits for the response to a request of its own.";

@@ -60,7 +60,7 @@ pub struct NetworkConfig {
     pub max_connections_per_ip: usize,
     /// Exceptions from `max_connections_per_ip`.
     pub max_connections_per_ip_overrides: HashMap<IpAddr, usize>,
-    /// At so many connections of a listener that are amid TLS or SASL, the address that has most loses its oldest.
+    /// At so many connections of a listener that are amid TLS or SASL, further ones wait.
     pub max_connections_before_login: usize,
     /// New connections a second, above which accepting pauses.
     pub max_connection_creation_rate: Option<usize>,
@@ -70,11 +70,11 @@ pub struct NetworkConfig {
     pub protected_listener: Option<String>,
     /// The listeners that serve nobody before they have been given their TLS or SASL.
     pub secure_listeners: BTreeSet<String>,
-    /// How long TLS and SASL may take together.
+    /// How long the TLS handshake may take, and each step of the SASL login.
     pub connections_max_login: Duration,
     /// How long the answer to a failed login is held back.
     pub failed_authentication_delay: Duration,
-    /// Bytes that large requests may hold together; `None` for an eighth of the memory.
+    /// Bytes that requests may hold together while they arrive and are handled; `None` for a quarter of the memory.
     pub queued_max_request_bytes: Option<usize>,
     /// What rates of connections are taken over.
     pub quota_window: Window,
@@ -92,7 +92,7 @@ impl Default for NetworkConfig {
             max_connections: usize::MAX,
             max_connections_per_ip: usize::MAX,
             max_connections_per_ip_overrides: HashMap::new(),
-            max_connections_before_login: 1024,
+            max_connections_before_login: usize::MAX,
             max_connection_creation_rate: None,
             listener_limits: BTreeMap::new(),
             protected_listener: None,

@@ -1,70 +1,70 @@
-//! What a connection does about the memory that it holds; [`crate::memory`] has the limits.
+//! What a connection does about the memory that it holds; [`crate::memory`] has the design.
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use highwater_config::Budget;
 use highwater_host::clock;
-use tokio::time::{Sleep, sleep_until};
+use kafka_protocol::messages::ApiKey;
+use tokio::time::{Instant, Sleep, sleep};
 
-use super::turn::give_way;
 use super::{Connection, End};
 use crate::audit;
-use crate::frame::MAX_BATCH_BYTES;
+use crate::frame::{MAX_BATCH_BYTES, READ_AHEAD_BYTES, Room};
 use crate::listener::ListenerKind;
-use crate::memory::{Grant, Reservation, Shortage};
-use crate::registry::UNREPORTED_BYTES;
+use crate::login::api_key;
+use crate::memory::{Grant, Reservation, Shortage, UNREPORTED_BYTES};
+use crate::registry::MAX_SILENCE;
 
 /// A request up to this weight is handled without asking: there is at most one for each worker.
 const MAX_LIGHT_WEIGHT: usize = 1024 * 1024;
-/// What is read of a large request without its memory. A client that sends so much has more than a length to offer.
-const EARNEST_BYTES: usize = 16 * 1024;
-/// How long the client of a large request may send nothing while others wait for its memory.
-const MAX_SILENCE: Duration = Duration::from_secs(1);
-/// How long a large request may keep its memory while others wait for it.
-const MAX_HOLD: Duration = Duration::from_secs(10);
+/// A client is silent if it moves less than this within [`MAX_SILENCE`], or less than that share of what it holds: a
+/// trickle must not keep megabytes. At such a pace a request takes five minutes, ten times what clients wait for it.
+const PROGRESS_BYTES: usize = 4 * 1024;
+const PROGRESS_DIVISOR: usize = 64;
+/// How often a holder looks whether its memory is wanted.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a complete request looks whether it may be handled.
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a request waits for others to read their responses: less than clients wait for theirs.
+const MAX_WAIT_FOR_READERS: Duration = Duration::from_secs(20);
 
-/// What a connection has of the pools.
+/// What a connection has of the memory.
 #[derive(Default)]
 pub(super) struct Holdings {
-    /// For the bytes of the frame in front.
+    /// For the rest of the frame in front.
     frame: Reservation,
     /// For its handling.
     work: Reservation,
     /// Its weight, once it is complete.
     weight: Option<usize>,
-    /// The memory of frames that have gone to their handlers, for as long as those keep any part of them.
-    lent: Vec<(Weak<Bytes>, Grant)>,
+    /// Since when it waits for other clients to read.
+    postponed_at: Option<Instant>,
+    /// The bytes and the grant of the last frame, while its handler runs.
+    running: (usize, Option<Grant>),
+    /// The broker does not read although the client may have sent more.
+    is_held_back: bool,
+    /// The socket has taken bytes since the last pause.
+    pub(super) has_written: bool,
+    /// What its send queue had at the last look.
+    unacknowledged: usize,
+    /// The socket has not taken the last response at once.
+    had_large_response: bool,
+    /// The parked requests have been asked to end.
+    is_hurried: bool,
+    /// Since when the connection waits for its client, and the bytes that have moved since.
+    silence: Option<(Instant, usize)>,
     timer: Option<Pin<Box<Sleep>>>,
 }
 
-/// A frame of which it can be seen when its last slice is dropped.
-struct Lent(Arc<Bytes>);
-
-impl AsRef<[u8]> for Lent {
-    fn as_ref(&self) -> &[u8] {
-        &self.0
-    }
-}
-
 impl Holdings {
-    /// Ties the memory of the frame in front to its bytes. Returns the frame, and its length if it has no grant.
-    pub(super) fn lend(&mut self, frame: Bytes) -> (Bytes, usize) {
-        self.weight = None;
-        let Some(grant) = self.frame.take() else {
-            let bytes = frame.len();
-            return (frame, bytes);
-        };
-        let frame = Arc::new(frame);
-        self.lent.push((Arc::downgrade(&frame), grant));
-        (Bytes::from_owner(Lent(frame)), 0)
-    }
-
-    fn give_back_unused(&mut self) {
-        self.lent.retain(|(frame, _)| frame.strong_count() > 0);
+    /// The frame in front goes to its handler. With its buffer it has so many bytes.
+    pub(super) fn on_handled(&mut self, bytes: usize) {
+        self.running = (bytes, self.frame.take(bytes > MAX_BATCH_BYTES));
+        (self.weight, self.postponed_at, self.had_large_response) = (None, None, false);
     }
 }
 
@@ -75,141 +75,264 @@ impl Connection {
         self.opening.is_none() && self.ctx.listener.kind == ListenerKind::Broker
     }
 
-    /// Ready with the number of bytes that may be read now.
-    pub(super) fn poll_may_read(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
-        let pool = &self.open.memory().frames;
-        let Some(bytes) = self.frames.large_frame_bytes() else {
-            // So no large frame arrives whole before its length is seen.
-            return Poll::Ready(if pool.is_wanted() {
-                EARNEST_BYTES
-            } else {
-                MAX_BATCH_BYTES
-            });
-        };
-        if self.opening.is_some() && self.open.is_memory_due_back() {
-            give_way(cx);
-            return Poll::Pending;
-        }
-        if !self.uses_pools() || self.holdings.frame.granted().is_some() {
-            return Poll::Ready(usize::MAX);
-        }
-        self.holdings.give_back_unused();
-        // It takes no memory from others before it can be handled.
-        if !self.may_handle() {
-            return Poll::Pending;
-        }
-        let client = (self.ctx.session.principal(), self.ctx.peer.ip());
-        let frame = &mut self.holdings.frame;
-        if frame
-            .poll_reserve(pool, client, bytes, &self.ctx.metrics, cx)
-            .is_ready()
-        {
-            return Poll::Ready(usize::MAX);
-        }
-        let missing = EARNEST_BYTES.saturating_sub(self.frames.front().len());
-        if missing > 0 {
-            return Poll::Ready(missing);
-        }
-        frame.press(pool);
-        Poll::Pending
+    fn is_exempt(&self) -> bool {
+        self.opening.is_none() && self.ctx.listener.kind == ListenerKind::Controller
     }
 
-    /// Whether a read may bring whole frames behind the large one in front. They have no grant and count as what the
-    /// connection holds, so it must be about to handle them, which a quota could prevent, and nobody may wait for memory.
-    pub(super) fn may_read_wide(&self) -> bool {
-        self.holdings.frame.granted().is_some()
-            && self.ctx.allowance.is_none()
-            && self.may_handle()
-            && !self.open.memory().frames.is_wanted()
+    /// How far the buffer may run ahead of what has arrived.
+    pub(super) fn room(&self) -> Room {
+        let is_short = !self.is_exempt() && self.open.memory().received.is_above(4);
+        match self.holdings.frame.granted() {
+            None if is_short || self.opening.is_some() || !self.may_handle() => Room::Arrived,
+            // The frames behind must be handled at once, which a quota could prevent.
+            None if self.ctx.allowance.is_none() => Room::SeveralFrames,
+            _ => Room::OneFrame,
+        }
+    }
+
+    /// Ready with the number of bytes that may be read now.
+    pub(super) fn poll_may_read(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        let (memory, held) = (self.open.memory(), self.frames.held_bytes());
+        let frame_bytes = self.frames.front_bytes();
+        let (is_large, missing) = (
+            frame_bytes > MAX_BATCH_BYTES,
+            frame_bytes.saturating_sub(held),
+        );
+        (self.holdings.running, self.holdings.is_held_back) = ((0, None), false);
+        if self.is_exempt() {
+            return Poll::Ready(usize::MAX);
+        }
+        // It takes no memory from others before it can be handled.
+        if is_large && !self.may_handle() && self.holdings.frame.granted().is_none() {
+            self.holdings.is_held_back = true;
+            return Poll::Pending;
+        }
+        // The last eighth is for ordinary requests. One that has begun to wait keeps its place.
+        let is_short = memory.received.is_above(if is_large { 7 } else { 8 });
+        let needs_room = is_short
+            && missing > 0
+            && frame_bytes > UNREPORTED_BYTES
+            && self.holdings.frame.granted().is_none()
+            // A frame whose rest is in the kernel cannot stall, so it need not queue behind slow ones.
+            && (memory.received.is_above(12) || self.stream.socket().unread_bytes() < missing);
+        // A client that sends nothing needs no room, and is found silent.
+        let wants_room = needs_room && self.stream.poll_read_ready(cx).is_ready();
+        if wants_room || self.holdings.frame.is_waiting() {
+            memory.received.wanted.set(self.open.now_ms());
+            let client = (self.ctx.session.principal(), self.ctx.peer.ip());
+            let may_ask = self.uses_pools() && self.may_handle();
+            let (frame, metrics) = (&mut self.holdings.frame, &self.ctx.metrics);
+            let is_granted = may_ask
+                && (frame.poll_reserve(&memory.frames, client, missing, metrics, cx)).is_ready();
+            self.holdings.is_held_back = wants_room && !is_granted;
+        }
+        if needs_room && self.holdings.frame.granted().is_none() {
+            return Poll::Pending;
+        }
+        Poll::Ready(match memory.received.is_above(7) {
+            true => missing + READ_AHEAD_BYTES,
+            false if is_large => usize::MAX,
+            false => MAX_BATCH_BYTES,
+        })
     }
 
     /// Ready with its weight when the complete frame in front may be handled. A frame that is too heavy never may, and
     /// ends the connection.
     pub(super) fn poll_weight(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        if self.queue.in_flight() == 0 && std::mem::take(&mut self.holdings.is_hurried) {
+            self.ctx.session.hurry(false);
+        }
         if !self.uses_pools() {
             return Poll::Ready(0);
         }
-        let memory = self.open.memory();
-        let is_new = self.holdings.weight.is_none();
-        let weigh = || self.handler.weight(self.frames.front(), memory.max_weight);
+        let max_weight = self.open.memory().max_weight;
+        let weigh = || self.handler.weight(self.frames.front(), max_weight);
         let weight = *self.holdings.weight.get_or_insert_with(weigh);
-        if weight > memory.max_weight {
-            let detail = format!("a request weighs more than {} bytes", memory.max_weight);
-            audit::short_of_memory(&self.ctx, Shortage::Weight, &detail);
+        if weight > max_weight {
+            let detail = format!(
+                "the request would take more than {max_weight} bytes of memory, and queued.max.request.bytes raises that limit"
+            );
+            audit::short_of_memory(
+                &self.ctx,
+                api_key(self.frames.front()),
+                Shortage::Weight,
+                &detail,
+            );
             self.closing = true;
             return Poll::Pending;
         }
-        // Connections that were closed for their memory give it back when their tasks run: no more is taken before that.
-        // A light request, which may still have a large response, waits for one round only.
-        let minds = weight > UNREPORTED_BYTES || weight > 0 && is_new;
-        if minds && self.open.is_memory_due_back() {
-            give_way(cx);
+        if self.has_to_wait(weight) {
+            self.muted = Some(Box::pin(sleep(RETRY_INTERVAL)));
             return Poll::Pending;
         }
         if weight > MAX_LIGHT_WEIGHT {
             let client = (self.ctx.session.principal(), self.ctx.peer.ip());
-            let work = &mut self.holdings.work;
-            ready!(work.poll_reserve(&memory.work, client, weight, &self.ctx.metrics, cx));
-            self.working = work.take();
+            let (work, pool) = (&mut self.holdings.work, &self.open.memory().work);
+            ready!(work.poll_reserve(pool, client, weight, &self.ctx.metrics, cx));
+            self.working = work.take(true);
         }
         Poll::Ready(weight)
+    }
+
+    /// Whether the request in front, or its response, is likely to add to an account that is short.
+    fn has_to_wait(&mut self, weight: usize) -> bool {
+        let memory = self.open.memory();
+        if !memory.waiting.is_above(8) && !memory.responses.is_above(6) {
+            return false;
+        }
+        let (key, now) = (api_key(self.frames.front()), clock::now());
+        let now_ms = self.open.now_ms();
+        // A fetch is answered early instead: the writes that fill the account may be waiting for it.
+        let is_fetch = [ApiKey::Fetch, ApiKey::ShareFetch]
+            .map(|key| key as i16)
+            .contains(&key);
+        let would_keep = self.queue.request_bytes() + if is_fetch { 0 } else { weight };
+        let waits_for_readers = (memory.being_read(key)).is_some_and(|mark| mark.is_set(now_ms))
+            && (key != self.ctx.api_key || self.holdings.had_large_response)
+            && !self.ctx.session.is_follower()
+            && now - self.holdings.postponed_at.unwrap_or(now) < MAX_WAIT_FOR_READERS;
+        let has_unread = self.queue.answer_bytes() > UNREPORTED_BYTES;
+        let wanted = if memory.waiting.is_above(8) && would_keep > UNREPORTED_BYTES {
+            &memory.waiting
+        } else if memory.responses.is_above(6) && (waits_for_readers || has_unread) {
+            &memory.responses
+        } else {
+            return false;
+        };
+        wanted.wanted.set(now_ms);
+        if self.holdings.postponed_at.is_none() {
+            self.holdings.postponed_at = Some(now);
+            self.ctx.metrics.memory_waits.fetch_add(1, Relaxed);
+        }
+        true
     }
 
     /// Gives back what is not needed while the task pauses, and reports the rest.
     pub(super) fn poll_pause(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         self.working = None;
-        if self.ctx.listener.kind == ListenerKind::Controller && self.opening.is_none() {
-            self.open.report([0, 0], self.last_handled);
+        let has_written = std::mem::take(&mut self.holdings.has_written);
+        if self.is_exempt() {
+            self.open.report([0; 3]);
             return Poll::Pending;
         }
         if !self.may_handle() {
             self.holdings.frame.leave_queue();
             self.holdings.work.leave_queue();
         }
-        if self.queue.in_flight() == 0 {
-            // A slice that outlives its request must not shrink the pool for good.
-            self.holdings.lent.clear();
+        if self.running.is_none() {
+            self.holdings.running = (0, None);
         }
-        self.holdings.give_back_unused();
-        let is_granted = self.holdings.frame.granted().is_some();
-        let buffer_bytes = self.frames.shrink(is_granted || self.opening.is_some());
-        let requests = self.queue.request_bytes() + if is_granted { 0 } else { buffer_bytes };
-        let burdens = [requests, self.queue.answer_bytes()];
-        self.open.note_unserved(self.queue.is_empty());
-        self.open.report(burdens, self.last_handled);
-        ready!(self.poll_overdue(cx));
-        let detail = "others wait for its part of queued.max.request.bytes";
-        audit::short_of_memory(&self.ctx, Shortage::Stalled, detail);
-        Poll::Ready(End::Broken)
+        let (running_bytes, running_grant) = &self.holdings.running;
+        let grants = running_grant.iter().chain(self.holdings.frame.granted());
+        let granted: usize = grants.map(|grant| grant.bytes).sum();
+        let received = (running_bytes + self.frames.shrink(self.room())).saturating_sub(granted);
+        let bytes = [
+            received,
+            self.queue.request_bytes(),
+            self.queue.answer_bytes(),
+        ];
+        let [_, waited, unread] = self.open.report(bytes);
+        let [received, waiting, responses] = self.open.reported();
+        if received + waiting + responses + granted == 0 && !self.holdings.is_held_back {
+            self.holdings.silence = None;
+            return Poll::Pending;
+        }
+        let (memory, now_ms) = (self.open.memory(), self.open.now_ms());
+        // Followers have more of both accounts, so that consumers neither close them nor make them poll.
+        let is_follower = self.ctx.session.is_follower();
+        if responses > unread && memory.responses.is_above(6) {
+            memory.responses.wanted.set(now_ms);
+            // Its size was not known beforehand, and every worker may have made one at the same time. The older ones
+            // stay, so somebody always finishes.
+            let of_others = memory
+                .responses
+                .used
+                .load(Relaxed)
+                .saturating_sub(responses);
+            if of_others / if is_follower { 3 } else { 2 } > memory.responses.limit.load(Relaxed) {
+                return self.end_for(Shortage::Responses, "there is no memory for this response");
+            }
+        }
+        if responses > 0 && has_written {
+            self.holdings.had_large_response = true;
+            (memory.being_read(self.ctx.api_key)).inspect(|mark| mark.set(now_ms));
+        }
+        if waiting > waited && memory.waiting.is_above(if is_follower { 10 } else { 8 }) {
+            memory.waiting.wanted.set(now_ms);
+            self.hurry(cx);
+        }
+        let held = [received + granted, waiting, responses];
+        let least = PROGRESS_BYTES.max((held[0] + responses) / PROGRESS_DIVISOR);
+        self.note_progress(self.turn.bytes, least);
+        let timer = (self.holdings.timer).get_or_insert_with(|| Box::pin(sleep(LOOK_INTERVAL)));
+        ready!(timer.as_mut().poll(cx));
+        while timer.as_mut().poll(cx).is_ready() {
+            timer.as_mut().reset(clock::now() + LOOK_INTERVAL);
+        }
+        // The kernel asks for more only when a third of its buffer is free, which takes a slow reader long.
+        if self.queue.has_outgoing() {
+            let left = self.stream.socket().unacknowledged_bytes();
+            let before = std::mem::replace(&mut self.holdings.unacknowledged, left);
+            self.note_progress(before.saturating_sub(left), least);
+        }
+        let silence = self.holdings.silence;
+        let is_silent = silence.is_some_and(|(since, _)| clock::now() - since >= MAX_SILENCE);
+        let memory = self.open.memory();
+        // The next large response would find no room, and its client could not wait for it.
+        if memory.responses.is_above(8) {
+            memory.responses.wanted.set(now_ms);
+        }
+        let accounts = memory.accounts();
+        let [received, waiting, responses] =
+            [0, 1, 2].map(|at| held[at] > 0 && accounts[at].wanted.is_set(now_ms));
+        if received || waiting || responses {
+            self.hurry(cx);
+        }
+        match is_silent {
+            true if responses => self.end_for(Shortage::Responses, "the client does not read"),
+            true if received => self.end_for(Shortage::Stalled, "the client is silent"),
+            _ => Poll::Pending,
+        }
     }
 
-    /// Ready when the connection has had memory for too long that others wait for.
-    fn poll_overdue(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Holdings {
-            frame, lent, timer, ..
-        } = &mut self.holdings;
-        let oldest = lent.first().map(|(_, grant)| grant).or(frame.granted());
-        let Some(mut due) = oldest.map(|grant| grant.since + MAX_HOLD) else {
-            return Poll::Pending;
+    fn hurry(&mut self, cx: &mut Context<'_>) {
+        if self.queue.in_flight() > 0 && !std::mem::replace(&mut self.holdings.is_hurried, true) {
+            self.ctx.session.hurry(true);
+            cx.waker().wake_by_ref();
+        }
+    }
+
+    /// Follows how long it has been the client's turn. The time in which the broker has it wait does not count.
+    fn note_progress(&mut self, bytes: usize, least: usize) {
+        let is_reading = self.has_room() && !self.holdings.is_held_back && !self.frames.has_frame();
+        if !(is_reading && !self.frames.is_empty() || self.queue.has_outgoing()) {
+            self.holdings.silence = None;
+            return;
+        }
+        let now = clock::now();
+        let (since, moved) = self.holdings.silence.get_or_insert((now, 0));
+        *moved += bytes;
+        if *moved >= least {
+            (*since, *moved) = (now, 0);
+        }
+    }
+
+    fn end_for(&self, shortage: Shortage, cause: &str) -> Poll<End> {
+        let memory = self.open.memory();
+        let (key, budget, limit) = match shortage {
+            Shortage::Responses => (
+                self.ctx.api_key,
+                Budget::RESPONSES,
+                memory.responses.limit.load(Relaxed),
+            ),
+            _ => (
+                api_key(self.frames.front()),
+                Budget::REQUESTS,
+                2 * memory.received.limit.load(Relaxed),
+            ),
         };
-        if let (Some(grant), Some(bytes)) = (frame.granted(), self.frames.large_frame_bytes())
-            && !self.frames.has_frame()
-        {
-            // It has to arrive at a pace that completes it in time.
-            let earned = MAX_HOLD.mul_f64(self.frames.front().len() as f64 / bytes as f64);
-            due = due.min(self.last_active.min(grant.since + earned) + MAX_SILENCE);
-        }
-        loop {
-            let now = clock::now();
-            if now >= due && self.open.memory().frames.is_wanted() {
-                return Poll::Ready(());
-            }
-            // Never later than a silence, so that a timer that is set need not be moved for an earlier end.
-            let latest = now + MAX_SILENCE;
-            let next = if now < due { due.min(latest) } else { latest };
-            let timer = timer.get_or_insert_with(|| Box::pin(sleep_until(next)));
-            ready!(timer.as_mut().poll(cx));
-            timer.as_mut().reset(next);
-        }
+        let detail = format!("{cause}, and {} ({limit}) is used up", budget.key);
+        audit::short_of_memory(&self.ctx, key, shortage, &detail);
+        Poll::Ready(End::Broken)
     }
 }

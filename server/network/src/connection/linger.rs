@@ -35,7 +35,7 @@ impl Connection {
             ..
         } = self;
         drop((frames, queue, running, holdings, working));
-        open.report([0, 0], clock::now());
+        open.report([0; 3]);
         let cut_off = poll_fn(|cx| {
             open.register(cx.waker());
             open.cut().map_or(Poll::Pending, Poll::Ready)

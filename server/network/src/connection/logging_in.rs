@@ -45,6 +45,8 @@ impl Connection {
         let Some(login) = &mut self.login else {
             return self.handler.handle(&mut self.ctx, frame);
         };
+        self.opening.iter_mut().for_each(Opening::on_step);
+        self.open.note_step(clock::now());
         let key = api_key(&frame);
         let now = Now {
             instant: clock::now(),

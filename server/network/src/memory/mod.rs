@@ -1,49 +1,74 @@
-//! The memory that clients can make a node hold, as shares of what the process may use.
+//! The memory that connections can make a node hold.
 //!
-//! What is known beforehand waits for its turn in a [`Pool`]: the bytes of a large request, and the weight of one whose
-//! handling takes much. What is known only afterwards is a [`Burden`]: connections report it whenever their task pauses,
-//! and above its limit those are closed that have held most for longest.
+//! A request passes three [`Account`]s: its bytes arrive, it may wait for its response, and the response waits for the
+//! client to read it. A connection reports what it holds whenever its task pauses. When an account is short, whoever
+//! would add to it waits, and marks it as wanted. Each holder looks at that mark once a second, and gives back what it
+//! can: a waiting fetch is answered, and a connection whose client is silent is closed.
+//!
+//! Requests that have partly arrived could fill their account and wait for each other for ever. So they get only half
+//! of `queued.max.request.bytes`. The other half is a [`Pool`] in which each in turn gets room for all of its rest.
 
 mod pool;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 
+use highwater_config::Budget;
 use highwater_config::settings::NetworkConfig;
+use highwater_wire::API_KEYS;
 
 pub(crate) use self::pool::{Grant, Pool, Reservation};
 
 const MIB: usize = 1024 * 1024;
-/// What is assumed where the system does not say how much memory there is.
-const ASSUMED_BYTES: usize = 4096 * MIB;
 /// The heaviest request, however much memory there is: it occupies a worker for about a second.
 const MAX_WEIGHT: usize = 256 * MIB;
-/// Responses that no socket has taken, however much memory there is. Records are not among them.
-const MAX_ANSWER_BYTES: usize = 128 * MIB;
 /// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
 const CONNECTION_BYTES: usize = 32 * 1024;
+/// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
+const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
+/// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
+pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
 
-/// A TLS handshake may hold 128 KiB, and all of a listener together an eighth of the memory.
-const MEMORY_PER_HANDSHAKE: usize = MIB;
+/// Something that holds for a while after it was last said. Times are in ms since the server began.
+#[derive(Default)]
+pub(crate) struct Mark(AtomicU64);
 
-/// The bytes of memory that this process may use.
-pub fn process_memory() -> usize {
-    let limit = highwater_host::memory_limit();
-    limit.map_or(ASSUMED_BYTES, |bytes| {
-        usize::try_from(bytes).unwrap_or(usize::MAX)
-    })
+impl Mark {
+    /// Longer than the time between two looks of a holder.
+    const LASTS_MS: u64 = 1_500;
+
+    pub(crate) fn set(&self, now_ms: u64) {
+        self.0.store(now_ms + Self::LASTS_MS, Relaxed);
+    }
+
+    pub(crate) fn is_set(&self, now_ms: u64) -> bool {
+        now_ms < self.0.load(Relaxed)
+    }
 }
 
-/// Memory that connections hold while they wait.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Burden {
-    /// Requests that are parked or running, and received bytes that have no [`Grant`].
-    Requests,
-    /// Responses that the socket has not taken.
-    Answers,
+/// What all connections hold of one kind.
+#[derive(Default)]
+pub(crate) struct Account {
+    pub(crate) limit: AtomicUsize,
+    pub(crate) used: AtomicUsize,
+    /// Somebody has had to do without it.
+    pub(crate) wanted: Mark,
 }
 
-impl Burden {
-    pub(crate) const ALL: [Burden; 2] = [Burden::Requests, Burden::Answers];
+impl Account {
+    fn new(limit: usize) -> Self {
+        Account {
+            limit: limit.into(),
+            ..Account::default()
+        }
+    }
+
+    /// Whether more than so many eighths of it are used.
+    #[inline]
+    pub(crate) fn is_above(&self, eighths: usize) -> bool {
+        self.used.load(Relaxed) > (self.limit.load(Relaxed) / 8).saturating_mul(eighths)
+    }
 }
 
 /// Why a connection is closed for the sake of memory.
@@ -51,79 +76,74 @@ impl Burden {
 pub(crate) enum Shortage {
     /// A request weighs more than any may.
     Weight,
-    /// A request keeps its part of `queued.max.request.bytes` for too long while others wait.
+    /// Its client is silent while others want the memory of its requests.
     Stalled,
-    /// [`Burden::Requests`] is above its limit.
-    Requests,
-    /// [`Burden::Answers`] is above its limit.
-    Answers,
+    /// Its client does not read a response whose memory others want, or there is no memory for that response.
+    Responses,
 }
 
 impl Shortage {
-    pub(crate) const ALL: [Shortage; 4] = [
-        Shortage::Weight,
-        Shortage::Stalled,
-        Shortage::Requests,
-        Shortage::Answers,
+    /// Each as a metric label and log field. No connection is closed for the last any more, but monitors may ask for it.
+    pub(crate) const NAMES: [&str; 4] = [
+        "request_too_heavy",
+        "request_stalled",
+        "unread_responses",
+        "waiting_requests",
     ];
-
-    /// The reason as a metric label and log field.
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Shortage::Weight => "request_too_heavy",
-            Shortage::Stalled => "request_stalled",
-            Shortage::Requests => "waiting_requests",
-            Shortage::Answers => "unread_responses",
-        }
-    }
 }
 
-impl From<Burden> for Shortage {
-    fn from(burden: Burden) -> Self {
-        match burden {
-            Burden::Requests => Shortage::Requests,
-            Burden::Answers => Shortage::Answers,
-        }
-    }
-}
-
-/// The limits and pools of one socket server.
+/// The accounts and pools of one socket server.
 pub(crate) struct Memory {
     bytes: usize,
-    /// `queued.max.request.bytes`.
+    /// Bytes that have arrived and have no [`Grant`], until their handler has returned.
+    pub(crate) received: Account,
+    /// For the rest of a frame while `received` is short.
     pub(crate) frames: Arc<Pool>,
     /// For heavy requests, while a worker handles them.
     pub(crate) work: Arc<Pool>,
     pub(crate) max_weight: usize,
+    /// What requests keep while they are parked or running.
+    pub(crate) waiting: Account,
+    /// Responses that the socket has not taken, without their records.
+    pub(crate) responses: Account,
+    /// By api key: a client is reading such a response, so waiting for its memory is of use.
+    being_read: Box<[Mark]>,
 }
 
 impl Memory {
     /// The shares of a process that may use `bytes`.
     pub(crate) fn new(bytes: usize, config: &NetworkConfig) -> Self {
-        let queued = config.queued_max_request_bytes;
-        let max_weight = (bytes / 8).min(MAX_WEIGHT).max(queued.unwrap_or(0));
+        let given = config.queued_max_request_bytes;
+        let queued = given.unwrap_or(Budget::REQUESTS.within(bytes));
+        let max_weight = (bytes / 8).min(MAX_WEIGHT).max(given.unwrap_or(0));
         Memory {
             bytes,
-            frames: Pool::new(queued.unwrap_or(bytes / 8)),
+            received: Account::new(queued / 2),
+            frames: Pool::new(queued / 2),
             work: Pool::new(max_weight),
             max_weight,
+            waiting: Account::new(Budget::WAITING.within(bytes)),
+            responses: Account::new(Budget::RESPONSES.within(bytes)),
+            being_read: (0..API_KEYS).map(|_| Mark::default()).collect(),
         }
     }
 
-    /// The limit of all connections together.
-    pub(crate) fn limit(&self, burden: Burden) -> usize {
-        match burden {
-            Burden::Requests => self.bytes / 8,
-            Burden::Answers => (self.bytes / 16).min(MAX_ANSWER_BYTES),
-        }
+    pub(crate) fn accounts(&self) -> [&Account; 3] {
+        [&self.received, &self.waiting, &self.responses]
     }
 
-    /// `max.connections.before.login` on a listener with TLS, whose default gives way to a small memory.
-    pub(crate) fn max_handshakes(&self, config: &NetworkConfig) -> usize {
-        match config.max_connections_before_login {
-            default @ 1024 => default.min(self.bytes / MEMORY_PER_HANDSHAKE),
+    pub(crate) fn being_read(&self, api_key: i16) -> Option<&Mark> {
+        self.being_read.get(usize::try_from(api_key).ok()?)
+    }
+
+    /// `max.connections.before.login`, whose default follows the memory. Half of all connections stay for those who have
+    /// logged in.
+    pub(crate) fn max_logins(&self, config: &NetworkConfig, has_tls: bool) -> usize {
+        let limit = match config.max_connections_before_login {
+            default if default >= i32::MAX as usize && has_tls => self.bytes / MEMORY_PER_HANDSHAKE,
             set => set,
-        }
+        };
+        limit.min(self.max_connections(config).div_ceil(2)).max(1)
     }
 
     /// `max.connections`, whose default follows the memory.
@@ -135,123 +155,26 @@ impl Memory {
     }
 }
 
-/// A connection that has reported a burden.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Holder {
-    pub(crate) bytes: usize,
-    /// Since its last request.
-    pub(crate) age_ms: u64,
-    pub(crate) is_stranger: bool,
-    /// It has no request in flight and no response on its way: it holds a frame that is not complete.
-    pub(crate) is_unserved: bool,
-    /// It is on the listener between brokers.
-    pub(crate) is_protected: bool,
-}
-
-impl Holder {
-    /// The highest goes first. Only strangers go before all others, so that nobody who has logged in can have small
-    /// holders closed in place of its own large ones.
-    fn rank(&self) -> (bool, u64) {
-        let factor = if self.is_unserved { 8 } else { 1 } * if self.is_protected { 1 } else { 16 };
-        let held = (self.bytes as u64).saturating_mul(self.age_ms + 1_000);
-        (self.is_stranger, held.saturating_mul(factor))
-    }
-}
-
-/// Which holders have to go so that the others fit into `limit`. The largest that stays does not count, so that a single
-/// large response can always be sent; its bytes are returned too.
-pub(crate) fn to_close<T>(mut holders: Vec<(Holder, T)>, limit: usize) -> (Vec<T>, usize) {
-    holders.sort_unstable_by_key(|(holder, _)| holder.rank());
-    let (mut total, mut largest) = (0, 0);
-    let fits = |(holder, _): &(Holder, T)| {
-        total += holder.bytes;
-        let fits = total - largest.max(holder.bytes) <= limit;
-        if fits {
-            largest = largest.max(holder.bytes);
-        }
-        fits
-    };
-    let over = holders
-        .into_iter()
-        .skip_while(fits)
-        .map(|(_, each)| each)
-        .collect();
-    (over, largest)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn holder(bytes: usize, age_ms: u64) -> Holder {
-        Holder {
-            bytes,
-            age_ms,
-            ..Holder::default()
-        }
-    }
-
-    #[test]
-    fn those_go_that_have_held_most_for_longest() {
-        let holders = vec![
-            (holder(60, 0), "busy"),
-            (holder(50, 9_000), "stuck"),
-            (holder(1, 9_000), "small"),
-        ];
-        assert_eq!(to_close(holders.clone(), 51), (vec![], 60));
-        assert_eq!(to_close(holders.clone(), 50).0, ["stuck"]);
-        assert_eq!(to_close(holders, 0).0, ["busy", "stuck"]);
-        assert_eq!(to_close(vec![(holder(1_000, 0), "alone")], 1).0, [""; 0]);
-    }
-
-    #[test]
-    fn strangers_go_first_and_brokers_last() {
-        let holders = vec![
-            (
-                Holder {
-                    is_stranger: true,
-                    ..holder(1, 0)
-                },
-                "stranger",
-            ),
-            (
-                Holder {
-                    is_unserved: true,
-                    ..holder(40, 0)
-                },
-                "incomplete",
-            ),
-            (holder(80, 500), "consumer"),
-            (
-                Holder {
-                    is_protected: true,
-                    ..holder(500, 500)
-                },
-                "follower",
-            ),
-        ];
-        assert_eq!(
-            to_close(holders, 0).0,
-            ["consumer", "incomplete", "stranger"]
-        );
-    }
 
     #[test]
     fn defaults_follow_the_memory_and_settings_do_not() {
         let mut config = NetworkConfig::default();
         let limits = |bytes, config: &NetworkConfig| {
             let memory = Memory::new(bytes, config);
-            (
-                memory.max_weight,
-                memory.max_handshakes(config),
-                memory.max_connections(config),
-            )
+            let logins = [true, false].map(|has_tls| memory.max_logins(config, has_tls));
+            (memory.max_weight, logins, memory.max_connections(config))
         };
-        assert_eq!(limits(256 * MIB, &config), (32 * MIB, 256, 8_192));
-        assert_eq!(limits(8192 * MIB, &config), (256 * MIB, 1024, 262_144));
-        config.max_connections_before_login = 500;
+        assert_eq!(limits(256 * MIB, &config), (32 * MIB, [512, 4_096], 8_192));
+        assert_eq!(
+            limits(8192 * MIB, &config),
+            (256 * MIB, [16_384, 131_072], 262_144)
+        );
+        config.max_connections_before_login = 1024;
         config.queued_max_request_bytes = Some(60 * MIB);
         config.max_connections = 10_000;
-        assert_eq!(limits(256 * MIB, &config), (60 * MIB, 500, 10_000));
+        assert_eq!(limits(256 * MIB, &config), (60 * MIB, [1024; 2], 10_000));
     }
 }

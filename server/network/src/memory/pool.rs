@@ -7,10 +7,8 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
-use highwater_host::clock;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
 
 use crate::metrics::NetworkMetrics;
 
@@ -53,8 +51,6 @@ pub(crate) struct Pool {
     first: Lane,
     /// By principal and address, for as long as a connection of theirs has asked.
     clients: Mutex<BTreeMap<(String, IpAddr), Weak<Lane>>>,
-    /// Cloned by each reservation that [presses](Reservation::press).
-    pressing: Arc<()>,
 }
 
 impl Pool {
@@ -64,14 +60,7 @@ impl Pool {
             unusual: Lane::new(bytes / 8 * 3),
             first: Lane::new(bytes / 8 * 3),
             clients: Mutex::default(),
-            pressing: Arc::default(),
         })
-    }
-
-    /// Whether a request waits for memory and would use it.
-    #[inline]
-    pub(crate) fn is_wanted(&self) -> bool {
-        Arc::strong_count(&self.pressing) > 1
     }
 
     fn lane_of(&self, (principal, address): (&str, IpAddr)) -> Arc<Lane> {
@@ -101,7 +90,7 @@ impl Pool {
         };
         Grant {
             _permits: [of_client, of_lane, self.all.acquire(wanted).await],
-            since: clock::now(),
+            bytes,
         }
     }
 }
@@ -109,14 +98,13 @@ impl Pool {
 /// Memory of a pool; dropping it gives it back.
 pub(crate) struct Grant {
     _permits: [Option<OwnedSemaphorePermit>; 3],
-    pub(crate) since: Instant,
+    pub(crate) bytes: usize,
 }
 
 /// One connection's claim on a pool, for its next request.
 #[derive(Default)]
 pub(crate) struct Reservation {
     acquiring: Option<BoxFuture<'static, Grant>>,
-    pressing: Option<Arc<()>>,
     granted: Option<Grant>,
     has_used_one: bool,
     client: Option<Arc<Lane>>,
@@ -151,23 +139,24 @@ impl Reservation {
         Poll::Ready(())
     }
 
-    /// Has those who keep memory for too long give it back, for as long as this reservation waits.
-    pub(crate) fn press(&mut self, pool: &Pool) {
-        self.pressing = Some(Arc::clone(&pool.pressing));
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.acquiring.is_some()
     }
 
     /// Stops waiting. A reservation that waits without being polled would be given memory that nobody uses.
     pub(crate) fn leave_queue(&mut self) {
-        (self.acquiring, self.pressing) = (None, None);
+        self.acquiring = None;
     }
 
     pub(crate) fn granted(&self) -> Option<&Grant> {
         self.granted.as_ref()
     }
 
-    /// The memory of the request that is handled now.
-    pub(crate) fn take(&mut self) -> Option<Grant> {
-        self.has_used_one |= self.granted.is_some();
+    /// The memory of the request that is handled now, if it has needed any. A connection counts as at work once it has
+    /// completed one that `is_large`.
+    pub(crate) fn take(&mut self, is_large: bool) -> Option<Grant> {
+        self.has_used_one |= is_large;
+        self.leave_queue();
         self.granted.take()
     }
 }
@@ -193,7 +182,7 @@ mod tests {
     fn at_work(pool: &Arc<Pool>, user: &str) -> Reservation {
         let mut reservation = Reservation::default();
         assert!(gets(pool, &mut reservation, user, MIB));
-        drop(reservation.take());
+        drop(reservation.take(true));
         reservation
     }
 
@@ -210,11 +199,7 @@ mod tests {
             gets(&pool, other, &user.to_string(), mib * MIB).then_some(mib)
         });
         assert_eq!(granted.collect::<Vec<_>>(), [1, 100, 1, 1]);
-        others[19].press(&pool);
-        assert!(pool.is_wanted());
         assert!(gets(&pool, &mut producer, "producer", MIB));
-        drop(others);
-        assert!(!pool.is_wanted());
     }
 
     #[test]

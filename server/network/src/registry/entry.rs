@@ -1,25 +1,23 @@
 //! One connection's entry in the registry.
 
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 use futures_util::task::AtomicWaker;
 use highwater_config::settings::NetworkConfig;
+use highwater_host::clock;
 use highwater_sasl::{Credentials, Standing};
 use highwater_tls::{PeerChain, ServerTls};
+use highwater_wire::CloseReason;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Shared;
 use super::admission::Admission;
-use crate::audit::Cut;
 use crate::listener::Listener;
-use crate::memory::{Burden, Memory};
-
-/// A burden up to this size is not reported, so that ordinary requests touch nothing that all connections share.
-pub(crate) const UNREPORTED_BYTES: usize = 8 * 1024;
+use crate::memory::{Memory, UNREPORTED_BYTES};
 
 /// What others know of a connection, and how it is told to end. Times are in ms since the server began.
 pub(super) struct StopSignal {
@@ -27,21 +25,15 @@ pub(super) struct StopSignal {
     pub(super) listener: Arc<Listener>,
     pub(super) is_to_end: AtomicBool,
     /// Set, under the lock of the open connections, if it is to end at once.
-    pub(super) cut: OnceLock<Cut>,
+    pub(super) cut: OnceLock<CloseReason>,
     /// Why its client may no longer be served.
     pub(super) revoked: OnceLock<Box<str>>,
     pub(super) admission: Mutex<Admission>,
     pub(super) ip: IpAddr,
     pub(super) is_stranger: AtomicBool,
-    /// See [`Holder::is_unserved`](crate::memory::Holder::is_unserved); as of its last report.
-    pub(super) is_unserved: AtomicBool,
     pub(super) opened_ms: u64,
-    /// When the client last sent something.
+    /// When the client last sent something; `opened_ms` only if it never has.
     pub(super) active_ms: AtomicU64,
-    /// What it has reported, by [`Burden`].
-    pub(super) burdens: [AtomicUsize; Burden::ALL.len()],
-    /// When it last got on with a request, as of its last report.
-    pub(super) handled_ms: AtomicU64,
 }
 
 impl StopSignal {
@@ -55,11 +47,8 @@ impl StopSignal {
             admission: Mutex::default(),
             ip,
             is_stranger: AtomicBool::new(true),
-            is_unserved: AtomicBool::new(false),
             opened_ms: now_ms,
             active_ms: AtomicU64::new(now_ms),
-            burdens: Default::default(),
-            handled_ms: AtomicU64::new(now_ms),
         }
     }
 
@@ -70,8 +59,8 @@ impl StopSignal {
     }
 
     /// Has the connection end at once. The first reason stays.
-    pub(super) fn cut_off(&self, cut: Cut) {
-        self.cut.get_or_init(|| cut);
+    pub(super) fn cut_off(&self, reason: CloseReason) {
+        self.cut.get_or_init(|| reason);
         self.end();
     }
 }
@@ -82,6 +71,8 @@ pub(crate) struct OpenConnection {
     id: u64,
     signal: Arc<StopSignal>,
     registered: bool,
+    /// Its part of each of [`Memory::accounts`].
+    reported: [usize; 3],
 }
 
 impl OpenConnection {
@@ -91,6 +82,7 @@ impl OpenConnection {
             id,
             signal,
             registered: false,
+            reported: [0; 3],
         }
     }
 
@@ -106,10 +98,22 @@ impl OpenConnection {
         &self.shared.memory
     }
 
-    /// Takes note that the client has sent something.
+    /// Takes note that the client has sent something. Of a stranger only the first bytes count, and its
+    /// [steps](Self::note_step): otherwise a byte now and then would keep its place.
     #[inline]
     pub(crate) fn note_activity(&self, now: Instant) {
-        let now_ms = self.shared.ms_at(now);
+        let signal = &self.signal;
+        if !signal.is_stranger.load(Ordering::Relaxed)
+            || signal.active_ms.load(Ordering::Relaxed) == signal.opened_ms
+        {
+            self.note_step(now);
+        }
+    }
+
+    /// Takes note that the client has got further.
+    #[inline]
+    pub(crate) fn note_step(&self, now: Instant) {
+        let now_ms = self.shared.ms_at(now).max(self.signal.opened_ms + 1);
         self.signal.active_ms.store(now_ms, Ordering::Relaxed);
     }
 
@@ -118,9 +122,11 @@ impl OpenConnection {
     pub(crate) fn note_known(&self) {
         if self.signal.is_stranger.load(Ordering::Relaxed) {
             self.signal.is_stranger.store(false, Ordering::Relaxed);
+            self.note_step(clock::now());
             let mut open = self.shared.open.lock();
             let strangers = &mut open.of(&self.signal.listener).strangers;
             strangers.remove(self.signal.ip, self.id);
+            self.shared.changed.notify_waiters();
         }
     }
 
@@ -142,46 +148,25 @@ impl OpenConnection {
         self.signal.revoked.get().map(|reason| &**reason)
     }
 
-    /// Says whether the connection holds nothing but an incomplete frame.
-    pub(crate) fn note_unserved(&self, is_unserved: bool) {
-        self.signal
-            .is_unserved
-            .store(is_unserved, Ordering::Relaxed);
+    /// The time of the marks in [`Memory`].
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.shared.ms_at(clock::now())
     }
 
-    /// Says how many bytes the connection holds, by [`Burden`], and when it last got on with a request. If all
-    /// connections then hold too much, some are cut off, of which this may be one.
-    pub(crate) fn report(&self, bytes: [usize; Burden::ALL.len()], handled: Instant) {
-        for (burden, bytes) in Burden::ALL.into_iter().zip(bytes) {
-            let bytes = if bytes > UNREPORTED_BYTES { bytes } else { 0 };
-            let own = &self.signal.burdens[burden as usize];
-            let before = own.load(Ordering::Relaxed);
-            if bytes > 0 {
-                let handled_ms = self.shared.ms_at(handled);
-                self.signal.handled_ms.store(handled_ms, Ordering::Relaxed);
-            }
-            if bytes == before {
-                continue;
-            }
-            own.store(bytes, Ordering::Relaxed);
-            let all = &self.shared.burdens[burden as usize];
-            if bytes < before {
-                all.fetch_sub(before - bytes, Ordering::AcqRel);
-                continue;
-            }
-            let growth = bytes - before;
-            let exempt = self.shared.exempt[burden as usize].load(Ordering::Relaxed);
-            if all.fetch_add(growth, Ordering::AcqRel) + growth
-                > self.memory().limit(burden) + exempt
-            {
-                self.shared.relieve(burden);
+    /// Says how many bytes the connection holds of each of [`Memory::accounts`], and returns what it had reported before.
+    pub(crate) fn report(&mut self, bytes: [usize; 3]) -> [usize; 3] {
+        let bytes = bytes.map(|bytes| if bytes > UNREPORTED_BYTES { bytes } else { 0 });
+        let before = std::mem::replace(&mut self.reported, bytes);
+        for (at, account) in self.memory().accounts().into_iter().enumerate() {
+            if bytes[at] != before[at] {
+                (account.used).fetch_add(bytes[at].wrapping_sub(before[at]), Ordering::Relaxed);
             }
         }
+        before
     }
 
-    /// Whether connections that were cut off for their memory have yet to give it back.
-    pub(crate) fn is_memory_due_back(&self) -> bool {
-        self.shared.ending_for_memory.load(Ordering::Relaxed) > 0
+    pub(crate) fn reported(&self) -> [usize; 3] {
+        self.reported
     }
 
     /// Registers the task that is woken when the server stops, and again when it aborts. A task keeps its waker for
@@ -199,7 +184,7 @@ impl OpenConnection {
     }
 
     /// Why the connection was cut off, if it was.
-    pub(crate) fn cut(&self) -> Option<Cut> {
+    pub(crate) fn cut(&self) -> Option<CloseReason> {
         self.signal.cut.get().copied()
     }
 
@@ -210,7 +195,7 @@ impl OpenConnection {
 
 impl Drop for OpenConnection {
     fn drop(&mut self) {
-        self.report([0, 0], self.shared.began);
+        self.report([0; 3]);
         self.shared.close(self.id, &self.signal);
     }
 }

@@ -1,4 +1,4 @@
-//! Who makes room for a new connection at `max.connections`.
+//! Who makes room for a new connection at `max.connections` and at `max.connections.before.login`.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -12,25 +12,22 @@ use highwater_wire::CloseReason;
 use tokio::time::Instant;
 
 use super::{OpenConnections, Shared, StopSignal};
-use crate::audit::Cut;
 use crate::listener::{Listener, ListenerKind};
 
-/// A stranger keeps its place for so long.
-const STRANGER_GRACE: Duration = Duration::from_secs(1);
+/// How long a client may be silent while others wait for what it holds. TCP takes three seconds to overcome four
+/// losses in a row.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
+/// The same for a client that has sent nothing at all.
+const MAX_FIRST_SILENCE: Duration = Duration::from_secs(1);
+/// A flood from one address has all strangers looked at only so often.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
+/// Accepted sockets that wait for room, at the least.
+const MIN_WAITING: usize = 128;
 
-/// There is no room before a connection ends, the settings change, or this time comes.
+/// There is no room before a connection ends or logs in, the settings change, or this time comes.
 pub(crate) struct NoRoom(pub(crate) Option<Instant>);
 
 impl OpenConnections {
-    /// The first stranger to go among the listeners that `helps` is true of, with its number.
-    fn stranger(&self, helps: impl Fn(&Listener) -> bool) -> Option<(u64, Arc<StopSignal>)> {
-        let crowds = self.by_listener.values().map(|counts| &counts.strangers);
-        let firsts = crowds.filter_map(|crowd| Some((crowd.size(), crowd.first_to_go()?)));
-        let helpful = firsts.filter(|(_, (.., first))| helps(&first.listener));
-        let (_, (_, id, first)) = helpful.max_by_key(|(size, _)| *size)?;
-        Some((id, Arc::clone(first)))
-    }
-
     /// The quietest client of the address that has most, if that would still have no fewer than `ip` without it.
     fn client_of_largest(
         &self,
@@ -62,10 +59,82 @@ impl OpenConnections {
 }
 
 impl Shared {
-    /// Finds room for a connection from `ip`, at the cost of a stranger that has had its time or of an address that has
-    /// more. The connection that gives way ends a moment later.
-    pub(crate) fn make_room(&self, listener: &Listener, ip: IpAddr) -> Result<(), NoRoom> {
-        let (config, mut open) = (self.config.load(), self.open.lock());
+    pub(crate) fn has_login(&self, listener: &Listener) -> bool {
+        self.max_logins(listener, &self.config.load()).is_some()
+    }
+
+    /// How many sockets may wait for room at a listener: as many as log in within a few rounds.
+    pub(crate) fn max_waiting(&self, listener: &Listener) -> usize {
+        let logins = self.max_logins(listener, &self.config.load()).unwrap_or(0);
+        (logins.saturating_mul(8).min(self.max_silent / 2)).max(MIN_WAITING)
+    }
+
+    /// Cuts off the oldest stranger that is silent and `helps`, or returns when one may be.
+    fn displace_silent(
+        &self,
+        open: &mut OpenConnections,
+        (ip, reason): (IpAddr, CloseReason),
+        helps: impl Fn(&StopSignal) -> bool,
+    ) -> Result<(), NoRoom> {
+        let (now, mut earliest) = (clock::now(), None::<Instant>);
+        if let Some((asked, until)) = open.last_search
+            && (asked, reason) == (ip, CloseReason::TooManyLogins)
+            && now < until
+        {
+            return Err(NoRoom(Some(until)));
+        }
+        for strangers in open
+            .by_listener
+            .values_mut()
+            .map(|counts| &mut counts.strangers)
+        {
+            let silent = strangers
+                .iter()
+                .filter(|(_, each)| helps(each))
+                .find(|(_, each)| {
+                    let active_ms = each.active_ms.load(Relaxed);
+                    let grace = if active_ms == each.opened_ms {
+                        MAX_FIRST_SILENCE
+                    } else {
+                        MAX_SILENCE
+                    };
+                    let at = self.began + Duration::from_millis(active_ms) + grace;
+                    earliest = Some(earliest.map_or(at, |earliest| earliest.min(at)));
+                    at <= now
+                });
+            if let Some((id, silent)) = silent {
+                silent.cut_off(reason);
+                strangers.remove(silent.ip, id);
+                return Ok(());
+            }
+        }
+        open.last_search = earliest.map(|at| (ip, at.min(now + SEARCH_INTERVAL)));
+        Err(NoRoom(earliest))
+    }
+
+    /// Finds room for a connection from `ip`, at the cost of a silent stranger or of an address that has more. The
+    /// connection that gives way ends a moment later. In a `flood`, no connection waits for the logins of others.
+    pub(crate) fn make_room(
+        &self,
+        listener: &Listener,
+        ip: IpAddr,
+        flood: bool,
+    ) -> Result<(), NoRoom> {
+        let (config, ip) = (self.config.load(), ip.to_canonical());
+        let max_logins = self.max_logins(listener, &config).filter(|_| !flood);
+        let mut open = self.open.lock();
+        if let Some(limit) = max_logins {
+            let strangers = &open.of(listener).strangers;
+            // A quarter of the places stays for other addresses.
+            let has_its_share = strangers.size_of(ip) >= limit - limit / 4;
+            if has_its_share || strangers.size() >= limit {
+                self.displace_silent(&mut open, (ip, CloseReason::TooManyLogins), |other| {
+                    other.listener.name == listener.name && (!has_its_share || other.ip == ip)
+                })?;
+                // Its place among all connections is free as well.
+                return Ok(());
+            }
+        }
         let own = config.listener_limits.get(&listener.name);
         let own = own.and_then(|limits| limits.max_connections);
         let is_at_own = own.is_some_and(|limit| open.of(listener).open >= limit);
@@ -77,21 +146,13 @@ impl Shared {
         let helps = |other: &Listener| {
             other.name == listener.name || !is_at_own && other.kind == listener.kind
         };
-        let displaced = Cut::Displaced(CloseReason::MadeRoom);
-        let mut grace_ends = None;
-        if let Some((id, stranger)) = open.stranger(helps) {
-            let ends = self.began + Duration::from_millis(stranger.opened_ms) + STRANGER_GRACE;
-            if clock::now() >= ends {
-                open.of(&stranger.listener)
-                    .strangers
-                    .remove(stranger.ip, id);
-                stranger.cut_off(displaced);
-                return Ok(());
-            }
-            grace_ends = Some(ends);
+        let reason = CloseReason::MadeRoom;
+        if let Err(no_room) =
+            self.displace_silent(&mut open, (ip, reason), |other| helps(&other.listener))
+        {
+            let client = open.client_of_largest(ip, &config, helps);
+            client.ok_or(no_room)?.cut_off(reason);
         }
-        let client = open.client_of_largest(ip.to_canonical(), &config, helps);
-        client.ok_or(NoRoom(grace_ends))?.cut_off(displaced);
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use super::session::FetchSession;
 
 /// The memory of a partition in a session, with the longest name.
 const PARTITION_BYTES: usize = 512;
-/// Partitions of all sessions together, however much memory there is.
+/// Partitions of all sessions together, in a cache that is not given a budget.
 const MAX_PARTITIONS: usize = 1_000_000;
 
 /// A session shared by the requests that use it.
@@ -77,7 +77,7 @@ impl FetchSessionCache {
     #[doc(hidden)]
     #[must_use]
     pub fn within(mut self, bytes: usize) -> Self {
-        self.max_partitions = self.max_partitions.min(bytes / PARTITION_BYTES);
+        self.max_partitions = bytes / PARTITION_BYTES;
         self
     }
 

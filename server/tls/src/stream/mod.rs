@@ -88,6 +88,12 @@ impl TlsStream {
         Ok(())
     }
 
+    /// The connection that it runs over.
+    #[doc(hidden)]
+    pub fn socket(&self) -> &Stream {
+        &self.socket
+    }
+
     pub(crate) fn session(&self) -> &Session {
         &self.session
     }

@@ -26,9 +26,9 @@ pub(crate) use page_cache::{
     cache_id, check_writeback, drop_cache, finish_writeback, reserve_ahead, reserved_bytes,
     start_writeback,
 };
-#[cfg(feature = "tokio")]
-pub(crate) use process::set_socket_buffer;
 pub use process::{continue_when_parent_ends, raise_open_file_limit};
+#[cfg(feature = "tokio")]
+pub(crate) use process::{send_queue_bytes, set_socket_buffer};
 pub use process_stats::ProcessStats;
 #[doc(hidden)]
 pub use process_stats::ProcessWork;

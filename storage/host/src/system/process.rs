@@ -53,6 +53,22 @@ pub fn continue_when_parent_ends() -> io::Result<()> {
     Ok(())
 }
 
+/// The bytes in a socket's send queue, where the system tells.
+#[cfg(feature = "tokio")]
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn send_queue_bytes(socket: std::os::fd::BorrowedFd<'_>) -> Option<usize> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        use std::os::fd::AsRawFd as _;
+        let mut bytes: libc::c_int = 0;
+        // SAFETY: the call writes one int, and `bytes` outlives it.
+        #[expect(unsafe_code)]
+        let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
+        return usize::try_from(bytes).ok().filter(|_| result == 0);
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

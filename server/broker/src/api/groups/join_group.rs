@@ -30,6 +30,8 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: JoinGroup
     {
         return respond(ctx, JoinReply::error(error, "")).into();
     }
+    // What the request has brought counts as part of the group.
+    ctx.session.parks(0);
     reply(ctx, part.groups.join(join_request(ctx, &request)), respond)
 }
 

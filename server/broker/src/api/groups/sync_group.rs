@@ -40,6 +40,8 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: SyncGroup
         protocol_name: owned_option(request.protocol_name.as_ref()),
         assignments: assignments.collect(),
     };
+    // What the request has brought counts as part of the group.
+    ctx.session.parks(0);
     reply(ctx, part.groups.sync(request), respond)
 }
 

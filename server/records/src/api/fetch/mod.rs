@@ -43,8 +43,9 @@ const RACK_ID_FROM: i16 = 11;
 const REPLICA_STATE_FROM: i16 = 15;
 /// The wire's `read_committed`.
 const READ_COMMITTED: i8 = 1;
-/// The memory of a parked fetch for each of its partitions, without the topic's name.
-const PARKED_TARGET_BYTES: usize = 256;
+/// The memory of a parked fetch for each of its partitions, without the topic's name: the target, and its place among
+/// those who wait for the partition.
+const PARKED_TARGET_BYTES: usize = size_of::<FetchTarget>() + 80;
 
 /// Decodes and handles the body of a Fetch request.
 ///
@@ -100,13 +101,10 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     }
     // A slice would keep the whole frame alive.
     fetch.reader.rack = StrBytes::from_string(fetch.reader.rack.as_str().to_owned());
-    let names = context
-        .targets()
-        .iter()
-        .map(|target| target.topic_name.as_deref());
-    let targets: usize = names
-        .map(|name| PARKED_TARGET_BYTES + name.map_or(0, str::len))
-        .sum();
+    let topics = (context.targets()).chunk_by(|one, next| one.key.topic == next.key.topic);
+    let names = topics.flat_map(|of_topic| of_topic[0].topic_name.as_deref());
+    let targets =
+        context.targets().len() * PARKED_TARGET_BYTES + names.map(str::len).sum::<usize>();
     ctx.session.parks(targets + fetch.reader.rack.len());
     Reply::Parked(Box::pin(async move {
         if park {
@@ -182,7 +180,7 @@ impl Fetch {
         })
     }
 
-    /// Sleeps until the fetch is due, its time is over or the broker stops.
+    /// Sleeps until the fetch is due, its time is over, its client has gone, memory is short or the broker stops.
     async fn wait(&self, context: &FetchContext) -> Evaluation {
         let notify = Arc::new(Notify::new());
         loop {
@@ -194,7 +192,8 @@ impl Fetch {
             }
             drop(evaluation);
             let moved = tokio::time::timeout_at(self.deadline, notify.notified());
-            let is_over = !matches!(self.part.stop.until_set(moved).await, Some(Ok(())));
+            let moved = self.part.stop.until_set(self.ctx.session.long_poll(moved));
+            let is_over = !matches!(moved.await, Some(Some(Ok(()))));
             // Nearly every move ends a fetch for any bytes at all, which then need not register again.
             if is_over || self.limits.min_bytes <= 1 {
                 let evaluation = self.evaluate(context, Pass::Again { may_wait: false });

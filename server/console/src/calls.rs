@@ -116,7 +116,8 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         "reset-offsets" => changes::reset_offsets(&write()?, arguments(&body)?).await?,
         _ => return Err(Failure::missing("such call")),
     };
-    Ok(response(StatusCode::OK, JSON, answer.to_string()))
+    let body = console.responses.hold({ answer }.to_string());
+    Ok(response(StatusCode::OK, JSON, body.await))
 }
 
 fn arguments<T: DeserializeOwned>(body: &Bytes) -> Result<T> {

@@ -27,11 +27,11 @@ use std::sync::Arc;
 
 use highwater_authorizer::Authorizer;
 use highwater_client::ClientConfig;
-use highwater_config::DynamicConfig;
+use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::ControllerHandle;
 use highwater_peer::controller_channel::LocalController;
-use highwater_web::ConsoleQuery;
 use highwater_web::rows::Rows;
+use highwater_web::{ConsoleQuery, ResponseBudget};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
 pub use self::metadata::address;
 pub use self::peers::Peers;
 
-/// Calls that read records at the same time. Each holds one answer to a fetch and one inflated batch.
+/// Calls that read records at the same time. Each holds one answer to a fetch and what it keeps of the records.
 const MAX_READERS: usize = 2;
 
 /// The node that serves a console.
@@ -73,6 +73,7 @@ struct Shared {
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
     readers: Arc<Semaphore>,
+    responses: ResponseBudget,
 }
 
 impl Console {
@@ -86,7 +87,10 @@ impl Console {
             };
             Peers::new(listener_name.clone(), client)
         };
+        let limit =
+            (node.config.static_config()).budget(Budget::HTTP, highwater_host::process_memory());
         Console(Arc::new(Shared {
+            responses: ResponseBudget::new(limit),
             node,
             overview_peers: peers(OVERVIEW_TIMEOUT),
             action_peers: peers(ACTION_TIMEOUT),
@@ -95,6 +99,12 @@ impl Console {
             coordinated: Mutex::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
         }))
+    }
+
+    /// `http.max.response.bytes`.
+    #[doc(hidden)]
+    pub fn max_response_bytes(&self) -> usize {
+        self.0.responses.limit()
     }
 
     /// The rows of the first page.

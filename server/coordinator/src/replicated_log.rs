@@ -10,9 +10,7 @@ use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
-use highwater_storage::record_batch::{
-    BatchHeader, Batches, DecompressLimits, Record, decode_records,
-};
+use highwater_storage::record_batch::{BatchHeader, Batches, Record, RecordReader};
 use highwater_storage::{AppendOrigin, LeaderEpoch, TxnCheck};
 use kafka_protocol::ResponseError;
 
@@ -26,6 +24,11 @@ pub struct ReplicatedLog {
 }
 
 impl ReplicatedLog {
+    /// What to read at a time if no setting says so. Decoded, it takes several times as much.
+    pub fn default_load_bytes() -> usize {
+        (highwater_host::process_memory() / 256).min(5 * 1024 * 1024)
+    }
+
     /// Over the hosted partitions of `topic`, which are read `load_buffer_bytes` at a time.
     pub fn new(
         replicas: Arc<ReplicaManager>,
@@ -144,8 +147,8 @@ impl ReplicatedLog {
             };
             let (header, bytes) = batch.map_err(corrupt)?;
             let bytes = read.records.slice_ref(bytes);
-            for record in decode_records(&bytes, DecompressLimits::default()).map_err(corrupt)? {
-                let record = record.map_err(corrupt)?;
+            let mut records = RecordReader::new(&bytes).map_err(corrupt)?;
+            while let Some(record) = records.next_record(usize::MAX).map_err(corrupt)? {
                 let offset = record.offset;
                 let fields = record.key.iter().chain(&record.value);
                 decoded_bytes += fields.map(Bytes::len).sum::<usize>();

@@ -17,9 +17,6 @@ use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
 use crate::records::{GroupRecord, Part, TypedRecord, unserved_group};
 use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
 
-/// How much of the log is read at a time.
-const LOAD_BUFFER_BYTES: usize = 5 * 1024 * 1024;
-
 /// Appends to and reads from the hosted partitions of `__consumer_offsets`.
 pub struct ReplicatedOffsetsLog {
     log: ReplicatedLog,
@@ -30,7 +27,7 @@ impl ReplicatedOffsetsLog {
     /// Over these partitions; batches are compressed as `offsets.topic.compression.codec` says.
     pub fn new(replicas: Arc<ReplicaManager>, compression: Compression) -> Self {
         ReplicatedOffsetsLog {
-            log: ReplicatedLog::new(replicas, OFFSETS_TOPIC, LOAD_BUFFER_BYTES),
+            log: ReplicatedLog::new(replicas, OFFSETS_TOPIC, ReplicatedLog::default_load_bytes()),
             compression,
         }
     }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::{
-    BATCH_HEADER_BYTES, BatchError, BatchHeader, Batches, DecompressLimits, RecordBatchBuilder,
-    decode_records, verify_crc,
+    BATCH_HEADER_BYTES, BatchError, BatchHeader, Batches, RecordBatchBuilder, RecordReader,
+    verify_crc,
 };
 
 use super::{HISTORY_TAG, History, MetadataError};
@@ -154,9 +154,7 @@ fn control_value(batch: &Bytes, control_type: i16) -> Result<Option<Bytes>, Batc
     if !header.is_control() {
         return Ok(None);
     }
-    let first = decode_records(batch, DecompressLimits::default())?
-        .next()
-        .transpose()?;
+    let first = RecordReader::new(batch)?.next_record(usize::MAX)?;
     Ok(first.and_then(|record| {
         let is_of_type = record.key?.get(2..4) == Some(&control_type.to_be_bytes());
         is_of_type.then(|| record.value.unwrap_or_default())
@@ -197,8 +195,8 @@ pub(super) fn decode_batch(
     if header.is_control() {
         return Ok(decoded);
     }
-    for record in decode_records(batch, DecompressLimits::default()).map_err(at)? {
-        let record = record.map_err(at)?;
+    let mut records = RecordReader::new(batch).map_err(at)?;
+    while let Some(record) = records.next_record(usize::MAX).map_err(at)? {
         let value = record.value.unwrap_or_default();
         let parsed = MetadataRecord::decode(&value);
         decoded

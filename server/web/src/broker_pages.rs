@@ -10,11 +10,11 @@ use highwater_host::task;
 use hyper::body::Incoming;
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::{Method, Request, Response, StatusCode};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 
 use super::rows::Rows;
-use super::{Body, Handler, events, page, text};
+use super::{Body, Handler, ResponseBudget, events, page, text};
 
 /// Pages that may be watched at the same time: half of the connections stay for monitoring.
 const MAX_WATCHERS: usize = 8;
@@ -55,6 +55,11 @@ pub trait Pages: Send + Sync + 'static {
     fn console_calls(&self) -> Option<Arc<dyn Handler>> {
         None
     }
+    /// `http.max.response.bytes`.
+    #[doc(hidden)]
+    fn max_response_bytes(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// What a watcher of the console wants to see.
@@ -88,14 +93,19 @@ impl ConsoleQuery {
 pub struct BrokerSite {
     pages: Arc<dyn Pages>,
     watchers: Arc<Semaphore>,
+    /// The size of a scrape is known only when it is written, so one is written at a time. Scrapes have a budget of their
+    /// own, so that a slow download does not blind the monitoring.
+    writing: Arc<Mutex<ResponseBudget>>,
 }
 
 impl BrokerSite {
     /// The site over these pages.
     pub fn new(pages: Arc<dyn Pages>) -> Arc<Self> {
+        let scrapes = ResponseBudget::new(pages.max_response_bytes() / 4);
         Arc::new(BrokerSite {
             pages,
             watchers: Arc::new(Semaphore::new(MAX_WATCHERS)),
+            writing: Arc::new(Mutex::new(scrapes)),
         })
     }
 
@@ -148,7 +158,7 @@ impl Handler for BrokerSite {
                 let watched = self.watch(request.uri().query().unwrap_or_default());
                 Box::pin(std::future::ready(watched))
             }
-            "/metrics" => Box::pin(metrics(pages)),
+            "/metrics" => Box::pin(metrics(pages, Arc::clone(&self.writing))),
             "/health" => Box::pin(async move {
                 match timeout(HEALTH_TIMEOUT, pages.health()).await {
                     Ok(health) => status(health, "healthy\n"),
@@ -165,16 +175,17 @@ impl Handler for BrokerSite {
 }
 
 /// Writes the metrics on a thread that may block: with many partitions it takes a while.
-async fn metrics(pages: Arc<dyn Pages>) -> Response<Body> {
-    match task::spawn_blocking(pages.scrape().await).await {
-        Ok(Ok(body)) => {
-            let mut response = text(StatusCode::OK, body);
+async fn metrics(pages: Arc<dyn Pages>, writing: Arc<Mutex<ResponseBudget>>) -> Response<Body> {
+    let (write, turn) = (pages.scrape().await, writing.lock_owned().await);
+    match task::spawn_blocking(move || (write(), turn)).await {
+        Ok((Ok(body), budget)) => {
+            let mut response = text(StatusCode::OK, budget.hold(body).await);
             response
                 .headers_mut()
                 .insert(CONTENT_TYPE, HeaderValue::from_static(OPENMETRICS));
             response
         }
-        Ok(Err(_)) | Err(_) => {
+        Ok((Err(_), _)) | Err(_) => {
             tracing::error!("cannot write the metrics");
             text(
                 StatusCode::INTERNAL_SERVER_ERROR,

@@ -7,6 +7,7 @@
 
 mod admission;
 mod broker_pages;
+mod budget;
 pub mod events;
 mod handler;
 pub mod host;
@@ -20,6 +21,8 @@ mod write_deadline;
 #[doc(hidden)]
 pub use admission::DISPLACED;
 pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages};
+#[doc(hidden)]
+pub use budget::{Reserved, ResponseBudget};
 pub use handler::{Body, Handler, response, text};
 pub use security::WebSecurity;
 pub use server::{WebServer, WebSockets};

@@ -319,6 +319,8 @@ async fn serve(
         .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(MAX_HEAD_BYTES)
         .keep_alive(false)
+        // Otherwise a body is copied, and gives its part of the budget back before it is sent.
+        .writev(true)
         .serve_connection(io, service);
     let mut served = std::pin::pin!(served);
     let ended = match timeout(CONNECTION_TIMEOUT, served.as_mut()).await {

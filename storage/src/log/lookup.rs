@@ -2,8 +2,6 @@
 
 use std::cmp::Reverse;
 
-use parking_lot::Mutex;
-
 use super::{Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
@@ -12,9 +10,6 @@ use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 use crate::segment::scan::Found;
 use crate::types::LeaderEpoch;
-
-/// Held while a look-up has a decoder of several megabytes, since any number of look-ups may run at once.
-static LARGE_DECODER: Mutex<()> = Mutex::new(());
 
 impl Log {
     /// The first record, in order of offsets, whose timestamp is at least `target_ms`, if it lies below
@@ -208,14 +203,12 @@ fn first_record(
     let corrupt =
         |error: &dyn std::fmt::Display| segment.corrupt_at(batch.position, &error.to_string());
     let epoch = batch.header.partition_leader_epoch;
-    let is_large = needs_large_decoder(&batch.header, &bytes);
-    if is_large {
+    if needs_large_decoder(&batch.header, &bytes) {
         // So that the others do not wait for this disk.
         segment.load(batch.position, batch.end_position())?;
     }
-    let _large = is_large.then(|| LARGE_DECODER.lock());
     let mut records =
-        RecordStream::new(&batch.header, &bytes, limits).map_err(|error| corrupt(&error))?;
+        RecordStream::in_turn(&batch.header, &bytes, limits).map_err(|error| corrupt(&error))?;
     while let Some(record) = records.next_head().map_err(|error| corrupt(&error))? {
         let timestamp = record.timestamp(&batch.header);
         if is_it(timestamp, record.offset) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::{BatchError, BatchHeader, ControlRecord, DecompressLimits, decode_records};
+use super::{BatchError, BatchHeader, ControlRecord, RecordReader};
 
 /// What a batch is to a reader of committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl AbortedTransactions {
                 true => BatchFate::Committed,
             });
         }
-        let Some(Ok(record)) = decode_records(batch, DecompressLimits::default())?.next() else {
+        let Ok(Some(record)) = RecordReader::new(batch)?.next_record(1024) else {
             return Ok(BatchFate::Control);
         };
         let control = ControlRecord::parse(record.key.as_deref(), record.value.as_deref());

@@ -177,3 +177,29 @@ fn no_record_has_to_fit_into_memory() {
     crate::log::tests::append(&log, &batch).unwrap();
     assert!(log.offset_for_timestamp(0, i64::MAX).unwrap().is_some());
 }
+
+#[test]
+fn a_window_may_be_as_large_as_max_message_bytes() {
+    // A literal of four bytes, copies of its end, and one that reaches back to its beginning.
+    const COPIES: usize = 300_000;
+    let mut record = RecordBatchBuilder::new();
+    record.append(NOW_MS, None, Some(&vec![0; 64 * COPIES + 63]));
+    let record = record.build().unwrap().split_off(BATCH_HEADER_BYTES);
+    let head = &record[..record.len() - 64 * COPIES - 4];
+    let mut block = Vec::new();
+    highwater_types::primitives::write_unsigned_varint(record.len() as u32, &mut block);
+    block.extend([&[60 << 2, head.len() as u8 - 1], head].concat());
+    block.extend([63 << 2 | 2, 1, 0].repeat(COPIES));
+    block.extend([&[3 << 2 | 3][..], &(64 * COPIES as u32 + 8).to_le_bytes()].concat());
+    let snappy = raw(&block, 1, Compression::Snappy);
+    for batch in [snappy, zeros(WINDOW_128_MIB, &[17 << 20, 0])] {
+        let is_taken = |max_message_bytes| {
+            let rules = ValidationRules {
+                max_message_bytes,
+                ..rules()
+            };
+            validate_produced(&batch, &rules, AppendOrigin::Client, NOW_MS).is_ok()
+        };
+        assert_eq!([1 << 20, 50 << 20].map(is_taken), [false, true]);
+    }
+}

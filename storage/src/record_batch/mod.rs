@@ -22,6 +22,7 @@ mod cost;
 mod crc_shift;
 mod error;
 mod header;
+mod reader;
 mod record;
 mod scan;
 mod stream;
@@ -40,6 +41,8 @@ pub use header::{
     BATCH_HEADER_BYTES, BatchHeader, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,
     NO_SEQUENCE, NO_TIMESTAMP, TimestampType, increment_sequence, patch_header, verify_crc,
 };
+#[doc(hidden)]
+pub use reader::{Field, FieldKind, Keep, KeptRecord, OnPiece, RecordReader};
 pub use record::{Record, RecordHeader, RecordIter, decode_records};
 
 pub use varint::varint_size_in_bytes;

@@ -1,6 +1,9 @@
 //! Reading the records of a stored batch one by one, in memory that depends on neither their number nor their size.
 
+use parking_lot::{Mutex, MutexGuard};
+
 use super::codec::{Compression, DecompressLimits, Inflater};
+use super::cost::needs_large_decoder;
 use super::error::BatchError;
 use super::header::{BATCH_HEADER_BYTES, BatchHeader, TimestampType};
 use super::scan::{
@@ -10,6 +13,9 @@ use super::scan::{
 
 /// Keys and other fields are shown in pieces of this size, however they are stored; the last may be shorter.
 pub(super) const PIECE_BYTES: usize = 4 << 10;
+
+/// Held by whoever reads a stored batch with a decoder of several megabytes, since any number of readers may come at once.
+static LARGE_DECODER: Mutex<()> = Mutex::new(());
 
 /// What comes before a record's key.
 #[derive(Debug, Clone, Copy)]
@@ -41,18 +47,19 @@ pub(super) struct Fields {
 
 /// The records of one batch. After [`Self::next_head`], the rest of that record may be read in one of two ways.
 pub(crate) struct RecordStream<'a> {
-    source: Box<dyn RecordSource + 'a>,
-    header: &'a BatchHeader,
+    pub(super) source: Box<dyn RecordSource + 'a>,
+    pub(super) header: BatchHeader,
     /// How many records were begun.
-    begun: usize,
+    pub(super) begun: usize,
     /// Where the last of them ends.
-    end: usize,
+    pub(super) end: usize,
+    _turn: Option<MutexGuard<'static, ()>>,
 }
 
 impl<'a> RecordStream<'a> {
     /// `batch` is the whole batch that has this `header`.
     pub(crate) fn new(
-        header: &'a BatchHeader,
+        header: &BatchHeader,
         batch: &'a [u8],
         limits: DecompressLimits,
     ) -> Result<Self, BatchError> {
@@ -66,9 +73,23 @@ impl<'a> RecordStream<'a> {
             };
         Ok(Self {
             source,
-            header,
+            header: *header,
             begun: 0,
             end: 0,
+            _turn: None,
+        })
+    }
+
+    /// As [`new`](Self::new), for a thread that may block: a batch that needs a large decoder waits for its turn.
+    pub(crate) fn in_turn(
+        header: &BatchHeader,
+        batch: &'a [u8],
+        limits: DecompressLimits,
+    ) -> Result<Self, BatchError> {
+        let _turn = needs_large_decoder(header, batch).then(|| LARGE_DECODER.lock());
+        Ok(Self {
+            _turn,
+            ..Self::new(header, batch, limits)?
         })
     }
 
@@ -142,7 +163,7 @@ impl<'a> RecordStream<'a> {
 }
 
 /// The lengths of the pieces of so many bytes.
-fn pieces(bytes: usize) -> impl Iterator<Item = usize> {
+pub(super) fn pieces(bytes: usize) -> impl Iterator<Item = usize> {
     let starts = (0..bytes).step_by(PIECE_BYTES);
     starts.map(move |start| PIECE_BYTES.min(bytes - start))
 }

@@ -139,7 +139,8 @@ pub fn validate_produced(
         .codec
         .filter(|codec| codec.compression != compression && !header.is_control());
     let payload = &batch[BATCH_HEADER_BYTES..];
-    let max_bytes = check_framing(compression, payload).map_err(refusal)?;
+    let max_bytes =
+        check_framing(compression, payload, rules.max_message_bytes).map_err(refusal)?;
     let limits = DecompressLimits {
         max_bytes: max_bytes.min(rules.limits.max_bytes),
     };

@@ -41,6 +41,10 @@ impl Pages for BrokerPages {
         self.metrics.page(None)
     }
 
+    fn max_response_bytes(&self) -> usize {
+        self.console.max_response_bytes()
+    }
+
     fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
         Box::pin(Arc::clone(&self.metrics).scrape())
     }

@@ -5,16 +5,13 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{
-    AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, DecompressLimits, Record,
-    decode_records, verify_crc,
+    AbortedTransactions, BatchError, BatchFate, BatchHeader, Batches, FieldKind, Keep, KeptRecord,
+    RecordReader, verify_crc,
 };
 use memchr::memmem::Finder;
 use serde::Deserialize;
 
 use super::scan::Direction;
-
-/// Headers of a record that are counted and searched.
-pub(super) const MAX_HEADERS: usize = 1000;
 
 /// The answer to a fetch.
 pub(super) struct Chunk {
@@ -44,7 +41,7 @@ pub(super) struct Entry {
     pub(super) header: BatchHeader,
     pub(super) kind: Kind,
     /// Or why the batch cannot be read, which then has this one entry.
-    pub(super) record: Result<Record, String>,
+    pub(super) record: Result<KeptRecord, String>,
 }
 
 impl Chunk {
@@ -72,7 +69,7 @@ impl Batch {
     pub(super) fn entries(
         &self,
         range: &Range<i64>,
-        search: Option<&Search>,
+        (search, keep): (Option<&Search>, Keep),
         direction: Direction,
         limit: usize,
     ) -> Vec<Entry> {
@@ -87,11 +84,11 @@ impl Batch {
             self.header.base_offset.max(range.start),
             self.header.last_offset().min(range.end - 1),
         );
-        match self.records(range, search, direction, limit) {
+        match self.records(range, (search, keep), direction, limit) {
             _ if first > last => Vec::new(),
             Ok(records) => records
                 .into_iter()
-                .map(|record| entry(record.offset, record.timestamp, Ok(record)))
+                .map(|(offset, timestamp, record)| entry(offset, timestamp, Ok(record)))
                 .collect(),
             Err(error) => {
                 let offset = if direction == Direction::Forward {
@@ -106,23 +103,33 @@ impl Batch {
         }
     }
 
+    /// Each with its offset and its timestamp.
     fn records(
         &self,
         range: &Range<i64>,
-        search: Option<&Search>,
+        (search, keep): (Option<&Search>, Keep),
         direction: Direction,
         limit: usize,
-    ) -> Result<VecDeque<Record>, BatchError> {
+    ) -> Result<VecDeque<(i64, i64, KeptRecord)>, BatchError> {
         verify_crc(&self.bytes)?;
-        let mut found = VecDeque::new();
-        for record in
-            decode_records(&self.bytes, DecompressLimits::default())?.with_max_headers(MAX_HEADERS)
+        let (mut reader, mut found) = (RecordReader::new(&self.bytes)?, VecDeque::new());
+        let mut unsearched = Vec::new();
+        while let Some((offset, timestamp)) =
+            reader.advance()?.filter(|(offset, _)| *offset < range.end)
         {
-            let record = record?;
-            let is_match = |search: &Search| !self.header.is_control() && search.matches(&record);
-            if !range.contains(&record.offset) || !search.is_none_or(is_match) {
+            if offset < range.start {
                 continue;
             }
+            let mut is_match = search.is_none();
+            let record = reader.read(keep, &mut |kind, piece, is_last| {
+                if let Some(search) = search.filter(|_| !is_match && !self.header.is_control()) {
+                    is_match = search.finds(kind, &mut unsearched, piece, is_last);
+                }
+            })?;
+            if !is_match {
+                continue;
+            }
+            let record = (offset, timestamp, record);
             match direction {
                 Direction::Forward if found.len() == limit => break,
                 Direction::Forward => found.push_back(record),
@@ -160,22 +167,40 @@ impl Search {
         }
     }
 
-    fn matches(&self, record: &Record) -> bool {
-        let has = |place, bytes: Option<&Bytes>| {
-            [Place::Anywhere, place].contains(&self.place)
-                && bytes.is_some_and(|bytes| self.finder.find(bytes).is_some())
+    /// Takes the next piece of a field. `unsearched` keeps the end of the earlier ones, where a match may begin.
+    fn finds(
+        &self,
+        kind: FieldKind,
+        unsearched: &mut Vec<u8>,
+        piece: &[u8],
+        is_last: bool,
+    ) -> bool {
+        let place = match kind {
+            FieldKind::Key => Place::Key,
+            FieldKind::Value => Place::Value,
+            FieldKind::Header => Place::Headers,
         };
-        has(Place::Key, record.key.as_ref())
-            || has(Place::Value, record.value.as_ref())
-            || record.headers.iter().any(|header| {
-                has(Place::Headers, Some(&header.key)) || has(Place::Headers, header.value.as_ref())
-            })
+        if ![Place::Anywhere, place].contains(&self.place) {
+            return false;
+        }
+        if is_last && unsearched.is_empty() {
+            return self.finder.find(piece).is_some();
+        }
+        unsearched.extend_from_slice(piece);
+        let needle_bytes = self.finder.needle().len();
+        if !is_last && unsearched.len() < 2 * needle_bytes {
+            return false;
+        }
+        let is_found = self.finder.find(unsearched).is_some();
+        let kept = if is_last || is_found { 0 } else { needle_bytes };
+        unsearched.drain(..unsearched.len() - kept);
+        is_found
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
+    use highwater_storage::record_batch::{Compression, EndTransactionMarker, RecordBatchBuilder};
 
     use super::*;
 
@@ -251,7 +276,12 @@ mod tests {
         let finds = |needle: &str, place| {
             let search = Search::new(needle.as_bytes(), place);
             !batches[0]
-                .entries(&(0..1), Some(&search), Direction::Forward, 1)
+                .entries(
+                    &(0..1),
+                    (Some(&search), Keep::default()),
+                    Direction::Forward,
+                    1,
+                )
                 .is_empty()
         };
         for (needle, place) in [
@@ -271,23 +301,39 @@ mod tests {
     }
 
     #[test]
-    fn countless_headers_are_not_all_kept() {
-        let mut builder = RecordBatchBuilder::new();
-        builder.append_with_headers(1, None, None, &vec![(&b""[..], None); 5 * MAX_HEADERS]);
-        let batches = chunk(&[builder.build().unwrap()], None).batches();
-        let entries = batches[0].entries(&(0..1), None, Direction::Forward, 1);
-        assert_eq!(
-            entries[0].record.as_ref().unwrap().headers.len(),
-            MAX_HEADERS
-        );
+    fn a_search_finds_what_lies_across_the_pieces_of_a_compressed_value() {
+        for at in (4080..4100).chain([0, 8190, 19_990]) {
+            let mut value = vec![0; 20_000];
+            value[at..at + 10].copy_from_slice(b"the needle");
+            let mut builder = RecordBatchBuilder::new().compression(Compression::Zstd);
+            builder.append(1, Some(b"the ne"), Some(b"edle"));
+            builder.append(1, None, Some(&value));
+            let batches = chunk(&[builder.build().unwrap()], None).batches();
+            let search = Search::new(b"the needle", Place::Anywhere);
+            let found = batches[0].entries(
+                &(0..2),
+                (Some(&search), Keep::default()),
+                Direction::Forward,
+                2,
+            );
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|entry| entry.offset)),
+                [1],
+                "{at}"
+            );
+        }
     }
 
     #[test]
     fn a_damaged_batch_is_shown_as_such() {
         let mut bytes = data(3, None).to_vec();
         *bytes.last_mut().unwrap() ^= 1;
-        let entries =
-            chunk(&[bytes.into()], None).batches()[0].entries(&(0..9), None, Direction::Forward, 5);
+        let entries = chunk(&[bytes.into()], None).batches()[0].entries(
+            &(0..9),
+            (None, Keep::default()),
+            Direction::Forward,
+            5,
+        );
         assert!(
             entries[0]
                 .record

@@ -15,8 +15,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_authorizer::Resource;
+use highwater_config::Budget;
 use highwater_host::{clock, random, task};
 use highwater_storage::BrokerId;
+use highwater_storage::record_batch::Keep;
 use hyper::StatusCode;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{ApiKey, FetchRequest};
@@ -171,25 +173,45 @@ pub(crate) struct Address {
 /// One record, as far as a page can show it.
 pub(crate) async fn record(caller: &Caller<'_>, address: Address) -> Result {
     let topic = address.topic.clone();
-    one(caller, &address, move |entry| {
+    one(caller, &address, Detail::Whole.keep(&topic), move |entry| {
         view::row(&topic, address.partition, entry, Detail::Whole)
     })
     .await
 }
 
-/// A record's whole key or value.
+/// A record's whole key or value. The record is read twice: for the size, and again once there is room for it.
 pub(crate) async fn download(caller: &Caller<'_>, address: Address) -> Result<Bytes> {
     let field = move |entry: &Entry| match &entry.record {
-        Ok(record) if address.key => Ok(record.key.clone().unwrap_or_default()),
-        Ok(record) => Ok(record.value.clone().unwrap_or_default()),
+        Ok(record) if address.key => Ok(record.key.clone()),
+        Ok(record) => Ok(record.value.clone()),
         Err(reason) => Err(Failure::new(StatusCode::CONFLICT, reason)),
     };
-    one(caller, &address, field).await?
+    let size = one(caller, &address, Keep::default(), field).await??;
+    let (size, budget) = (
+        size.map_or(0, |field| field.size),
+        &caller.console.responses,
+    );
+    if size > budget.limit() {
+        let (key, limit) = (Budget::HTTP.key, budget.limit());
+        let text =
+            format!("The download has {size} bytes, and {key} is {limit}. A consumer can read it.");
+        return Err(Failure::new(StatusCode::CONFLICT, text));
+    }
+    let room = budget.reserve(size).await;
+    let whole = one(caller, &address, Keep::fields(size), field).await??;
+    // A slice would keep the whole answer to the fetch alive.
+    Ok(room.hold(
+        whole
+            .map(|field| Vec::from(field.start))
+            .unwrap_or_default()
+            .into(),
+    ))
 }
 
 async fn one<T: Send + 'static>(
     caller: &Caller<'_>,
     address: &Address,
+    keep: Keep,
     take: impl Fn(&Entry) -> T + Send + 'static,
 ) -> Result<T> {
     caller.permit(ApiKey::Fetch, Resource::Topic(&address.topic))?;
@@ -217,7 +239,7 @@ async fn one<T: Send + 'static>(
     let found = reader.blocking(move || {
         let batch = chunk.batches().into_iter().next()?;
         batch
-            .entries(&range, None, Direction::Forward, 1)
+            .entries(&range, (None, keep), Direction::Forward, 1)
             .first()
             .map(take)
     });
@@ -278,7 +300,8 @@ impl<'a> Reader<'a> {
                     let row = |entry: &Entry| -> Value {
                         view::row(&topic, partition, entry, Detail::Row)
                     };
-                    taken.take(&chunk, search.as_deref(), &row, &|| {
+                    let keep = Detail::Row.keep(&topic);
+                    taken.take(&chunk, (search.as_deref(), keep), &row, &|| {
                         clock::now() >= deadline
                     });
                     taken

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use highwater_storage::record_batch::Keep;
 use serde_json::Value;
 
 use super::batches::{Chunk, Entry, Search};
@@ -76,7 +77,7 @@ impl Scan {
     pub(super) fn take(
         &mut self,
         chunk: &Chunk,
-        search: Option<&Search>,
+        reading: (Option<&Search>, Keep),
         row: &dyn Fn(&Entry) -> Value,
         is_late: &dyn Fn() -> bool,
     ) {
@@ -114,7 +115,7 @@ impl Scan {
         for batch in &batches {
             for entry in batch.entries(
                 &self.rest,
-                search,
+                reading,
                 self.direction,
                 self.limit - self.found.len(),
             ) {
@@ -231,7 +232,7 @@ mod tests {
                 while let Some((offset, max_bytes)) = scan.next_fetch() {
                     scan.take(
                         &fetch(&log, offset, max_bytes),
-                        search.as_ref(),
+                        (search.as_ref(), Keep::default()),
                         &|_| Value::Null,
                         &|| is_late,
                     );
@@ -265,7 +266,7 @@ mod tests {
             bytes: Bytes::new(),
             aborted: None,
         };
-        scan.take(&chunk, None, &|_| Value::Null, &|| false);
+        scan.take(&chunk, (None, Keep::default()), &|_| Value::Null, &|| false);
         assert_eq!((scan.next_fetch(), scan.rest()), (None, 5..9));
     }
 }

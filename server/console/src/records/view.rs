@@ -4,10 +4,10 @@ use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
 use highwater_record_formats::{CoordinatorKind, Json};
-use highwater_storage::record_batch::{BatchFate, Record};
+use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 
-use super::batches::{Entry, Kind, MAX_HEADERS};
+use super::batches::{Entry, Kind};
 use crate::base64;
 
 /// How much of a record is sent.
@@ -25,6 +25,17 @@ impl Detail {
         match self {
             Detail::Row => (512, 4, 64),
             Detail::Whole => (1 << 20, 200, 4 << 10),
+        }
+    }
+
+    /// What is needed of a record. A coordinator's is decoded whole; its batch cannot be much larger than it is stored.
+    pub(super) fn keep(self, topic: &str) -> Keep {
+        let (field_bytes, headers, header_bytes) = self.limits();
+        Keep {
+            field_bytes: coordinator_of(topic).map_or(field_bytes, |_| usize::MAX),
+            headers,
+            header_bytes,
+            is_whole_or_nothing: false,
         }
     }
 }
@@ -51,25 +62,28 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
             return row;
         }
     };
-    let (max_bytes, max_headers, max_header_bytes) = detail.limits();
-    row["key"] = field(record.key.as_deref(), max_bytes);
-    row["value"] = field(record.value.as_deref(), max_bytes);
-    row["header_count"] = record.headers.len().into();
-    row["header_count_is_cut"] = (record.headers.len() == MAX_HEADERS).into();
-    let headers = record.headers.iter().take(max_headers);
+    let (max_bytes, ..) = detail.limits();
+    let kept = |kept: &Option<Field>| {
+        let shown = kept
+            .as_ref()
+            .map(|kept| field(&kept.start, kept.size, max_bytes));
+        shown.unwrap_or_default()
+    };
+    (row["key"], row["value"]) = (kept(&record.key), kept(&record.value));
+    row["header_count"] = record.header_count.into();
+    let headers = record.headers.iter();
     row["headers"] = headers
-        .map(|header| {
-            json!([
-                field(Some(&header.key), max_header_bytes),
-                field(header.value.as_deref(), max_header_bytes)
-            ])
-        })
+        .map(|header| json!(header.each_ref().map(kept)))
         .collect();
+    let text = |json: Json| {
+        let text = json.to_string();
+        field(text.as_bytes(), text.len(), max_bytes)
+    };
     match decoded(topic, record) {
         Some(Ok((key, value))) => {
-            row["key"]["decoded"] = field(Some(key.to_string().as_bytes()), max_bytes);
+            row["key"]["decoded"] = text(key);
             if let Some(value) = value {
-                row["value"]["decoded"] = field(Some(value.to_string().as_bytes()), max_bytes);
+                row["value"]["decoded"] = text(value);
             }
         }
         Some(Err(reason)) => row["error"] = reason.into(),
@@ -79,10 +93,8 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
 }
 
 /// The size of a field and its first bytes.
-fn field(bytes: Option<&[u8]>, max_bytes: usize) -> Value {
-    bytes.map_or(Value::Null, |bytes| {
-        json!({"size": bytes.len(), "base64": base64::encode(&bytes[..bytes.len().min(max_bytes)])})
-    })
+fn field(start: &[u8], size: usize, max_bytes: usize) -> Value {
+    json!({"size": size, "base64": base64::encode(&start[..start.len().min(max_bytes)])})
 }
 
 fn kind_name(kind: Kind) -> &'static str {
@@ -97,15 +109,20 @@ fn kind_name(kind: Kind) -> &'static str {
     }
 }
 
+fn coordinator_of(topic: &str) -> Option<CoordinatorKind> {
+    match topic {
+        GROUP_METADATA_TOPIC => Some(CoordinatorKind::Group),
+        TRANSACTION_STATE_TOPIC => Some(CoordinatorKind::Transaction),
+        SHARE_GROUP_STATE_TOPIC => Some(CoordinatorKind::Share),
+        _ => None,
+    }
+}
+
 /// The key and the value of a record of an internal topic; `None` for other topics.
-fn decoded(topic: &str, record: &Record) -> Option<Result<(Json, Option<Json>), String>> {
-    let kind = match topic {
-        GROUP_METADATA_TOPIC => CoordinatorKind::Group,
-        TRANSACTION_STATE_TOPIC => CoordinatorKind::Transaction,
-        SHARE_GROUP_STATE_TOPIC => CoordinatorKind::Share,
-        _ => return None,
-    };
-    let read = kind.read(record.key.as_deref()?, record.value.as_deref());
+fn decoded(topic: &str, record: &KeptRecord) -> Option<Result<(Json, Option<Json>), String>> {
+    let kind = coordinator_of(topic)?;
+    let value = record.value.as_ref().map(|value| &*value.start);
+    let read = kind.read(&record.key.as_ref()?.start, value);
     Some(read.map_err(|error| error.to_string()).map(|read| {
         let read = read.with_consumer_protocol();
         let name = kind.name_of(read.api_key).unwrap_or("key");

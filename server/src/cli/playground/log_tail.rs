@@ -6,7 +6,7 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
+use highwater_storage::record_batch::{Batches, RecordReader};
 
 use super::view::TailRecord;
 
@@ -66,10 +66,10 @@ impl LogTail {
         while let Some(Ok((header, batch))) = batches.next() {
             let batch = bytes.slice_ref(batch);
             (self.end, self.last_batch) = (header.next_offset(), batch.clone());
-            let Ok(records) = decode_records(&batch, DecompressLimits::default()) else {
+            let Ok(mut records) = RecordReader::new(&batch) else {
                 continue;
             };
-            for record in records.flatten() {
+            while let Ok(Some(record)) = records.next_record(VALUE_LETTERS * size_of::<char>()) {
                 let value = record.value.as_deref().unwrap_or_default();
                 let value = String::from_utf8_lossy(value);
                 self.records.push_back(TailRecord {

@@ -37,7 +37,7 @@ const headerText = ([name, value]) => [name, value].map(each => {
 }).join('=');
 
 const moreHeaders = record => record.header_count > record.headers?.length
-  && note(`and ${record.header_count_is_cut ? 'at least ' : ''}${plural(record.header_count - record.headers.length, 'more header')}`);
+  && note(`and ${plural(record.header_count - record.headers.length, 'more header')}`);
 
 function recordColumns(topic, format) {
   return [

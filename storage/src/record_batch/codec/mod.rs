@@ -111,8 +111,8 @@ impl From<Compression> for CompressionCodec {
     }
 }
 
-/// The most that a decoder may have to remember of a produced payload. Only zstd from level 20 on needs more, and only
-/// for a batch that is larger than this.
+/// The most that a decoder may have to remember of a produced payload, unless `max.message.bytes` is more. Only zstd from
+/// level 20 on needs more, and only for a batch that is larger than this.
 const MAX_WINDOW_BYTES: usize = 16 << 20;
 
 /// How far a payload may inflate. Kafka has no such limit.
@@ -219,7 +219,12 @@ pub(super) fn size_bound(codec: Compression, payload: &[u8]) -> usize {
 
 /// Checks the framing of a produced payload, where inflating accepts more than consumers do, or takes too much memory.
 /// Returns the size at which inflating must be stopped, for [`size_bound`] to hold or for the window to stay small.
-pub(super) fn check_framing(codec: Compression, payload: &[u8]) -> Result<usize, BatchError> {
+pub(super) fn check_framing(
+    codec: Compression,
+    payload: &[u8],
+    max_message_bytes: usize,
+) -> Result<usize, BatchError> {
+    let max_bytes = MAX_WINDOW_BYTES.max(max_message_bytes);
     let window_bytes = match codec {
         Compression::None => Ok(0),
         // The other decoders see to their declared sizes themselves.
@@ -229,12 +234,10 @@ pub(super) fn check_framing(codec: Compression, payload: &[u8]) -> Result<usize,
         Compression::Zstd => zstd::window_bytes(payload),
     };
     match window_bytes.map_err(|error| failure(codec, &error))? {
-        0..=MAX_WINDOW_BYTES => Ok(usize::MAX),
+        bytes if bytes <= max_bytes => Ok(usize::MAX),
         // Its decoder touches no more of the window than it fills.
-        _ if codec == Compression::Zstd => Ok(MAX_WINDOW_BYTES),
-        _ => Err(BatchError::InflatesBeyondLimit {
-            max_bytes: MAX_WINDOW_BYTES,
-        }),
+        _ if codec == Compression::Zstd => Ok(max_bytes),
+        _ => Err(BatchError::InflatesBeyondLimit { max_bytes }),
     }
 }
 

@@ -17,6 +17,6 @@ pub use partition::{
 pub use persister::{Call, Failure, Persister};
 pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, Member, SessionPartition, Sessions};
 pub use stored::{
-    DeliveryState, SharePartitionKey, StateBatch, StateSummary, StoredState, TopicIdPartition,
-    UNKNOWN_OFFSET,
+    DeliveryState, MAX_STATE_BATCHES, SharePartitionKey, StateBatch, StateSummary, StoredState,
+    TopicIdPartition, UNKNOWN_OFFSET,
 };

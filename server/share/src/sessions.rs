@@ -14,8 +14,13 @@ use crate::stored::TopicIdPartition;
 pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch of the request that closes it.
 pub const FINAL_EPOCH: i32 = -1;
-/// Of all sessions together, since a client may name partitions that do not exist.
-const MAX_PARTITIONS: usize = 1 << 20;
+/// The memory of a session without its group's id, and that of a partition in it.
+const SESSION_BYTES: usize = 2048;
+const PARTITION_BYTES: usize = 2 * size_of::<SessionPartition>();
+/// A session up to this size is limited only by the number of sessions, so that large ones cannot keep it out.
+const SMALL_SESSION_BYTES: usize = 4096;
+/// One session may have this part of the room. Each of its fetches takes many times its memory for a moment.
+const SESSIONS_IN_ROOM: usize = 16;
 
 /// The member that a session belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,12 +57,18 @@ struct Session {
     partitions: Vec<SessionPartition>,
 }
 
+impl Session {
+    fn bytes(&self) -> usize {
+        SESSION_BYTES + self.member.group_id.len() + self.partitions.len() * PARTITION_BYTES
+    }
+}
+
 /// The share sessions of a broker.
 #[derive(Debug, Default)]
 pub struct Sessions {
     by_group: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Session>>,
     by_connection: BTreeSet<(u64, Member)>,
-    partitions: usize,
+    bytes: usize,
     opened: u64,
 }
 
@@ -65,6 +76,11 @@ impl Sessions {
     /// How many there are.
     pub fn count(&self) -> usize {
         self.by_connection.len()
+    }
+
+    /// About their memory.
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Whether a member of this group has one.
@@ -113,6 +129,7 @@ impl Sessions {
             fetches: 0,
             partitions: Vec::new(),
         };
+        self.bytes += session.bytes();
         let members = self.by_group.entry(Arc::clone(&member.group_id));
         let member_id = Arc::clone(&member.member_id);
         members.or_default().insert(member_id, session);
@@ -140,27 +157,26 @@ impl Sessions {
     /// Adds and removes the partitions that a fetch names, and returns all, rotated so that each comes first in turn.
     ///
     /// # Errors
-    /// SHARE_SESSION_LIMIT_REACHED when the sessions would have too many partitions. None is added then.
+    /// SHARE_SESSION_LIMIT_REACHED when the session is too large for `room`, the bytes of all sessions. It is to be
+    /// closed then.
     pub fn update(
         &mut self,
         member: &Member,
         named: &[TopicIdPartition],
         forgotten: &[TopicIdPartition],
+        room: usize,
     ) -> Result<Vec<SessionPartition>, ResponseError> {
         let session = find(&mut self.by_group, (&member.group_id, &member.member_id));
         let session = session.ok_or(ResponseError::ShareSessionNotFound)?;
+        let before = session.bytes();
         let partitions = &mut session.partitions;
-        let before = partitions.len();
         if !named
             .iter()
             .eq(partitions.iter().map(|partition| &partition.id))
         {
             let mut known: BTreeSet<_> = partitions.iter().map(|partition| partition.id).collect();
-            let new: Vec<_> = named.iter().filter(|id| known.insert(**id)).collect();
-            if self.partitions + new.len() > MAX_PARTITIONS {
-                return Err(ResponseError::ShareSessionLimitReached);
-            }
-            partitions.extend(new.into_iter().map(|&id| SessionPartition {
+            let new = named.iter().filter(|id| known.insert(**id));
+            partitions.extend(new.map(|&id| SessionPartition {
                 id,
                 must_report: true,
                 was_served: false,
@@ -171,7 +187,14 @@ impl Sessions {
             partitions.retain(|partition| !forgotten.contains(&partition.id));
             partitions.shrink_to_fit();
         }
-        self.partitions = self.partitions - before + partitions.len();
+        let (bytes, partitions) = (session.bytes(), &session.partitions);
+        self.bytes = self.bytes - before + bytes;
+        if bytes > SMALL_SESSION_BYTES
+            && (bytes > before || session.fetches == 0)
+            && (self.bytes > room || bytes > room / SESSIONS_IN_ROOM)
+        {
+            return Err(ResponseError::ShareSessionLimitReached);
+        }
         let mut rotated = partitions.clone();
         rotated.rotate_left(session.fetches % partitions.len().max(1));
         session.fetches = session.fetches.wrapping_add(1);
@@ -203,7 +226,7 @@ impl Sessions {
         if members.is_empty() {
             self.by_group.remove(&member.group_id);
         }
-        self.partitions -= session.partitions.len();
+        self.bytes -= session.bytes();
         let by_connection = (session.connection_id, session.member);
         self.by_connection.remove(&by_connection)
     }
@@ -247,7 +270,7 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         let member = sessions.go_on(A, epoch).unwrap();
-        let all = sessions.update(&member, &ids(named), &ids(forgotten));
+        let all = sessions.update(&member, &ids(named), &ids(forgotten), usize::MAX);
         all.unwrap().iter().map(|one| one.id.1).collect()
     }
 
@@ -276,7 +299,7 @@ mod tests {
         assert_eq!(indexes(&mut sessions, 3, &[3], &[]), [3, 4, 5]);
         assert_eq!(indexes(&mut sessions, 4, &[6], &[3, 9]), [6, 5, 4]);
         assert!(sessions.close(&member));
-        assert_eq!((sessions.partitions, sessions.has_group("g")), (0, false));
+        assert_eq!((sessions.bytes(), sessions.has_group("g")), (0, false));
     }
 
     #[test]
@@ -300,13 +323,20 @@ mod tests {
             sessions.open(("g", "b"), 2, 1),
             Err(ShareSessionLimitReached)
         );
-        let member = sessions.open(A, 2, 1).unwrap();
-        sessions.partitions = MAX_PARTITIONS - 1;
-        let two = [(Uuid::nil(), 0), (Uuid::nil(), 1)];
-        assert_eq!(
-            sessions.update(&member, &two, &[]),
-            Err(ShareSessionLimitReached)
-        );
-        assert_eq!(sessions.update(&member, &two[1..], &[]).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn large_sessions_leave_room_for_other_large_ones_and_never_keep_out_a_small_one() {
+        let mut sessions = Sessions::default();
+        let mut opens = |group_id: &str, partitions: i32| {
+            let member = sessions.open((group_id, "m"), 1, 100).unwrap();
+            let named = Vec::from_iter((0..partitions).map(|index| (Uuid::nil(), index)));
+            let is_open = sessions.update(&member, &named, &[], 16 << 20).is_ok();
+            is_open || !sessions.close(&member)
+        };
+        assert!(!opens("huge", 50_000));
+        let large = (0..20).filter(|group| opens(&group.to_string(), 20_000));
+        assert_eq!(large.count(), 17);
+        assert!(opens("small", 40));
     }
 }

@@ -7,6 +7,9 @@ use uuid::Uuid;
 /// A start offset that `share.auto.offset.reset` has yet to decide.
 pub const UNKNOWN_OFFSET: i64 = -1;
 
+/// The most batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
+pub const MAX_STATE_BATCHES: usize = 50_000;
+
 /// A topic's id and a partition's index.
 pub type TopicIdPartition = (Uuid, i32);
 

@@ -19,7 +19,11 @@ use crate::segment::Segment;
 use crate::types::LeaderEpoch;
 
 /// The topics whose records a coordinator holds in memory.
-const COORDINATOR_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+const COORDINATOR_TOPICS: [&str; 3] = [
+    "__consumer_offsets",
+    "__transaction_state",
+    "__share_group_state",
+];
 
 /// Each is two of the 1,024 pieces that a system call takes.
 const MAX_BATCHES_PER_WRITE: usize = 128;

@@ -133,6 +133,15 @@ impl DeadLetterWriter {
         result.map_err(|error| DeadLetterError { written, ..error })
     }
 
+    /// `max.message.bytes` of the topic, or of the one that would be made.
+    #[doc(hidden)]
+    pub fn max_letter_bytes(&self, topic: &str) -> usize {
+        let defaults = &self.config.current().topic_defaults;
+        TopicSettings::of(&self.metadata.image(), topic, defaults)
+            .log
+            .max_message_bytes
+    }
+
     async fn try_write(
         &self,
         topic: &str,

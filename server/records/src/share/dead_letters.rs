@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_peer::share::{DeadLetter, DeadLetterCause, DeadLetterError, DeadLetterSource};
 use highwater_share::{GivenUp, SharePartition};
-use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
+use highwater_storage::record_batch::{BatchError, Batches, Keep, RecordReader};
 use highwater_storage::{Log, ReadError};
 
 use super::led::{Led, Letters};
@@ -24,6 +24,15 @@ const PAUSE_AFTER_PASSING_FAILURE: Duration = Duration::from_millis(200);
 /// A failure that should pass is logged after so many attempts.
 const QUIET_ATTEMPTS: u32 = 25;
 const PAUSE_FOR_OPERATOR: Duration = Duration::from_secs(1);
+
+/// The size of [`SharePart::copies`] for a budget of `max_bytes`.
+pub(super) fn copies_kib(max_bytes: usize) -> u32 {
+    kib(max_bytes / 2).min(1 << 24)
+}
+
+fn kib(bytes: usize) -> u32 {
+    u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
+}
 
 /// Runs until no record waits for its letter, or the next load has to take over.
 pub(super) async fn write_all(part: Arc<SharePart>, led: Arc<Led>) {
@@ -136,7 +145,15 @@ async fn attempt(
         Err(cause) => return failed(false, cause.to_owned()),
     };
     let (log, letters) = (Arc::clone(led.partition.log()), waiting.to_vec());
-    let copies = settings.copies_dead_letters;
+    // No larger record is copied, since no letter with it could be written.
+    let copies = (settings.copies_dead_letters).then(|| part.dead_letters.max_letter_bytes(topic));
+    let most = copies.map_or(0, |letter| kib(MAX_COPIED_BYTES + 2 * letter));
+    // The semaphore is never closed.
+    let mut room = part
+        .copies
+        .acquire_many(most.min(copies_kib(part.max_bytes)))
+        .await
+        .ok();
     let read = part
         .records
         .lookups
@@ -146,6 +163,13 @@ async fn attempt(
         Ok(Err(error)) => return failed(true, error.to_string()),
         Err(error) => return failed(false, error.to_string()),
     };
+    if let Some(room) = &mut room {
+        let fields = letters
+            .iter()
+            .flat_map(|letter| letter.key.iter().chain(&letter.value));
+        let used = kib(fields.map(Bytes::len).sum()) as usize;
+        drop(room.split(room.num_permits().saturating_sub(used)));
+    }
     let topic_partition = led.partition.topic_partition();
     let source = DeadLetterSource {
         group_id: &led.key.group_id,
@@ -166,11 +190,11 @@ async fn attempt(
 }
 
 /// Takes letters from the front, and returns their number and those of them that are to be written, with their records
-/// if `copies`. A lock may also have ended on the offset of a marker or of a compacted record, which gets no letter.
+/// of up to `copies` bytes. A lock may also have ended on the offset of a marker or of a compacted record, which gets no letter.
 fn compose(
     log: &Log,
     letters: Vec<DeadLetter>,
-    copies: bool,
+    copies: Option<usize>,
 ) -> Result<(usize, Vec<DeadLetter>), ReadError> {
     let (all, mut composed, mut copied_bytes) = (letters.len(), Vec::new(), 0);
     let mut letters = letters.into_iter().peekable();
@@ -189,7 +213,7 @@ fn compose(
                     Some(letter).filter(|letter| letter.cause == DeadLetterCause::Rejected),
                 );
             }
-            let mut records = None;
+            let (batch, mut records) = (read.slice_ref(batch), None);
             while copied_bytes < MAX_COPIED_BYTES
                 && let Some(mut letter) =
                     letters.next_if(|letter| letter.offset <= header.last_offset())
@@ -197,26 +221,15 @@ fn compose(
                 if header.is_control() {
                     continue;
                 }
-                if copies {
+                if let Some(max_bytes) = copies {
+                    let records =
+                        records.get_or_insert_with(|| Ok((RecordReader::new(&batch)?, None)));
                     // A record that does not decode gets its letter without key and value.
-                    let records = records.get_or_insert_with(|| {
-                        let decoded =
-                            decode_records(&read.slice_ref(batch), DecompressLimits::default());
-                        let decoded = decoded.into_iter().flat_map(|all| all.with_max_headers(0));
-                        decoded.map_while(Result::ok).peekable()
-                    });
-                    while records
-                        .next_if(|record| record.offset < letter.offset)
-                        .is_some()
-                    {}
-                    if let Some(record) = records.next_if(|record| record.offset == letter.offset) {
-                        // A slice would keep the whole batch alive.
-                        let mut copy = |bytes: Bytes| {
-                            copied_bytes += bytes.len();
-                            Bytes::copy_from_slice(&bytes)
-                        };
-                        (letter.key, letter.value) =
-                            (record.key.map(&mut copy), record.value.map(copy));
+                    if let Ok(reading) = records {
+                        match copy(reading, &mut letter, max_bytes) {
+                            Ok(bytes) => copied_bytes += bytes,
+                            Err(error) => *records = Err(error),
+                        }
                     }
                 }
                 composed.push(letter);
@@ -231,6 +244,39 @@ fn compose(
         }
     }
     Ok((all - letters.len(), composed))
+}
+
+/// Gives a letter the key and the value of its record, and returns their size. `at` is the offset that `records` has gone to.
+fn copy(
+    (records, at): &mut (RecordReader<'_>, Option<i64>),
+    letter: &mut DeadLetter,
+    max_bytes: usize,
+) -> Result<usize, BatchError> {
+    while *at < Some(letter.offset) {
+        *at = Some(records.advance()?.map_or(i64::MAX, |(offset, _)| offset));
+    }
+    if *at != Some(letter.offset) {
+        return Ok(0);
+    }
+    let record = records.read(Keep::fields(max_bytes), &mut |_, _, _| {})?;
+    let bytes = record
+        .key
+        .iter()
+        .chain(&record.value)
+        .map(|field| field.size)
+        .sum();
+    if bytes > max_bytes {
+        tracing::warn!(
+            offset = letter.offset,
+            bytes,
+            "a dead letter is too large with its key and value"
+        );
+        return Ok(0);
+    }
+    // A slice would keep the whole batch alive.
+    [letter.key, letter.value] =
+        [record.key, record.value].map(|field| Some(Bytes::copy_from_slice(&field?.start)));
+    Ok(bytes)
 }
 
 fn archive(part: &Arc<SharePart>, led: &Arc<Led>, settings: &Settings, letters: &[DeadLetter]) {

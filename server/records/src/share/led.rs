@@ -13,7 +13,7 @@ use highwater_host::task;
 use highwater_replication::runtime::offset_watch::{OffsetWatch, Registration};
 use highwater_replication::runtime::partition::Partition;
 use highwater_share::{
-    Acknowledgement, Failure, SharePartition, SharePartitionKey, StoredState, Tally,
+    Acknowledgement, Acquired, Failure, SharePartition, SharePartitionKey, StoredState, Tally,
 };
 use kafka_protocol::ResponseError;
 use parking_lot::{Mutex, MutexGuard};
@@ -50,6 +50,14 @@ pub(crate) struct Led {
     pub(super) letters_are_urgent: Notify,
     /// How much the next read begins with.
     pub(super) read_bytes: AtomicUsize,
+    /// The memory of all windows, of which [`Guarded::window_bytes`] is this one's part.
+    all_windows: Arc<AtomicUsize>,
+}
+
+impl Drop for Led {
+    fn drop(&mut self) {
+        (self.all_windows).fetch_sub(self.guarded.get_mut().window_bytes, Relaxed);
+    }
 }
 
 #[derive(Default)]
@@ -63,6 +71,7 @@ pub(super) struct Guarded {
     pub(super) is_loading: bool,
     is_writing: bool,
     pub(super) letters: Letters,
+    window_bytes: usize,
 }
 
 /// The task that writes dead letters.
@@ -76,7 +85,11 @@ pub(super) enum Letters {
 }
 
 impl Led {
-    pub(super) fn new(key: SharePartitionKey, partition: Arc<Partition>) -> Self {
+    pub(super) fn new(
+        key: SharePartitionKey,
+        partition: Arc<Partition>,
+        all_windows: &Arc<AtomicUsize>,
+    ) -> Self {
         let turn = Arc::new(Notify::new());
         Self {
             key,
@@ -92,6 +105,7 @@ impl Led {
             gathering: Arc::default(),
             letters_are_urgent: Notify::new(),
             read_bytes: 0.into(),
+            all_windows: Arc::clone(all_windows),
             partition,
         }
     }
@@ -213,7 +227,7 @@ impl Led {
         })
     }
 
-    pub(crate) fn release_all(
+    pub(super) fn release_all(
         self: &Arc<Self>,
         part: &Arc<SharePart>,
         member_id: &str,
@@ -222,6 +236,20 @@ impl Led {
         self.change(part, settings, |guarded| {
             if let Some(state) = &mut guarded.state {
                 state.release_all(member_id, &settings.limits, part.now_ms());
+            }
+        });
+    }
+
+    /// Undoes a delivery that its member was never sent.
+    pub(crate) fn take_back(
+        self: &Arc<Self>,
+        part: &Arc<SharePart>,
+        (member_id, settings): (&str, &Settings),
+        delivery: &[Acquired],
+    ) {
+        self.change(part, settings, |guarded| {
+            if let Some(state) = &mut guarded.state {
+                state.take_back(member_id, delivery);
             }
         });
     }
@@ -295,6 +323,17 @@ impl Led {
                 guarded.letters = Letters::Running;
                 task::spawn(dead_letters::write_all(Arc::clone(part), Arc::clone(self)).boxed());
             }
+        }
+        // In steps, so that most changes touch nothing that all share partitions share.
+        let bytes = guarded
+            .state
+            .as_ref()
+            .map_or(0, SharePartition::window_bytes)
+            / 1024
+            * 1024;
+        if bytes != guarded.window_bytes {
+            (self.all_windows).fetch_add(bytes.wrapping_sub(guarded.window_bytes), Relaxed);
+            guarded.window_bytes = bytes;
         }
         self.end_if_finished(part, guard);
         if tally != Tally::default() {

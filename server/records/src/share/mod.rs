@@ -10,10 +10,12 @@ mod read;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_config::DynamicConfig;
 use highwater_config::share::OffsetReset;
-use highwater_host::clock;
+use highwater_config::{Budget, DynamicConfig};
+use highwater_host::{clock, process_memory};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::partition::Partition;
@@ -23,6 +25,7 @@ use highwater_share::{
 };
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -30,8 +33,8 @@ pub(crate) use self::led::{Led, Stored};
 pub(crate) use self::read::{Delivery, Reading};
 use crate::part::RecordsPart;
 
-/// Share partitions in a broker's memory, those that are being loaded included.
-const MAX_SHARE_PARTITIONS: usize = 200_000;
+/// The memory of a share partition without its window.
+const PARTITION_BYTES: usize = 2048;
 
 /// For ShareFetch and ShareAcknowledge.
 pub struct SharePart {
@@ -44,6 +47,12 @@ pub struct SharePart {
     /// Never held while the lock of a share partition is taken.
     pub(crate) registry: Mutex<Registry>,
     counts: Mutex<ShareStats>,
+    /// `share.sessions.max.bytes`. The sessions may have half of it.
+    pub(crate) max_bytes: usize,
+    /// Of all share partitions.
+    window_bytes: Arc<AtomicUsize>,
+    /// For the records that are copied into dead letters, in KiB.
+    copies: Semaphore,
 }
 
 #[derive(Default)]
@@ -91,7 +100,11 @@ impl SharePart {
         persister: Arc<dyn Persister>,
         dead_letters: DeadLetterWriter,
     ) -> Self {
+        let max_bytes = (config.static_config()).budget(Budget::SHARE_SESSIONS, process_memory());
         Self {
+            max_bytes,
+            window_bytes: Arc::default(),
+            copies: Semaphore::new(dead_letters::copies_kib(max_bytes) as usize),
             records,
             config,
             persister,
@@ -161,6 +174,16 @@ impl SharePart {
         }
     }
 
+    pub(crate) fn is_full(&self, registry: &Registry) -> bool {
+        let partitions = registry.partitions.len() * PARTITION_BYTES;
+        registry.sessions.bytes() + partitions + self.window_bytes.load(Relaxed) > self.max_bytes
+    }
+
+    pub(crate) fn refusal(&self, cause: &str) -> String {
+        let (key, limit) = (Budget::SHARE_SESSIONS.key, self.max_bytes);
+        format!("ShareFetch is refused by {key}={limit}: {cause}.")
+    }
+
     pub(crate) fn max_sessions(&self) -> usize {
         self.config.share().partitions.max_sessions
     }
@@ -215,12 +238,11 @@ impl SharePart {
             let cause = "The share session has ended.";
             return Err(Failure::new(ResponseError::NotLeaderOrFollower, cause));
         }
-        if registry.partitions.len() >= MAX_SHARE_PARTITIONS {
-            let cause =
-                format!("The broker serves {MAX_SHARE_PARTITIONS} share partitions already.");
+        if self.is_full(&registry) {
+            let cause = self.refusal("the broker has no memory for another share partition");
             return Err(Failure::new(ResponseError::UnknownServerError, cause));
         }
-        let led = Arc::new(Led::new(key.clone(), partition));
+        let led = Arc::new(Led::new(key.clone(), partition, &self.window_bytes));
         let predecessor = registry.partitions.insert(key, Arc::clone(&led));
         drop(registry);
         load::start(Arc::clone(self), Arc::clone(&led), predecessor);

@@ -116,21 +116,23 @@ impl Led {
         settings: &Settings,
         min_bytes: usize,
     ) -> usize {
-        let reading = Reading {
-            max_bytes: min_bytes,
-            at_least_one_batch: true,
-            may_wait: false,
-        };
         let end_offset = self.partition.upper_bound(settings.isolation);
-        let found = self
-            .wanted(part, settings, 1)
-            .and_then(|wanted| match wanted {
-                Some(wanted) => self.read(settings, &(*wanted.start()..=end_offset - 1), reading),
-                None => Ok(Found::Nothing),
-            });
-        match found {
-            Ok(Found::Nothing) => 0,
-            Ok(Found::Batches(read)) if read.is_enough => read.log.records.len(),
+        let first_offset = match self.wanted(part, settings, 1) {
+            Ok(Some(wanted)) if *wanted.start() < end_offset => *wanted.start(),
+            Ok(_) => return 0,
+            Err(_) => return min_bytes,
+        };
+        // Only the first batch and the last are looked up, however many lie between them.
+        let log = self.partition.log();
+        let batch_at = |offset| log.read_if_resident(offset, 1, end_offset, true).ok()?;
+        match (batch_at(first_offset), batch_at(end_offset - 1)) {
+            (Some(first), _) if first.records.is_empty() => 0,
+            (Some(first), Some(last))
+                if first.segment_base_offset == last.segment_base_offset
+                    && !last.records.is_empty() =>
+            {
+                last.position.saturating_sub(first.position) as usize + last.records.len()
+            }
             _ => min_bytes,
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::window::{Lock, Run};
 use super::{Limits, SharePartition, lower};
-use crate::stored::DeliveryState;
+use crate::stored::{DeliveryState, MAX_STATE_BATCHES};
 
 /// What a fetch asks of one partition.
 #[derive(Clone, Copy, Debug)]
@@ -55,13 +55,19 @@ struct Taking {
 }
 
 impl SharePartition {
+    /// The last offset that may be delivered. Each offset up to it can come to differ from its neighbours, and the state
+    /// must still be one that can be stored. Only a batch of very many records reaches that far.
+    fn last_deliverable(&self) -> i64 {
+        (self.window.start_offset()).saturating_add(MAX_STATE_BATCHES as i64 - 1)
+    }
+
     /// The offsets to read for a fetch of `max_records`, whether or not the log has them yet. `None` if nothing is
     /// available and the window is full.
     pub fn wanted(&self, max_records: i64, limits: &Limits) -> Option<RangeInclusive<i64>> {
         let (mut wanted, mut left) = (None::<(i64, i64)>, max_records);
         let mut add = |first, last| wanted = Some((wanted.map_or(first, |(first, _)| first), last));
         for (first_offset, run) in self.window.iter().filter(|(_, run)| run.is_available()) {
-            if left <= 0 {
+            if left <= 0 || first_offset > self.last_deliverable() {
                 break;
             }
             let last_offset = match run.has_range {
@@ -72,7 +78,7 @@ impl SharePartition {
             left -= run.last_offset - first_offset + 1;
         }
         let new = left.min(limits.max_record_locks - self.window.len());
-        if new > 0 {
+        if new > 0 && self.window.end_offset() <= self.last_deliverable() {
             let end_offset = self.window.end_offset();
             add(end_offset, end_offset.saturating_add(new - 1));
         }
@@ -96,7 +102,7 @@ impl SharePartition {
             suspects: None,
         };
         let mut room = limits.max_record_locks - self.window.len();
-        let mut offset = fetch_offset;
+        let (mut offset, mut last_deliverable) = (fetch_offset, self.last_deliverable());
         loop {
             let found = (self.window.from(offset)).find(|(_, run)| run.is_available());
             let is_new = found.is_none();
@@ -107,7 +113,7 @@ impl SharePartition {
                 None => (self.window.end_offset(), Run::new(0, i64::MAX - 1)),
             };
             batches = &batches[batches.partition_point(|batch| batch.last_offset < first_offset)..];
-            let Some(batch) = batches.first() else {
+            let Some(batch) = batches.first().filter(|_| first_offset <= last_deliverable) else {
                 break;
             };
             if batch.first_offset > first_offset || batch.is_aborted {
@@ -116,6 +122,8 @@ impl SharePartition {
                     false => (batch.first_offset - 1).min(run.last_offset),
                 };
                 self.archive(first_offset, last_offset, Run::is_available);
+                // However long, a gap is one range of the state.
+                last_deliverable = last_deliverable.saturating_add(last_offset - first_offset);
                 offset = last_offset + 1;
                 continue;
             }
@@ -126,7 +134,7 @@ impl SharePartition {
             let Some(most) = taking.admits(&run, left, demand, limits) else {
                 break;
             };
-            let at_most = first_offset.saturating_add(most - 1);
+            let at_most = first_offset.saturating_add(most - 1).min(last_deliverable);
             let (range, last_offset) = if !run.has_range {
                 let size = if demand.is_record_limit {
                     left
@@ -174,6 +182,28 @@ impl SharePartition {
         }
         self.tally.delivered += taking.records.unsigned_abs();
         taking.acquired
+    }
+
+    /// Undoes a delivery that was never sent, so that it does not count.
+    pub fn take_back(&mut self, member_id: &str, delivery: &[Acquired]) {
+        for acquired in delivery {
+            for (_, run) in self
+                .window
+                .cut_out(acquired.first_offset, acquired.last_offset)
+            {
+                let is_held = run
+                    .lock
+                    .as_ref()
+                    .is_some_and(|lock| *lock.member_id == *member_id);
+                if is_held
+                    && run.next_state.is_none()
+                    && run.delivery_count == acquired.delivery_count
+                {
+                    (run.state, run.lock) = (DeliveryState::Available, None);
+                    run.delivery_count -= 1;
+                }
+            }
+        }
     }
 }
 

@@ -137,6 +137,11 @@ impl SharePartition {
         self.window.len()
     }
 
+    /// About the memory of its window, whose tree is half full.
+    pub fn window_bytes(&self) -> usize {
+        2 * self.window.run_count() * size_of::<(i64, Run)>()
+    }
+
     /// What has happened since the last call.
     pub fn take_tally(&mut self) -> Tally {
         std::mem::take(&mut self.tally)

@@ -402,3 +402,42 @@ fn a_record_that_is_deleted_while_it_is_held_can_still_get_its_dead_letter() {
     let counts = queue.partition.given_up().map(|given_up| given_up.count());
     assert_eq!(counts.sum::<u64>(), 10);
 }
+
+/// Apache Kafka counts it.
+#[test]
+fn a_delivery_that_was_never_sent_does_not_count() {
+    let mut queue = Queue::with_batches_of(10, 1);
+    let unsent = |delivery_count| Acquired {
+        first_offset: 0,
+        last_offset: 9,
+        delivery_count,
+    };
+    for _ in 0..10 {
+        assert_eq!(queue.fetch(10), [(0, 9, 1)]);
+        queue.partition.take_back("a", &[unsent(1)]);
+    }
+    assert_eq!(queue.fetch(10), [(0, 9, 1)]);
+    queue.pass(LIMITS.lock_duration_ms);
+    assert_eq!(queue.fetch(10), [(0, 9, 2)]);
+    // Neither an earlier delivery nor another member's undoes this one.
+    queue.partition.take_back("a", &[unsent(1)]);
+    queue.partition.take_back("b", &[unsent(2)]);
+    assert_eq!(queue.fetch(10), []);
+}
+
+/// Apache Kafka delivers the whole batch.
+#[test]
+fn a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored() {
+    let mut queue = Queue::with_batches_of(120_000, 1);
+    let every_other = [RELEASE, ACCEPT].repeat(25_000);
+    assert_eq!(queue.fetch(500), [(0, 49_999, 1)]);
+    assert_eq!(queue.partition.wanted(500, &LIMITS), None);
+    assert_eq!(queue.begin("a", &[(0, 49_999, &every_other)]), Ok(true));
+    queue.write(true);
+    assert_eq!(queue.stored.batches.len(), crate::MAX_STATE_BATCHES);
+    let mut queue = Queue::with_batches_of(120_000, 1);
+    for (first_offset, last_offset) in [(0, 49_999), (50_000, 99_999), (100_000, 119_999)] {
+        assert_eq!(queue.fetch(500), [(first_offset, last_offset, 1)]);
+        queue.acknowledge(first_offset, last_offset, ACCEPT);
+    }
+}

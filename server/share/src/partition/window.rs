@@ -86,6 +86,10 @@ impl Window {
         self.end_offset
     }
 
+    pub(super) fn run_count(&self) -> usize {
+        self.runs.len()
+    }
+
     /// How many offsets it has, final ones included.
     pub(super) fn len(&self) -> i64 {
         self.end_offset - self.start_offset

@@ -1,5 +1,6 @@
 //! A share fetch from its first look at its partitions until it has records or its time is over.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -124,7 +125,7 @@ impl Fetch {
         }
     }
 
-    /// Returns false when the time is over, the client has gone or the broker stops.
+    /// Returns false when the time is over, the client has gone, memory is short or the broker stops.
     async fn wait(&self, gathered: Option<&Notify>) -> bool {
         if clock::now() >= self.deadline {
             return false;
@@ -138,11 +139,7 @@ impl Fetch {
                 }
             }
         };
-        let waited = self
-            .ctx
-            .session
-            .closed()
-            .until_set(timeout_at(self.deadline, woken));
+        let waited = (self.ctx.session).long_poll(timeout_at(self.deadline, woken));
         matches!(
             self.part.records.stop.until_set(waited).await,
             Some(Some(Ok(())))
@@ -166,6 +163,12 @@ impl Fetch {
         {
             return Next::Answer;
         }
+        // While memory is short, a window takes new records only when it is empty.
+        let mut settings = Cow::Borrowed(settings);
+        if part.is_full(&part.registry.lock()) {
+            settings.to_mut().limits.max_record_locks = 1;
+        }
+        let settings = &*settings;
         let sharing = match self.targets.len() {
             1 => 1,
             _ => self
@@ -213,15 +216,33 @@ impl Fetch {
         }
         // The session has ended on another connection meanwhile, and its release may have missed these records.
         if next == Next::Answer && !part.registry.lock().sessions.has(member) {
-            for target in &mut self.targets {
-                (target.records, target.acquired) = Default::default();
-                target
-                    .led
-                    .iter()
-                    .for_each(|led| led.release_all(part, &member.member_id, settings));
-            }
+            self.take_back();
         }
         next
+    }
+
+    fn take_back(&mut self) {
+        for target in self
+            .targets
+            .iter_mut()
+            .filter(|target| !target.acquired.is_empty())
+        {
+            if let Some(led) = &target.led {
+                led.take_back(
+                    &self.part,
+                    (&self.member.member_id, &self.settings),
+                    &target.acquired,
+                );
+            }
+            (target.records, target.acquired) = Default::default();
+        }
+    }
+
+    /// Lets others have their turn, and keeps only what is needed to undo the delivery.
+    pub(super) fn keep_only_delivery(&mut self) {
+        self.leds().for_each(|led| led.pass_turn(&self.settings));
+        self.targets.retain(|target| !target.acquired.is_empty());
+        self.targets.shrink_to_fit();
     }
 
     /// Takes up the settings and rights that have changed while the fetch has waited.
@@ -252,8 +273,12 @@ impl Fetch {
 }
 
 impl Drop for Fetch {
-    /// It may have had the turn of a partition whose records it has left, or not looked at.
+    /// It is dropped when its response begins to leave, or else with its connection. It may have had the turn of a
+    /// partition whose records it has left, or not looked at.
     fn drop(&mut self) {
+        if self.ctx.session.closed().is_set() {
+            self.take_back();
+        }
         self.leds().for_each(|led| led.pass_turn(&self.settings));
     }
 }

@@ -164,7 +164,7 @@ fn enter(
     if epoch == FINAL_EPOCH {
         return Ok((member, Vec::new()));
     }
-    let partitions = sessions.update(&member, &named, &forgotten);
+    let partitions = sessions.update(&member, &named, &forgotten, part.max_bytes / 2);
     drop(registry);
     match partitions {
         Ok(partitions) => Ok((member, partitions)),
@@ -172,7 +172,7 @@ fn enter(
             part.close_session(&member);
             Err(Failure::new(
                 error,
-                "The broker's share sessions have too many partitions.",
+                part.refusal("the session has too many partitions"),
             ))
         }
     }
@@ -188,9 +188,11 @@ fn refuse(part: &SharePart, ctx: &RequestContext, failure: Failure, deadline: In
         ..Default::default()
     };
     let (stop, ctx) = (part.records.stop.clone(), ctx.clone());
+    ctx.session.parks(PARKED_TARGET_BYTES);
     reply(async move {
         if waits {
-            stop.until_set(tokio::time::sleep_until(deadline)).await;
+            stop.until_set(ctx.session.long_poll(tokio::time::sleep_until(deadline)))
+                .await;
         }
         encode(&ctx, response, 0)
     })
@@ -239,7 +241,12 @@ impl Fetch {
             ..Default::default()
         };
         put_partitions!(part, ctx, partitions => response, ShareFetchableTopicResponse);
-        encode(ctx, response, bytes)
+        let mut body = encode(ctx, response, bytes);
+        if bytes > 0 {
+            self.keep_only_delivery();
+            body.keep_until_sent(self);
+        }
+        body
     }
 }
 

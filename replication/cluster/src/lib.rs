@@ -13,6 +13,8 @@ mod apply_error;
 pub mod assign_dirs;
 pub mod broker_changes;
 pub mod brokers;
+#[doc(hidden)]
+pub mod budget;
 pub mod codec;
 pub mod configs;
 #[doc(hidden)]

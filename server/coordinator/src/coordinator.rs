@@ -14,6 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
+use crate::budget::StateBudget;
 use crate::log::CoordinatorLog;
 use crate::shard::{Shard, Shared};
 use crate::state_machine::StateMachine;
@@ -62,6 +63,7 @@ impl<S: StateMachine> Coordinator<S> {
                 clock: Clock {
                     start: clock::now(),
                 },
+                budget: Default::default(),
             }),
             tasks: Handle::current(),
             partitions: AtomicI32::new(partitions),
@@ -70,6 +72,12 @@ impl<S: StateMachine> Coordinator<S> {
             reading: Semaphore::new(1),
             load_times: Mutex::default(),
         })
+    }
+
+    /// Has the shards that are loaded from now on count against `budget`. Only the first call counts.
+    #[doc(hidden)]
+    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+        self.shared.budget.get_or_init(|| Arc::clone(budget));
     }
 
     /// How long partitions with records took to load.

@@ -11,7 +11,9 @@
 mod active;
 mod answer;
 mod batches;
+mod budget;
 mod coordinator;
+mod footprint;
 mod log;
 mod replicated_log;
 mod shard;
@@ -24,7 +26,11 @@ mod tests;
 pub use answer::{Answer, Waiting};
 #[doc(hidden)]
 pub use batches::{RecordSize, append_batches, cut_into_batches, room_for_largest};
+#[doc(hidden)]
+pub use budget::{Charge, Growth, NO_ROOM, StateBudget};
 pub use coordinator::{Coordinator, partition_for};
+#[doc(hidden)]
+pub use footprint::{Footprint, shrink};
 pub use log::{Appended, Commit, CoordinatorLog, LoadedChunk, coordinator_error};
 pub use replicated_log::ReplicatedLog;
 pub use shard::Shard;

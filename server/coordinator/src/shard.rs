@@ -2,7 +2,7 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
 use highwater_host::aside;
@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use crate::active::Active;
 use crate::answer::Waiting;
+use crate::budget::StateBudget;
 use crate::log::{Commit, CoordinatorLog};
 use crate::state_machine::{Effects, Now, ReplyToken, StateMachine};
 use crate::time::Clock;
@@ -24,6 +25,7 @@ pub(crate) struct Shared<S: StateMachine> {
     pub(crate) new_state: Box<dyn Fn(i32, i32) -> S + Send + Sync>,
     pub(crate) perform: Box<Perform<S>>,
     pub(crate) clock: Clock,
+    pub(crate) budget: OnceLock<Arc<StateBudget>>,
 }
 
 /// A partition that this broker leads. Each loading makes a new shard, so a late result never reaches a later state.
@@ -193,6 +195,9 @@ impl<S: StateMachine> Shard<S> {
         }
         let now = self.shared.clock.now();
         let effects = state.on_loaded(now);
+        if let (Some(charge), Some(budget)) = (state.charge(), self.shared.budget.get()) {
+            charge.begin(Arc::clone(budget));
+        }
         let log = self.shared.log.clone();
         let active = Active::new(state, self.partition, self.leader_epoch, log, loaded);
         inner.phase = Phase::Active(Box::new(active));
@@ -258,16 +263,35 @@ impl<S: StateMachine> Inner<S> {
             self.unload();
             actions.clear();
         }
+        if let Phase::Active(active) = &mut self.phase
+            && (active.state.charge()).is_some_and(|charge| charge.is_due(now.monotonic_ms))
+        {
+            let bytes = active.state.measure();
+            active
+                .state
+                .charge()
+                .into_iter()
+                .for_each(|charge| charge.set(bytes));
+        }
         actions
     }
 
     /// Whether the task has to sleep for an earlier deadline. A later one is left for when it wakes: timeouts that are
     /// set and cancelled all the time cost nothing then.
     fn arm(&mut self) -> bool {
-        let Phase::Active(active) = &self.phase else {
+        let Phase::Active(active) = &mut self.phase else {
             return false;
         };
-        let next_ms = active.state.next_deadline_ms();
+        let measure_ms = active
+            .state
+            .charge()
+            .and_then(|charge| charge.deadline_ms());
+        let next_ms = active
+            .state
+            .next_deadline_ms()
+            .into_iter()
+            .chain(measure_ms)
+            .min();
         let next_ms = next_ms.map(|next_ms| next_ms.max(self.next_pass_ms));
         let is_earlier = next_ms.unwrap_or(i64::MAX) < self.armed_ms.unwrap_or(i64::MAX);
         if is_earlier {

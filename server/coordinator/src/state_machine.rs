@@ -2,6 +2,8 @@
 
 use kafka_protocol::ResponseError;
 
+use crate::budget::Charge;
+
 /// The time of an event, on both clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
@@ -63,6 +65,18 @@ pub trait StateMachine: Sized + Send + 'static {
         result: Result<i64, ResponseError>,
         now: Now,
     ) -> Effects<Self>;
+
+    /// Its part of the budget, if it has one.
+    #[doc(hidden)]
+    fn charge(&mut self) -> Option<&mut Charge> {
+        None
+    }
+
+    /// Its [footprint](crate::Footprint).
+    #[doc(hidden)]
+    fn measure(&self) -> usize {
+        0
+    }
 
     /// Last answers to parked requests. All others end without a reply.
     fn unload(self) -> Vec<(ReplyToken, Self::Reply)> {

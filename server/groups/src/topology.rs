@@ -16,7 +16,7 @@ pub type Tasks = BTreeSet<TaskId>;
 pub type TaskOffsets = BTreeMap<TaskId, i64>;
 
 /// What an application reads and writes. Every list keeps the order in which it was sent.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Topology {
     /// The epoch that the application gives it.
     pub epoch: i32,
@@ -25,7 +25,7 @@ pub struct Topology {
 }
 
 /// A part of a topology that runs as one task for each partition of its sources.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Subtopology {
     /// Its id, unique in the topology.
     pub id: SubtopologyId,
@@ -44,7 +44,7 @@ pub struct Subtopology {
 }
 
 /// An internal topic of an application.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicInfo {
     /// Its name.
     pub name: Arc<str>,
@@ -57,7 +57,7 @@ pub struct TopicInfo {
 }
 
 /// Sources that are joined, as indexes into the lists of their subtopology.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CopartitionGroup {
     /// Into [`Subtopology::source_topics`].
     pub source_topics: Vec<i16>,
@@ -79,4 +79,14 @@ pub fn by_subtopology<'a>(
         }
     }
     subtopologies
+}
+
+highwater_coordinator::footprint! {
+    Topology { subtopologies; epoch }
+    Subtopology {
+        id, source_topics, source_topic_regex, state_changelog_topics, repartition_sink_topics,
+        repartition_source_topics, copartition_groups;
+    }
+    TopicInfo { name, topic_configs; partitions, replication_factor }
+    CopartitionGroup { source_topics, source_topic_regex, repartition_source_topics; }
 }

@@ -65,3 +65,34 @@ pub(crate) fn read_ahead(jobs: Vec<impl FnOnce() + Send + 'static>) {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_job_waits_while_as_many_run_as_may() {
+        for (jobs, most) in [
+            (BlockingJobs::for_inflating(MEMORY_PER_JOB), 1),
+            (BlockingJobs::for_extreme_inflating(), 1),
+            (BlockingJobs::for_lookups(), MAX_LOOKUPS),
+        ] {
+            let cx = &mut Context::from_waker(Waker::noop());
+            let gate = Arc::new(tokio::sync::RwLock::new(()));
+            let closed = gate.write().await;
+            let job = |gate: Arc<tokio::sync::RwLock<()>>| move || drop(gate.blocking_read());
+            for _ in 0..most {
+                // The job goes on without its future.
+                assert!(pin!(jobs.run(job(Arc::clone(&gate)))).poll(cx).is_pending());
+            }
+            let mut next = pin!(jobs.run(|| 7));
+            assert!(next.as_mut().poll(cx).is_pending());
+            assert_eq!(jobs.0.available_permits(), 0);
+            drop(closed);
+            assert_eq!(next.await.unwrap(), 7);
+        }
+    }
+}

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use highwater_config::share::ShareCoordinatorConfig;
-use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, partition_for};
+use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, StateBudget, partition_for};
 use highwater_host::task;
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
@@ -19,8 +19,6 @@ use parking_lot::RwLock;
 use crate::log::ShareLog;
 use crate::operation::{Operation, Outcome, failure};
 use crate::state::{Context, Prune, ShareShard};
-
-const LOAD_BUFFER_BYTES: usize = 5 * 1024 * 1024;
 
 /// The text whose hash decides on the partition, which FindCoordinator also takes.
 fn coordinator_key(key: &SharePartitionKey) -> String {
@@ -67,7 +65,11 @@ impl ShareCoordinator {
     pub fn new(config: ShareCoordinatorConfig, replicas: Arc<ReplicaManager>) -> Arc<Self> {
         let codec = u8::try_from(config.compression_codec).unwrap_or_default();
         let log = Arc::new(ShareLog {
-            log: ReplicatedLog::new(replicas, SHARE_GROUP_STATE_TOPIC, LOAD_BUFFER_BYTES),
+            log: ReplicatedLog::new(
+                replicas,
+                SHARE_GROUP_STATE_TOPIC,
+                ReplicatedLog::default_load_bytes(),
+            ),
             compression: Compression::from_id(codec).unwrap_or(Compression::None),
         });
         let image = Arc::<RwLock<Option<Arc<ClusterImage>>>>::default();
@@ -82,6 +84,7 @@ impl ShareCoordinator {
             config,
             exists: Box::new(exists),
             writes: AtomicU64::new(0),
+            group_ids: Default::default(),
         });
         let of_shards = Arc::clone(&context);
         let shards = Coordinator::new(
@@ -98,6 +101,12 @@ impl ShareCoordinator {
             context,
             image,
         })
+    }
+
+    /// Has its state count against `budget`. To be called before the start.
+    #[doc(hidden)]
+    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+        self.shards.set_budget(budget);
     }
 
     /// Takes up the partitions that `local_broker` leads when the broker starts. `image` must be current.

@@ -1,10 +1,10 @@
 //! The five calls to the share coordinator.
 
-use highwater_share::{Failure, SharePartitionKey, StateBatch, StoredState, UNKNOWN_OFFSET};
+use highwater_share::{
+    Failure, MAX_STATE_BATCHES, SharePartitionKey, StateBatch, StoredState, UNKNOWN_OFFSET,
+};
 use kafka_protocol::ResponseError;
 
-/// The most batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
-pub(crate) const MAX_BATCHES: usize = 50_000;
 /// The longest group id that a record's key can hold.
 const MAX_GROUP_ID_BYTES: usize = i16::MAX as usize;
 
@@ -68,9 +68,9 @@ pub(crate) fn invalid(message: impl Into<String>) -> Failure {
 }
 
 pub(crate) fn check_batch_count(batches: &[StateBatch]) -> Result<(), Failure> {
-    if batches.len() > MAX_BATCHES {
+    if batches.len() > MAX_STATE_BATCHES {
         return Err(invalid(format!(
-            "A share partition cannot have more than {MAX_BATCHES} state batches."
+            "A share partition cannot have more than {MAX_STATE_BATCHES} state batches."
         )));
     }
     Ok(())

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
-use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, Shard, partition_for};
+use highwater_coordinator::{
+    Answer, Coordinator, ReplicatedLog, Shard, StateBudget, partition_for,
+};
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -80,6 +82,12 @@ impl TransactionCoordinator {
             feature_level,
             max_timeout_ms: settings.max_timeout_ms,
         })
+    }
+
+    /// Has its state count against `budget`. To be called before the start.
+    #[doc(hidden)]
+    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+        self.shards.set_budget(budget);
     }
 
     /// Takes up the partitions that `local_broker` leads when the broker starts.

@@ -157,6 +157,28 @@ impl Log {
         producers.last_sequence(producer_id, producer_epoch)
     }
 
+    /// Whether the log keeps the state of this producer.
+    #[doc(hidden)]
+    pub fn knows_producer(&self, producer_id: i64) -> bool {
+        aside::lock(&self.writer).producers.has(producer_id)
+    }
+
+    /// Forgets the producers that have written nothing since a call at least `idle_ms` ago, and returns their number.
+    #[doc(hidden)]
+    pub fn forget_idle_producers(&self, now_ms: i64, idle_ms: i64) -> usize {
+        let mut writer = self.writer.lock();
+        let removed = writer.producers.remove_idle(now_ms, idle_ms);
+        // Otherwise recovery would find them all again. It may replace a snapshot that is on the disk, so it is synced.
+        if removed > 0 {
+            let (offset, snapshot) = (self.log_end_offset(), writer.producers.snapshot());
+            let dir = &self.location().dir;
+            if let Err(error) = snapshot_file::write_snapshot(dir, offset, &snapshot, true) {
+                tracing::warn!(%error, "cannot write a producer snapshot");
+            }
+        }
+        removed
+    }
+
     /// How many producers are known.
     pub fn producer_count(&self) -> usize {
         aside::lock(&self.writer).producers.len()

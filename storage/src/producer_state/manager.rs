@@ -1,9 +1,11 @@
 //! All producers of a partition.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
 use tracing::warn;
 
+use super::census::Counted;
 use super::entry::{BatchMetadata, ProducerStateEntry};
 use super::history::HistoryScan;
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
@@ -59,6 +61,9 @@ pub struct ProducerStateManager {
     pub(crate) verifications: Verifications,
     map_end_offset: i64,
     last_snapshot_offset: i64,
+    counted: Counted,
+    /// The time and the end of the log at which [`remove_idle`](Self::remove_idle) began to watch.
+    watched_since: Option<(i64, i64)>,
 }
 
 impl ProducerStateManager {
@@ -72,6 +77,8 @@ impl ProducerStateManager {
             verifications: Verifications::default(),
             map_end_offset: 0,
             last_snapshot_offset: 0,
+            counted: Counted::default(),
+            watched_since: None,
         }
     }
 
@@ -143,8 +150,27 @@ impl ProducerStateManager {
         now_ms: i64,
     ) -> Result<Option<VerificationGuard>, AppendError> {
         let entry = self.producers.get(&producer_id);
-        self.verifications
-            .begin(entry, producer_id, epoch, sequence, now_ms)
+        let guard = (self.verifications).begin(entry, producer_id, epoch, sequence, now_ms);
+        self.count();
+        guard
+    }
+
+    fn count(&mut self) {
+        (self.counted).set(self.producers.len() + self.verifications.len());
+    }
+
+    fn entry(&mut self, header: &BatchHeader) -> &mut ProducerStateEntry {
+        let (known, id) = (
+            self.producers.len() + self.verifications.len(),
+            header.producer_id,
+        );
+        let entry = self.producers.entry(id);
+        (self.counted).set(known + usize::from(matches!(entry, Entry::Vacant(_))));
+        entry.or_insert_with(|| ProducerStateEntry::new(header.producer_epoch))
+    }
+
+    pub(crate) fn has(&self, producer_id: i64) -> bool {
+        self.producers.contains_key(&producer_id)
     }
 
     pub(crate) fn check_transaction(
@@ -240,10 +266,7 @@ impl ProducerStateManager {
             };
         }
         // Compaction keeps a producer's last batch without its records, so the header alone counts.
-        let entry = self
-            .producers
-            .entry(header.producer_id)
-            .or_insert_with(|| ProducerStateEntry::new(header.producer_epoch));
+        let entry = self.entry(header);
         entry.add_batch(header.producer_epoch, BatchMetadata::of(header));
         if header.is_transactional() && entry.current_txn_first_offset.is_none() {
             entry.current_txn_first_offset = Some(header.base_offset);
@@ -258,10 +281,7 @@ impl ProducerStateManager {
         header: &BatchHeader,
         marker: EndTransactionMarker,
     ) -> Option<CompletedTxn> {
-        let entry = self
-            .producers
-            .entry(header.producer_id)
-            .or_insert_with(|| ProducerStateEntry::new(header.producer_epoch));
+        let entry = self.entry(header);
         let first_offset = entry.current_txn_first_offset;
         entry.end_transaction(
             header.producer_epoch,
@@ -293,9 +313,7 @@ impl ProducerStateManager {
     /// Compaction keeps a producer's last marker without its record, for its epoch.
     fn apply_emptied_marker(&mut self, header: &BatchHeader) {
         if header.records_count == 0 {
-            self.producers
-                .entry(header.producer_id)
-                .or_insert_with(|| ProducerStateEntry::new(header.producer_epoch))
+            self.entry(header)
                 .advance_epoch(header.producer_epoch, header.max_timestamp);
         }
     }
@@ -337,13 +355,35 @@ impl ProducerStateManager {
     /// old. Gives how many there were.
     pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
+        self.remove(|entry| is_expired(entry, now_ms, expiration_ms))
+    }
+
+    /// When memory is short: forgets the producers without an open transaction that have written nothing since a call at
+    /// least `idle_ms` ago. Offsets tell that, since the timestamps of batches are the clients' own.
+    pub(crate) fn remove_idle(&mut self, now_ms: i64, idle_ms: i64) -> usize {
+        let now = (now_ms, self.map_end_offset);
+        let (since_ms, end_offset) = *self.watched_since.get_or_insert(now);
+        if now_ms - since_ms < idle_ms {
+            return 0;
+        }
+        self.watched_since = Some(now);
+        self.verifications.remove_expired(now_ms, idle_ms);
+        self.remove(|entry| match entry.last_batch() {
+            Some(batch) => {
+                batch.last_offset < end_offset && entry.current_txn_first_offset.is_none()
+            }
+            None => is_expired(entry, now_ms, idle_ms),
+        })
+    }
+
+    fn remove(&mut self, is_meant: impl Fn(&ProducerStateEntry) -> bool) -> usize {
         let before = self.producers.len();
-        self.producers
-            .retain(|_, entry| !is_expired(entry, now_ms, expiration_ms));
+        self.producers.retain(|_, entry| !is_meant(entry));
         let removed = before - self.producers.len();
         if removed > 0 {
             self.producers.shrink_to_fit();
         }
+        self.count();
         removed
     }
 
@@ -355,6 +395,8 @@ impl ProducerStateManager {
         self.verifications.clear();
         self.map_end_offset = offset;
         self.last_snapshot_offset = offset;
+        self.watched_since = None;
+        self.count();
     }
 
     /// Replaces everything by a snapshot that was taken at `offset`, less the producers that have
@@ -377,6 +419,7 @@ impl ProducerStateManager {
             }
             self.producers.insert(restored.producer_id, entry);
         }
+        self.count();
     }
 
     /// The state as a snapshot at [`ProducerStateManager::map_end_offset`], by producer id.

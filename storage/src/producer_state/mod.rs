@@ -10,6 +10,7 @@
 //!
 //! [applied]: ProducerStateManager::apply
 
+mod census;
 mod compaction;
 mod entry;
 mod history;
@@ -18,6 +19,7 @@ mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
+pub use census::producer_state_bytes;
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;

@@ -158,6 +158,10 @@ impl Verifications {
         self.0.shrink_to_fit();
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Invalidates all guards.
     pub(crate) fn clear(&mut self) {
         self.0.clear();

@@ -17,11 +17,16 @@ type RuleResult<R> = Result<(Vec<MetadataRecord>, R), ClusterError>;
 /// Runs `rule` on the controller's latest image, waits until its records are committed and published, and returns its
 /// response.
 pub(super) async fn submit<R: Send + 'static>(
-    controller: &ControllerHandle,
+    part: &ClusterPart,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
-    let response = commit(controller, rule).await;
-    controller.until_published().await;
+    let budget = part.metadata_budget.clone();
+    let within_budget = move |image: &ClusterImage| {
+        let (records, response) = rule(image)?;
+        budget.admit(image, &records).map(|()| (records, response))
+    };
+    let response = commit(&part.controller, within_budget).await;
+    part.controller.until_published().await;
     response
 }
 
@@ -44,7 +49,7 @@ pub(super) async fn commit<R: Send + 'static>(
 
 /// [`submit`] with the client's timeout. As in Kafka, a timeout of 0 or less expires before anything is submitted.
 pub(super) async fn submit_within<R: Send + 'static>(
-    controller: &ControllerHandle,
+    part: &ClusterPart,
     timeout_ms: i32,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
@@ -52,7 +57,7 @@ pub(super) async fn submit_within<R: Send + 'static>(
     let Ok(timeout_ms @ 1..) = u64::try_from(timeout_ms) else {
         return Err(timed_out);
     };
-    tokio::time::timeout(Duration::from_millis(timeout_ms), submit(controller, rule))
+    tokio::time::timeout(Duration::from_millis(timeout_ms), submit(part, rule))
         .await
         .unwrap_or(Err(timed_out))
 }

@@ -1,6 +1,8 @@
 //! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
 //! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -9,6 +11,8 @@ use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::Log;
+use highwater_storage::producer_state::producer_state_bytes;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, timeout, timeout_at};
@@ -22,6 +26,9 @@ const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
 /// A directory hangs when a call takes this long, or a whole session if that is longer. If the node is also the active
 /// controller, an election and a session may pass after that before other replicas lead.
 const MAX_CALL: Duration = Duration::from_secs(15);
+/// The default time for which librdkafka repeats a batch; Java's is shorter. A batch that is repeated after its producer
+/// was forgotten is stored twice.
+const IDLE_PRODUCER_MS: i64 = 300_000;
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The periodic work of a broker.
@@ -90,6 +97,32 @@ impl Background {
             replicas.look_for_space();
         });
         background
+    }
+
+    /// From half of `max_bytes` on, watches which producers are idle. From seven eighths on, those do not get all of
+    /// `producer.id.expiration.ms`.
+    pub(super) fn start_forgetting_producers(&mut self, max_bytes: usize) {
+        let (interval, has_warned) = (HOUSEKEEPING_INTERVAL, AtomicBool::new(false));
+        let is_short = move |_| async move {
+            while {
+                tokio::time::sleep(interval).await;
+                producer_state_bytes() <= max_bytes / 2
+            } {}
+        };
+        self.every_and_on("idle producers", YEAR, YEAR, is_short, move |replicas| {
+            let logs = replicas.logs().logs();
+            let is_nearly_full = producer_state_bytes() > max_bytes / 8 * 7;
+            let idle_ms = if is_nearly_full { IDLE_PRODUCER_MS } else { i64::MAX };
+            let forget = |log: &Arc<Log>| log.forget_idle_producers(now_ms(), idle_ms);
+            let producers: usize = logs.iter().map(forget).sum();
+            if producers > 0 {
+                tracing::info!(producers, "forgot idle producers early, for producer.state.max.bytes={max_bytes}");
+            }
+            let is_full = producer_state_bytes() > max_bytes;
+            if !has_warned.swap(is_full, Relaxed) && is_full {
+                tracing::warn!("Produce is refused for new producers: producer.state.max.bytes={max_bytes} is used up");
+            }
+        });
     }
 
     /// Begins compaction, with rests of `log.cleaner.backoff.ms` as it is at the time.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Authorizer;
-use highwater_config::{DynamicConfig, MetricsConfig};
+use highwater_config::{Budget, DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_coordinator::StateBudget;
 use highwater_network::NetworkMetrics;
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::ControllerChannels;
@@ -16,6 +17,7 @@ use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
+use highwater_replication::cluster::budget::MetadataBudget;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share_coordinator::ShareCoordinator;
@@ -50,9 +52,10 @@ pub(super) fn components(
     let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
     let memory_bytes = highwater_host::process_memory();
+    let budget = |budget| config.static_config().budget(budget, memory_bytes);
     let fetch_sessions =
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
-            .within(memory_bytes / 16);
+            .within(budget(Budget::FETCH_SESSIONS));
     let groups = group_coordinator(&current, &replicas);
     let producer_ids = ProducerIdManager::new(
         controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),
@@ -89,6 +92,10 @@ pub(super) fn components(
         auto_topics.clone(),
         stop.clone(),
     ));
+    let state_budget = StateBudget::new(budget(Budget::COORDINATORS));
+    groups.set_budget(&state_budget);
+    transactions.set_budget(&state_budget);
+    share_coordinator.set_budget(&state_budget);
     groups.set_share_persister(persister.clone());
     groups.set_share_config(config.share().groups.clone());
     groups.set_streams_config(config.streams().as_ref().clone());
@@ -101,6 +108,7 @@ pub(super) fn components(
         replicas: Arc::clone(&replicas),
         fetch_sessions: fetch_sessions.clone(),
         fetch_max_bytes: current.fetch_max_bytes,
+        max_producer_bytes: budget(Budget::PRODUCERS),
         controller: controller.clone(),
         verifier: Arc::clone(&verifier),
         marker_writer,
@@ -124,7 +132,7 @@ pub(super) fn components(
     );
     let parts = Parts {
         share: Arc::new(share),
-        records,
+        records: Arc::clone(&records),
         groups: Arc::new(GroupsPart {
             authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),
@@ -141,6 +149,7 @@ pub(super) fn components(
             groups: Arc::clone(&groups),
             producer_ids: producer_ids.clone(),
             controller: controller.clone(),
+            records,
         },
         cluster: Arc::new(ClusterPart {
             authorizer: authorizer.clone(),
@@ -149,6 +158,7 @@ pub(super) fn components(
             config: Arc::clone(&config),
             replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
+            metadata_budget: MetadataBudget::new(budget(Budget::METADATA), controller.broker_id()),
             auto_topics: auto_topics.clone(),
             refusals: refusals.clone(),
             stop: stop.clone(),

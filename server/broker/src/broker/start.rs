@@ -239,6 +239,7 @@ impl RunningBroker {
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         let mut background = Background::start(&broker.replicas, current);
+        background.start_forgetting_producers(broker.parts.records.max_producer_bytes);
         background.start_cleaner(&broker.config, broker.controller.publisher());
         self.background = Some(background);
         Ok(())

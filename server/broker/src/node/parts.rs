@@ -14,6 +14,7 @@ use highwater_peer::transactions::TxnVerifier;
 use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
+use highwater_replication::cluster::budget::MetadataBudget;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
@@ -49,6 +50,7 @@ pub(crate) struct TransactionsPart {
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) producer_ids: ProducerIdManager,
     pub(crate) controller: ControllerHandle,
+    pub(crate) records: Arc<RecordsPart>,
 }
 
 /// For the APIs that describe and change topics, configurations and the cluster.
@@ -59,6 +61,7 @@ pub(crate) struct ClusterPart {
     pub(crate) config: Arc<DynamicConfig>,
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) security: Arc<NodeSecurity>,
+    pub(crate) metadata_budget: MetadataBudget,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) refusals: Refusals,
     pub(crate) stop: StopFlag,

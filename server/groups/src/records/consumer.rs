@@ -438,3 +438,16 @@ impl ResolvedRegex {
         Ok(Arc::new(resolved))
     }
 }
+
+highwater_coordinator::footprint! {
+    Subscription { instance_id, rack_id, client_id, client_host, topics, regex, assignor, classic; rebalance_timeout_ms }
+    ClassicMember { protocols; session_timeout_ms }
+    CurrentAssignment { assigned, pending_revocation; epoch, previous_epoch, state }
+}
+
+impl highwater_coordinator::Footprint for ResolvedRegex {
+    /// The names are shared with the metadata only until they are loaded from the log.
+    fn heap_bytes(&self) -> usize {
+        self.topics.iter().map(|name| 64 + name.len()).sum()
+    }
+}

@@ -160,3 +160,13 @@ impl Part {
         }
     }
 }
+
+highwater_coordinator::footprint! {
+    AssignmentBasis { settings; validated_topology_epoch, description_epochs }
+    StreamThread { process_id, endpoint, tags; topology_epoch }
+    Endpoint { host; port }
+    TasksByRole { active, standby, warmup; }
+    CurrentTasks { assigned, pending_revocation, active_since; }
+}
+
+impl highwater_coordinator::Footprint for Role {}

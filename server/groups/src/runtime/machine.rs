@@ -4,8 +4,8 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use highwater_coordinator::{
-    Appended, Commit, CoordinatorLog, Effects, LoadedChunk, Now, ReplyToken, StateMachine,
-    append_batches, cut_into_batches,
+    Appended, Charge, Commit, CoordinatorLog, Effects, Footprint, LoadedChunk, Now, ReplyToken,
+    StateMachine, append_batches, cut_into_batches,
 };
 use kafka_protocol::ResponseError;
 
@@ -111,6 +111,14 @@ impl StateMachine for Groups {
 
     fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
         self.0.unload().replies
+    }
+
+    fn charge(&mut self) -> Option<&mut Charge> {
+        Some(&mut self.0.charge)
+    }
+
+    fn measure(&self) -> usize {
+        self.0.heap_bytes()
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use highwater_config::settings::GroupConfig;
 pub use highwater_coordinator::Answer;
-use highwater_coordinator::{Coordinator, Now, ReplyToken, Shard};
+use highwater_coordinator::{Coordinator, Now, ReplyToken, Shard, StateBudget};
 use highwater_host::random;
 use highwater_share::Persister;
 use kafka_protocol::ResponseError;
@@ -73,6 +73,12 @@ impl GroupCoordinator {
                 move |shard, action| actions.perform(shard, action),
             ),
         })
+    }
+
+    /// Has its state count against `budget`. To be called before the start.
+    #[doc(hidden)]
+    pub fn set_budget(&self, budget: &Arc<StateBudget>) {
+        self.shards.set_budget(budget);
     }
 
     /// The settings.

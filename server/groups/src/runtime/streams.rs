@@ -9,7 +9,9 @@ use highwater_replication::cluster::image::STREAMS_VERSION_FEATURE;
 use kafka_protocol::ResponseError;
 
 use super::GroupCoordinator;
-use crate::state::{GroupReply, Refusal, StreamsGroupDescription, StreamsHeartbeat, StreamsReply};
+use crate::state::{
+    GroupReply, Refusal, StreamsGroupDescription, StreamsHeartbeat, StreamsReply, too_large,
+};
 
 #[doc(hidden)]
 impl GroupCoordinator {
@@ -40,7 +42,8 @@ impl GroupCoordinator {
         };
         let answer = waiting.answer(|written| match written {
             Some(GroupReply::Written(Ok(()))) => Ok(reply),
-            Some(GroupReply::Written(Err(error))) => Err(not_stored(error)),
+            Some(GroupReply::Written(Err(ResponseError::UnknownServerError))) => Err(too_large()),
+            Some(GroupReply::Written(Err(error))) => Err(error.into()),
             _ => Err(ResponseError::NotCoordinator.into()),
         });
         let timed_out = Err(ResponseError::CoordinatorNotAvailable.into());
@@ -62,15 +65,5 @@ impl GroupCoordinator {
     /// How many new epochs of Streams groups were committed since the start.
     pub fn streams_group_rebalances(&self) -> u64 {
         self.streams.rebalances.load(Ordering::Relaxed)
-    }
-}
-
-/// The log's refusal of what is too large has no code of its own, and ends the application.
-fn not_stored(error: ResponseError) -> Refusal {
-    let cause = "The group could not be stored. Its topology, or the tasks of one member, may be larger than \
-                 max.message.bytes of __consumer_offsets.";
-    Refusal {
-        error,
-        message: (error == ResponseError::UnknownServerError).then(|| cause.to_owned()),
     }
 }

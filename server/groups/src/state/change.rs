@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use kafka_protocol::ResponseError;
 
 use super::cluster::Cluster;
-use super::consumer::ConsumerGroup;
+use super::consumer::{ConsumerGroup, Refusal};
 use super::effects::{Action, AfterAppend, Changed, Effects};
 use super::group::Group;
 use super::replies::{GroupReply, ReplyToken};
@@ -43,6 +43,15 @@ pub(super) struct Change<'a> {
     records: Vec<(GroupRecord, Option<StreamsFields>)>,
     undo: Vec<Part>,
     notes: Vec<String>,
+    /// Whether the group did not exist before.
+    pub(super) is_new: bool,
+    /// The memory of the values that were put, and of those that they have replaced.
+    pub(super) added_bytes: usize,
+    pub(super) removed_bytes: usize,
+    /// Whether the budget has room for the difference.
+    pub(super) is_admitted: bool,
+    /// Under this key a refusal is [remembered](super::memory::Refused).
+    pub(super) heartbeat: Option<u64>,
 }
 
 impl Change<'_> {
@@ -59,11 +68,22 @@ impl Change<'_> {
     }
 
     pub(super) fn put_part(&mut self, part: Part) {
-        self.undo.push(self.group.apply(part.clone()));
+        let replaced = self.group.apply(part.clone());
+        self.added_bytes += part.value_bytes();
+        self.removed_bytes += replaced.value_bytes();
+        self.undo.push(replaced);
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
         let (group, record) = (self.id.clone(), part.record);
         self.records
             .push((GroupRecord::Consumer { group, record }, part.streams));
+    }
+
+    pub(super) fn has_records(&self) -> bool {
+        !self.records.is_empty()
+    }
+
+    pub(super) fn replaced(&self) -> &[Part] {
+        &self.undo
     }
 
     /// A line for the log, written only if the change is committed.
@@ -101,6 +121,9 @@ impl Change<'_> {
     }
 
     fn end_with<R>(self, then: impl FnOnce(&mut GroupShard, &mut Effects, Changed) -> R) -> R {
+        if !self.is_admitted {
+            (self.shard.charge).note(self.added_bytes.abs_diff(self.removed_bytes));
+        }
         if self.group.stored.exists() {
             let groups = self.shard.appended_mut(self.group_type);
             groups.insert(self.id.clone(), self.group);
@@ -111,13 +134,21 @@ impl Change<'_> {
             records: self.records,
             undo: self.undo,
             notes: self.notes,
+            heartbeat: self.heartbeat,
         };
         then(self.shard, self.effects, changed)
     }
 
     /// Appends the records. The reply is sent when they and all before them are committed.
-    pub(super) fn append(self, reply: Option<(ReplyToken, GroupReply)>) {
-        self.end_with(|_, effects, changed| effects.append_changes(vec![changed], reply));
+    pub(super) fn append(mut self, reply: Option<(ReplyToken, GroupReply)>) {
+        let (admitted, now) = (self.admit_growth("A change of a group"), self.now);
+        self.end_with(|shard, effects, changed| match admitted {
+            Ok(()) => effects.append_changes(vec![changed], reply),
+            Err(Refusal { error, .. }) => {
+                shard.undo(changed, error, now, effects);
+                (effects.replies).extend(reply.map(|(token, reply)| (token, reply.failed(error))));
+            }
+        });
     }
 
     /// Takes everything back and replies at once.
@@ -189,6 +220,7 @@ impl GroupShard {
             Some((_, group)) if group_type != GroupType::Share => group.stored.group_type(),
             _ => group_type,
         };
+        let is_new = known.is_none();
         let (id, group) = known.unwrap_or_else(|| (group_id.clone(), Box::default()));
         Change {
             cluster: self.cluster.load_full(),
@@ -201,6 +233,11 @@ impl GroupShard {
             records: Vec::new(),
             undo: Vec::new(),
             notes: Vec::new(),
+            is_new,
+            added_bytes: 0,
+            removed_bytes: 0,
+            is_admitted: false,
+            heartbeat: None,
         }
     }
 
@@ -252,8 +289,10 @@ impl GroupShard {
             group_type,
             records,
             undo,
+            heartbeat,
             ..
         } = changed;
+        self.remember_refused(heartbeat.filter(|_| error == TOO_LARGE), None);
         let groups = self.appended_mut(group_type);
         let group = groups.entry(id.clone()).or_default();
         group.take_back(undo.clone());

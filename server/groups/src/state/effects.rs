@@ -37,6 +37,8 @@ pub struct Changed {
     pub(super) undo: Vec<Part>,
     /// For the log.
     pub(super) notes: Vec<String>,
+    /// The heartbeat that has made it, as a key of [`Refused`](super::memory::Refused).
+    pub(super) heartbeat: Option<u64>,
 }
 
 impl Changed {

@@ -1,6 +1,7 @@
 //! One group: who is in it, and what each change of its members means for the counts kept about them.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -86,8 +87,9 @@ pub struct Group {
     pub(super) supported_protocols: HashMap<Arc<str>, usize>,
     /// How many members have a JoinGroup parked.
     pub(super) awaiting_join: usize,
-    /// The topics of all members of a consumer group; `None` when it is not one or cannot be determined.
-    pub(super) subscribed_topics: Option<HashSet<Arc<str>>>,
+    /// The sorted hashes of the topics of all members of a consumer group; `None` when it is not one or cannot be
+    /// determined. The names would take ten times the memory of the subscriptions.
+    pub(super) subscribed_topics: Option<Vec<u64>>,
     /// A member was added since the delay of the first rebalance began.
     pub(super) new_member_added: bool,
     pub(super) join_timer: Option<JoinTimer>,
@@ -165,7 +167,7 @@ impl Group {
     /// Whether a topic is consumed; if that cannot be determined, a consumer group is taken to consume every topic.
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
-            Some(topics) => topics.contains(topic),
+            Some(topics) => topics.binary_search(&hash_of(topic)).is_ok(),
             None => self.uses_consumer_protocol(),
         }
     }
@@ -404,18 +406,18 @@ impl Group {
     }
 
     /// The topics that consumers subscribe to, read from their metadata for the chosen protocol.
-    pub(super) fn compute_subscribed_topics(&self) -> Option<HashSet<Arc<str>>> {
+    pub(super) fn compute_subscribed_topics(&self) -> Option<Vec<u64>> {
         if !self.uses_consumer_protocol() {
             return None;
         }
-        let mut topics = HashSet::new();
         if self.members.is_empty() {
-            return Some(topics);
+            return Some(Vec::new());
         }
+        let mut topics = BTreeSet::new();
         let protocol = self.protocol_name.as_deref()?;
         for member in self.members.values() {
             match subscribed_topics(&member.metadata(Some(protocol))) {
-                Ok(subscribed) => topics.extend(subscribed),
+                Ok(subscribed) => topics.extend(subscribed.iter().map(|name| hash_of(name))),
                 Err(_) => {
                     tracing::warn!(
                         group = &*self.id,
@@ -426,7 +428,7 @@ impl Group {
                 }
             }
         }
-        Some(topics)
+        Some(Vec::from_iter(topics))
     }
 
     /// The group as a record, with these assignments.
@@ -453,5 +455,22 @@ impl Group {
                 members: members.collect(),
             }),
         }
+    }
+}
+
+fn hash_of(topic: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(topic)
+}
+
+highwater_coordinator::footprint! {
+    CommittedOffset {
+        metadata;
+        offset, leader_epoch, commit_timestamp_ms, expire_timestamp_ms, topic_id, record_offset
+    }
+    Group {
+        id, protocol_type, protocol_name, leader, members, static_members, pending_joins, pending_syncs,
+        supported_protocols, subscribed_topics, offsets;
+        state, previous_state, state_timestamp_ms, generation, is_storing_assignment, awaiting_join, new_member_added,
+        join_timer, sync_deadline_ms
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_coordinator::NO_ROOM;
 use kafka_protocol::ResponseError;
 
 use super::change::{MAX_REQUEST_BYTES, TOO_LARGE};
@@ -81,6 +82,9 @@ impl GroupShard {
                         change.refuse(token, GroupReply::Join(JoinReply::error(error, "")))
                     }
                 }
+            }
+            _ if self.admit_join(&request).is_err() => {
+                effects.join(token, JoinReply::error(NO_ROOM, &request.member_id));
             }
             None if self.groups.contains_key(&group_id) => {
                 self.with_group(&group_id, now, &mut effects, |group, step| {

@@ -80,3 +80,11 @@ impl Member {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
     }
 }
+
+highwater_coordinator::footprint! {
+    MemberProtocol { name, metadata; }
+    Member {
+        id, instance_id, client_id, client_host, protocols, assignment;
+        session_timeout_ms, rebalance_timeout_ms, awaiting_join, awaiting_sync, is_new, heartbeat_deadline_ms, timer_at_ms
+    }
+}

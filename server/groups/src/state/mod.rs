@@ -20,6 +20,7 @@ mod group;
 mod join;
 mod member;
 mod membership;
+mod memory;
 mod offsets;
 mod pending;
 mod producer;
@@ -48,6 +49,7 @@ pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;
 pub use member::{Member, MemberProtocol};
 pub use membership::LeavingMember;
+pub(crate) use memory::too_large;
 pub use offsets::{CommitRequest, OffsetToCommit};
 pub use producer::{TransactionMarker, TransactionalBatch, TransactionalProducer};
 #[doc(hidden)]

@@ -86,7 +86,7 @@ impl GroupShard {
             })
         });
         let validated = validated.unwrap_or_else(|| request.validate_without_group());
-        if let Err(error) = validated.and_then(|()| self.validate_size(request)) {
+        if let Err(error) = validated.and_then(|()| self.validate_size(request, false)) {
             return effects.refuse(token, error);
         }
         let (outcome, records) = self.begin_commit(request, false, token, now);
@@ -95,7 +95,11 @@ impl GroupShard {
     }
 
     /// Each record repeats the names of its group and its topic, so a small request can stand for gigabytes.
-    pub(super) fn validate_size(&self, request: &CommitRequest) -> Result<(), ResponseError> {
+    pub(super) fn validate_size(
+        &mut self,
+        request: &CommitRequest,
+        is_transactional: bool,
+    ) -> Result<(), ResponseError> {
         let offsets = request.offsets.iter();
         let bytes = offsets.map(|offset| {
             let metadata_bytes = (offset.metadata.len()).min(self.config.offset_metadata_max_bytes);
@@ -104,7 +108,7 @@ impl GroupShard {
         if bytes.sum::<usize>() > MAX_REQUEST_BYTES {
             return Err(TOO_LARGE);
         }
-        Ok(())
+        self.admit_commit(request, is_transactional)
     }
 
     /// The verdict on a commit to a group that is not a classic one.

@@ -4,6 +4,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use highwater_coordinator::shrink;
 use uuid::Uuid;
 
 use super::group::{CommittedOffset, TopicOffsets};
@@ -30,6 +31,12 @@ pub(super) struct InFlight {
 }
 
 impl PendingOffsets {
+    pub(super) fn shrink(&mut self) {
+        shrink(&mut self.in_transaction);
+        shrink(&mut self.groups_by_producer);
+        shrink(&mut self.in_flight);
+    }
+
     pub(super) fn begin_append(&mut self, group_id: &GroupId, token: ReplyToken, batch: InFlight) {
         let batches = self.in_flight.entry(group_id.clone()).or_default();
         batches.insert(token, batch);
@@ -163,4 +170,9 @@ pub(super) fn remove(offsets: &mut TopicOffsets, topic: &str, partition: i32) {
             offsets.remove(topic);
         }
     }
+}
+
+highwater_coordinator::footprint! {
+    PendingOffsets { in_transaction, groups_by_producer, in_flight; }
+    InFlight { partitions; is_transactional }
 }

@@ -308,9 +308,17 @@ impl GroupShard {
 pub(super) fn apply_part(
     groups: &mut HashMap<GroupId, StoredGroup>,
     group_id: &GroupId,
-    part: Part,
+    mut part: Part,
 ) {
     let stored = groups.entry(group_id.clone()).or_default();
+    // Each record that is loaded brings its own copy of the id.
+    if let ConsumerRecord::Member(id, _)
+    | ConsumerRecord::Target(id, _)
+    | ConsumerRecord::Current(id, _) = &mut part.record
+        && let Some((known, _)) = stored.members.get_key_value(id)
+    {
+        *id = known.clone();
+    }
     stored.apply_part(part);
     if !stored.exists() {
         groups.remove(group_id);

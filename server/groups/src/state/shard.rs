@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 use highwater_config::settings::GroupConfig;
+use highwater_coordinator::Charge;
 use kafka_protocol::ResponseError;
 
 use super::cluster::SharedCluster;
 use super::consumer::{ConsumerGroup, Sessions, StoredGroup, TopicHashes};
 use super::effects::{AfterAppend, Effects, Step};
 use super::group::Group;
+use super::memory::Refused;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
 use super::share::ShareGroups;
@@ -42,6 +44,8 @@ pub struct GroupShard {
     pub(super) pending: PendingOffsets,
     /// The groups that have committed offsets of each topic.
     pub(super) groups_by_topic: HashMap<Arc<str>, BTreeSet<GroupId>>,
+    pub(crate) charge: Charge,
+    pub(super) refused: Refused,
 }
 
 impl GroupShard {
@@ -67,6 +71,8 @@ impl GroupShard {
             timers: TimerQueue::default(),
             pending: PendingOffsets::default(),
             groups_by_topic: HashMap::new(),
+            charge: Charge::default(),
+            refused: Refused::new(),
         }
     }
 
@@ -225,6 +231,7 @@ impl GroupShard {
                 effects.replies.push((token, GroupReply::Written(written)));
             }
         }
+        self.shrink();
         effects
     }
 

@@ -47,6 +47,10 @@ impl GroupShard {
             }
             return effects;
         }
+        if let Err(error) = self.admit_sync(&request) {
+            effects.sync(token, SyncReply::error(error));
+            return effects;
+        }
         let found = self.with_group(&group_id, now, &mut effects, |group, step| {
             if let Err(error) = group.validate_sync(&request) {
                 step.effects.sync(token, SyncReply::error(error));

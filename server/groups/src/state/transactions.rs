@@ -30,7 +30,7 @@ impl GroupShard {
         };
         let validated = self.validate_for_other_types(request, true);
         let validated = validated.unwrap_or_else(as_classic);
-        if let Err(error) = validated.and_then(|()| self.validate_size(request)) {
+        if let Err(error) = validated.and_then(|()| self.validate_size(request, true)) {
             return effects.refuse(token, error);
         }
         let (outcome, records) = self.begin_commit(request, true, token, now);

@@ -4,19 +4,27 @@
 //! but the summary writes a record, also one that changes nothing, and is answered when that is committed. So a
 //! coordinator that was deposed without knowing it can confirm nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use highwater_config::share::ShareCoordinatorConfig;
-use highwater_coordinator::{Effects, Now, ReplyToken, StateMachine, coordinator_error};
+use highwater_coordinator::{
+    Charge, Effects, Footprint, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
+};
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
-use highwater_share::{Failure, SharePartitionKey, StoredState};
+use highwater_share::{Failure, SharePartitionKey, StateBatch, StoredState};
 use kafka_protocol::ResponseError;
+use parking_lot::Mutex;
 
 use super::entry::{Entry, without_batches};
 use crate::operation::{NO_STATE, Operation, Outcome, failure, invalid};
 use crate::records::{Kind, ShareRecord, Value};
+
+/// The memory of a share partition in both tables, without its group's id and its batches.
+const ENTRY_BYTES: usize = 384;
+/// A state may have so many batches however short memory is, so that its group gets on.
+const FEW_BATCHES: usize = 8;
 
 /// What all shards of a broker have in common.
 pub(crate) struct Context {
@@ -25,6 +33,27 @@ pub(crate) struct Context {
     pub(crate) exists: Box<dyn Fn(&SharePartitionKey) -> bool + Send + Sync>,
     /// Counts the writes that were committed.
     pub(crate) writes: AtomicU64,
+    /// A group has partitions in every shard, and each record and request brings its own copy of the id.
+    pub(crate) group_ids: Mutex<HashSet<Arc<str>>>,
+}
+
+impl Context {
+    /// The key as it is kept: with the one copy of its group's id.
+    fn kept(&self, key: &SharePartitionKey) -> SharePartitionKey {
+        let mut ids = self.group_ids.lock();
+        let group_id = ids.get(&key.group_id).cloned().unwrap_or_else(|| {
+            if ids.len() == ids.capacity() {
+                ids.retain(|id| Arc::strong_count(id) > 1);
+                let used = ids.len();
+                ids.shrink_to(2 * used);
+                ids.reserve(used);
+            }
+            let id = Arc::from(&*key.group_id);
+            ids.insert(Arc::clone(&id));
+            id
+        });
+        SharePartitionKey { group_id, ..*key }
+    }
 }
 
 /// One record, and who waits for it.
@@ -74,6 +103,7 @@ pub(crate) struct ShareShard {
     cold_below: i64,
     snapshots_due_ms: Option<i64>,
     prune_due_ms: Option<i64>,
+    charge: Charge,
 }
 
 impl ShareShard {
@@ -86,6 +116,7 @@ impl ShareShard {
             cold_below: 0,
             snapshots_due_ms: None,
             prune_due_ms: None,
+            charge: Charge::default(),
         }
     }
 
@@ -146,7 +177,11 @@ impl ShareShard {
         if stored_epoch > Some(state_epoch) {
             return Err(failure(ResponseError::FencedStateEpoch));
         }
-        let entry = self.entries.entry(key.clone()).or_insert_with(Entry::new);
+        if before.is_none() {
+            let bytes = ENTRY_BYTES + key.group_id.len();
+            self.admit("InitializeShareGroupState", bytes, Growth::New)?;
+        }
+        let entry = self.entry(key);
         // Apache Kafka also begins anew at the same epoch, so a repetition that comes late forgets acknowledgements.
         if stored_epoch < Some(state_epoch) {
             entry.reset(state_epoch, start_offset);
@@ -176,6 +211,17 @@ impl ShareShard {
         now: Now,
     ) -> Result<Append, Failure> {
         let updates_per_snapshot = self.context.config.updates_per_snapshot;
+        if let Some(Entry { state, .. }) = self.entries.get(key)
+            && state.batches.len() + change.batches.len() > FEW_BATCHES
+        {
+            let ended = (state.batches).partition_point(|it| it.last_offset < change.start_offset);
+            let more = change.batches.len().saturating_sub(ended);
+            self.admit(
+                "WriteShareGroupState",
+                2 * more * size_of::<StateBatch>(),
+                Growth::Change,
+            )?;
+        }
         let entry = self.entry_for_leader(key, change.leader_epoch, "Write")?;
         // A higher epoch is that of a state which was deleted, in a group that has begun to count again.
         if change.state_epoch != entry.state.state_epoch {
@@ -188,6 +234,15 @@ impl ShareShard {
     fn delete(&mut self, key: &SharePartitionKey) -> Append {
         let (before, is_read) = (self.entries.remove(key), false);
         append(key, None, Purpose::Fence { before, is_read })
+    }
+
+    fn admit(&mut self, api: &str, bytes: usize, growth: Growth) -> Result<(), Failure> {
+        (self.charge.admit(api, bytes, growth)).map_err(|message| Failure::new(NO_ROOM, message))
+    }
+
+    fn entry(&mut self, key: &SharePartitionKey) -> &mut Entry {
+        let entry = self.entries.entry(self.context.kept(key));
+        entry.or_insert_with(Entry::new)
     }
 
     fn entry_for_leader(
@@ -265,7 +320,7 @@ impl ShareShard {
                     summary,
                     snapshot_offset: offset,
                 };
-                self.committed.insert(key.clone(), committed);
+                self.committed.insert(self.context.kept(key), committed);
             }
         }
     }
@@ -286,7 +341,7 @@ impl ShareShard {
     fn on_refused(&mut self, key: &SharePartitionKey, purpose: Purpose) {
         if let Purpose::Fence { before, .. } = purpose {
             match before {
-                Some(entry) => self.entries.insert(key.clone(), entry),
+                Some(entry) => self.entries.insert(self.context.kept(key), entry),
                 None => self.entries.remove(key),
             };
         }
@@ -322,7 +377,7 @@ impl StateMachine for ShareShard {
             return self.commit(offset, &key, None);
         };
         if value.kind != Kind::Update {
-            self.entries.entry(key.clone()).or_insert_with(Entry::new);
+            self.entry(&key);
         }
         // An update whose snapshot was pruned is followed by another snapshot or a tombstone.
         let summary = self.entries.get_mut(&key).map(|entry| {
@@ -330,6 +385,18 @@ impl StateMachine for ShareShard {
             (value.kind, without_batches(&entry.state))
         });
         self.commit(offset, &key, summary);
+    }
+
+    fn charge(&mut self) -> Option<&mut Charge> {
+        Some(&mut self.charge)
+    }
+
+    fn measure(&self) -> usize {
+        let each = self.entries.iter().map(|(key, entry)| {
+            let batches = entry.state.batches.capacity() * size_of::<StateBatch>();
+            ENTRY_BYTES + 3 * key.group_id.heap_bytes() + batches
+        });
+        each.sum()
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, Ordering};
 
 use highwater_config::settings::TransactionConfig;
-use highwater_coordinator::{Effects, Now, ReplyToken, StateMachine, coordinator_error};
+use highwater_coordinator::{
+    Charge, Effects, Footprint, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
+};
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
@@ -15,6 +17,12 @@ use super::entry::Entry;
 use super::transitions::{Outcome, Request, check_producer};
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
+
+/// The most that an id takes besides its text, and a partition of its transaction besides the topic's name.
+const ENTRY_BYTES: usize = 1536;
+const PARTITION_BYTES: usize = 320;
+/// A list of all transactions repeats their ids.
+const ID_COPIES: usize = 2;
 
 pub(crate) struct TransactionShard {
     config: TransactionConfig,
@@ -26,6 +34,7 @@ pub(crate) struct TransactionShard {
     /// next transaction need not touch it.
     timers: BTreeSet<(i64, TransactionalId)>,
     expire_at_ms: i64,
+    charge: Charge,
 }
 
 impl TransactionShard {
@@ -41,6 +50,7 @@ impl TransactionShard {
             entries: BTreeMap::new(),
             timers: BTreeSet::new(),
             expire_at_ms: 0,
+            charge: Charge::default(),
         }
     }
 
@@ -89,7 +99,35 @@ impl TransactionShard {
         token: ReplyToken,
         now: Now,
     ) -> Effects<Self> {
-        if !self.entries.contains_key(id) {
+        let is_known = self.entries.contains_key(id);
+        let (api, bytes) = match &request {
+            Request::InitProducerId { .. } if !is_known => {
+                ("InitProducerId", ENTRY_BYTES + (1 + ID_COPIES) * id.len())
+            }
+            Request::AddPartitions { partitions, .. } if is_known => {
+                let stored = self.metadata(id).map(|metadata| &metadata.partitions);
+                let new =
+                    (partitions.iter()).filter(|each| stored.is_none_or(|all| !all.contains(each)));
+                (
+                    "AddPartitionsToTxn",
+                    new.map(|each| PARTITION_BYTES + each.topic.len()).sum(),
+                )
+            }
+            _ => ("", 0),
+        };
+        let growth = if is_known {
+            Growth::Change
+        } else {
+            Growth::New
+        };
+        if self.charge.admit(api, bytes, growth).is_err() {
+            let replies = vec![(token, Err(NO_ROOM))];
+            return Effects {
+                replies,
+                ..Effects::default()
+            };
+        }
+        if !is_known {
             let id = TransactionalId::from(id);
             self.entries.insert(id.clone(), Entry::new(id, None));
         }
@@ -204,12 +242,20 @@ impl StateMachine for TransactionShard {
     const HAS_FIXED_PARTITIONS: bool = true;
 
     fn replay(&mut self, _offset: i64, record: TransactionRecord, _now: Now) {
-        match record.metadata {
-            None => self.entries.remove(&record.id),
-            metadata => self
-                .entries
-                .insert(record.id.clone(), Entry::new(record.id, metadata)),
-        };
+        // An insertion would keep the old key beside the new entry's id.
+        self.entries.remove(&record.id);
+        if record.metadata.is_some() {
+            (self.entries).insert(record.id.clone(), Entry::new(record.id, record.metadata));
+        }
+    }
+
+    fn charge(&mut self) -> Option<&mut Charge> {
+        Some(&mut self.charge)
+    }
+
+    fn measure(&self) -> usize {
+        let ids = self.entries.keys().map(|id| ID_COPIES * id.len());
+        self.heap_bytes() + ids.sum::<usize>()
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {
@@ -277,4 +323,8 @@ impl StateMachine for TransactionShard {
         }
         effects(step)
     }
+}
+
+highwater_coordinator::footprint! {
+    TransactionShard { entries, timers; config, coordinator_epoch, feature_level, expire_at_ms, charge }
 }

@@ -341,3 +341,17 @@ fn snapshot_files_are_written_listed_and_read() {
         assert!(read_snapshot(&files[0].1).is_err(), "byte {damage}");
     }
 }
+
+#[test]
+fn when_memory_is_short_only_producers_that_have_been_idle_are_forgotten() {
+    let mut state = manager();
+    state.append(&data(1, 0, 0, 0, 1));
+    state.append(&data(2, 0, 0, 1, 1));
+    state.append(&transactional(3, 0, 0, 2));
+    assert_eq!(state.remove_idle(1_000_000, 100), 0);
+    // Its timestamp is ancient, as that of a producer which replays old events.
+    state.append(&data(2, 0, 1, 3, 1));
+    assert_eq!(state.remove_idle(1_000_099, 100), 0);
+    assert_eq!(state.remove_idle(1_000_100, 100), 1);
+    assert_eq!([1, 2, 3].map(|id| state.has(id)), [false, true, true]);
+}

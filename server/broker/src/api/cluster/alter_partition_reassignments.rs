@@ -35,7 +35,7 @@ pub(super) async fn handle(
     }));
     let may_change = request.allow_replication_factor_change;
     let defaults = replication_defaults(&part.config.current());
-    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, request.timeout_ms, move |image| {
         alter_partition_reassignments(image, &defaults, &reassignments, may_change)
     });
     let response = AlterPartitionReassignmentsResponse::default()

@@ -56,7 +56,7 @@ async fn elect(
         }
     }
     let sessions = Arc::clone(&part.broker_sessions);
-    let submitted = submit_within(&part.controller, timeout_ms, move |image| {
+    let submitted = submit_within(part, timeout_ms, move |image| {
         let partitions = partitions.as_deref();
         sessions.log_ends().with(image, |recovery| {
             elect_leaders_by_log_ends(image, &defaults, recovery, election_type, partitions)

@@ -18,7 +18,7 @@ pub(super) async fn handle(
 ) -> Result<UnregisterBrokerResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
     let defaults = replication_defaults(&part.config.current());
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = submit(part, move |image| {
         unregister_broker(image, &defaults, id).map(|records| (records, ()))
     });
     submitted.await?;

@@ -18,7 +18,7 @@ pub(super) async fn handle(
     request: &UnregisterControllerRequest,
 ) -> Result<UnregisterControllerResponse, Refusal> {
     let (own, id) = (part.controller.broker_id().0, request.controller_id);
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = submit(part, move |image| {
         let record = unregister_controller(image, own, id)?;
         let was_registered = record.is_some();
         Ok((Vec::from_iter(record), was_registered))

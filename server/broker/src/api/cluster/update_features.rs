@@ -62,7 +62,7 @@ async fn update(
     let quorum = part.controller.quorum();
     let node_id = quorum.node_id();
     let voters: Vec<i32> = quorum.voters().iter().map(|voter| voter.id).collect();
-    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, request.timeout_ms, move |image| {
         let supported = supported_features();
         let controllers = ControllerFeatures {
             node_id,

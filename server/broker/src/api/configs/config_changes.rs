@@ -138,7 +138,7 @@ async fn submit(
     }
     let count = changes.len();
     let rules = ServerConfigRules::new(part.config.clone());
-    let submitted = metadata_change::submit(&part.controller, move |image| {
+    let submitted = metadata_change::submit(part, move |image| {
         let mut records = Vec::new();
         let refusals = Vec::from_iter(changes.iter().map(|change| {
             let changed = match change {

@@ -7,7 +7,7 @@ use highwater_replication::cluster::registration::{self, register_controller};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ControllerRegistrationRequest, ControllerRegistrationResponse};
 
-use crate::api::metadata_change::submit;
+use crate::api::metadata_change::commit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ControllerPart;
 
@@ -40,7 +40,8 @@ pub(super) async fn handle(
         return Err(Refusal::new(ResponseError::InvalidRequest, text));
     }
     let records = vec![register_controller(registration)];
-    submit(&part.controller, |_| Ok((records, ()))).await?;
+    commit(&part.controller, |_| Ok((records, ()))).await?;
+    part.controller.until_published().await;
     Ok(ControllerRegistrationResponse::default().with_error_message(None))
 }
 

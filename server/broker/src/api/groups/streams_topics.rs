@@ -7,7 +7,7 @@ use highwater_groups::state::TopicInfo;
 use highwater_network::RequestContext;
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_replication::cluster::ClusterError;
-use highwater_replication::cluster::create_topics::MAX_PARTITIONS_PER_BATCH;
+use highwater_replication::cluster::error::MAX_RECORDS_PER_USER_OP;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
@@ -38,11 +38,12 @@ pub(super) fn make_missing(
     if let Some(names) = summary(denied.map(|topic| topic.name.to_string())) {
         return format!("; Unauthorized to CREATE on topics {names}.");
     }
-    let (mut batch, mut partitions, mut throttled) = (Vec::new(), 0, None);
+    let (mut batch, mut records, mut throttled) = (Vec::new(), 0, None);
     for topic in missing().filter(|topic| auto_topics.is_due(&topic.name)) {
-        partitions += i64::from(topic.partitions);
+        // Besides the topic's own, `min.insync.replicas` brings a record that clears the ELR.
+        records += 2 + topic.topic_configs.len() + topic.partitions.unsigned_abs() as usize;
         // The controller would refuse the whole request. A topic that is too large alone is told so.
-        if partitions > MAX_PARTITIONS_PER_BATCH && !batch.is_empty() {
+        if records > MAX_RECORDS_PER_USER_OP && !batch.is_empty() {
             break;
         }
         if !mutation_quota::admits_automatic(ctx, topic.partitions) {

@@ -66,7 +66,7 @@ pub(super) async fn alter(
 ) -> Result<AlterClientQuotasResponse, Refusal> {
     let changes: Vec<QuotaChange> = request.entries.iter().map(change).collect();
     let validate_only = request.validate_only;
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = submit(part, move |image| {
         let decided = alter_client_quotas(image.client_quotas(), &changes);
         unless_validating(validate_only, decided)
     });

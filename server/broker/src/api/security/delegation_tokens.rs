@@ -63,15 +63,18 @@ async fn submit<R: Send + 'static>(
     part: &ClusterPart,
     rule: impl FnOnce(&ClusterImage, i64) -> Result<(MetadataRecord, R), TokenError> + Send + 'static,
 ) -> Result<R, ResponseError> {
-    let submitted = part
-        .controller
-        .submit(|image, now_ms| match rule(image, now_ms) {
-            Ok((record, response)) => Decision {
-                records: vec![record],
-                response: Ok(response),
-            },
-            Err(error) => Decision::unchanged(Err(error.error_code())),
+    let budget = part.metadata_budget.clone();
+    let submitted = part.controller.submit(move |image, now_ms| {
+        let decided = rule(image, now_ms).map_err(|error| error.error_code());
+        let decided = decided.and_then(|(record, response)| {
+            let (records, response) = (vec![record], Ok(response));
+            let admitted = budget
+                .admit(image, &records)
+                .map_err(|error| error.error_code());
+            admitted.map(|()| Decision { records, response })
         });
+        decided.unwrap_or_else(|error| Decision::unchanged(Err(error)))
+    });
     submitted.await.map_err(|error| error.error_code())?
 }
 

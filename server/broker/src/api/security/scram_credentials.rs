@@ -111,7 +111,7 @@ pub(super) async fn alter(
         });
     let deletions = deletions.collect();
     let upsertions = request.upsertions.iter().map(record).collect();
-    let submitted = submit(&part.controller, move |image| {
+    let submitted = submit(part, move |image| {
         let (mut records, results) =
             alter_scram_credentials(image.scram_credentials(), deletions, upsertions)?;
         let notes = ScramNotes::of(image);

@@ -54,7 +54,7 @@ pub(super) async fn handle(
     let defaults = topic_defaults(&part.config.current());
     let rules = ServerConfigRules::new(part.config.clone());
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
-    let submitted = submit_within(&part.controller, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, request.timeout_ms, move |image| {
         let new_id = &mut TopicId::random;
         let decided = create_topics_within(image, &requested, defaults, &rules, new_id, &mut admit);
         unless_validating(validate_only, decided)

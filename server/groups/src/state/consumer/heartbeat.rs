@@ -20,7 +20,8 @@ impl GroupShard {
     ) -> Effects {
         let mut effects = Effects::default();
         let mut change = self.change(&request.group_id, now, &mut effects);
-        match change.heartbeat(request) {
+        let work = |change: &mut Change<'_>| change.heartbeat(request);
+        match change.beat("ConsumerGroupHeartbeat", (request, ()), work) {
             Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
             Err(refusal) => {
                 request.log_refused_join(&refusal);

@@ -107,3 +107,5 @@ impl RegexSearch {
         }
     }
 }
+
+highwater_coordinator::footprint! { RegexSearches { given_up; is_running, ended_at_ms, metadata_offset } }

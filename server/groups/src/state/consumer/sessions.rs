@@ -5,6 +5,8 @@
 
 use std::collections::HashMap;
 
+use highwater_coordinator::{Footprint, shrink};
+
 use crate::ids::{GroupId, MemberId};
 use crate::state::timers::{TimerKey, TimerQueue, on_grid_before};
 
@@ -57,6 +59,7 @@ impl Sessions {
         if let Some(timer_ms) = self.0.remove(key).and_then(|deadlines| deadlines.timer_ms) {
             timers.cancel(timer_ms, timer_key(key));
         }
+        shrink(&mut self.0);
     }
 
     /// Puts a member where it is when the timer of a session that has run out fires.
@@ -77,5 +80,13 @@ impl Sessions {
     #[cfg(test)]
     pub(in crate::state) fn len(&self) -> usize {
         self.0.len()
+    }
+}
+
+impl Footprint for Deadlines {}
+
+impl Footprint for Sessions {
+    fn heap_bytes(&self) -> usize {
+        self.0.heap_bytes()
     }
 }

@@ -203,3 +203,7 @@ fn set<V>(map: &mut BTreeMap<Arc<str>, V>, key: Arc<str>, value: Option<V>) -> O
         None => map.remove(&key),
     }
 }
+
+highwater_coordinator::footprint! {
+    StoredGroup { partition_metadata, members, targets, currents, regexes, streams; group, target_metadata }
+}

@@ -52,7 +52,8 @@ impl GroupShard {
     ) -> Effects {
         let mut effects = Effects::default();
         let mut change = self.change_of(GroupType::Share, &request.group_id, now, &mut effects);
-        match change.share_heartbeat(request) {
+        let work = |change: &mut Change<'_>| change.share_heartbeat(request);
+        match change.beat("ShareGroupHeartbeat", (request, ()), work) {
             Ok(reply) => change.append(Some((token, GroupReply::Heartbeat(Ok(reply))))),
             Err(refusal) => {
                 request.log_refused_join(&refusal);

@@ -141,3 +141,5 @@ impl Change<'_> {
         }
     }
 }
+
+highwater_coordinator::footprint! { ShareGroups { appended, committed, deleted; common } }

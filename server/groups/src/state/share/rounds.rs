@@ -174,6 +174,8 @@ impl GroupShard {
     ) -> (Result<(), Refusal>, Effects) {
         let mut effects = Effects::default();
         let mut change = self.change_of(GroupType::Share, &round.group_id, now, &mut effects);
+        // The share coordinators have done their part, and a round that is not recorded would be repeated for ever.
+        change.is_admitted = true;
         // A group that was undone has taken its round with it.
         let result = match change.group.rounds.running.take_if(|id| *id == round.id) {
             Some(_) => change.end_round(round, intent, outcome),

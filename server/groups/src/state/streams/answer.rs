@@ -74,6 +74,8 @@ pub struct EndpointPartitions {
     pub standby: Vec<(Arc<str>, Vec<i32>)>,
 }
 
+highwater_coordinator::footprint! { EndpointPartitions { endpoint, active, standby; } }
+
 impl Change<'_> {
     pub(super) fn answer(
         &mut self,

@@ -26,7 +26,12 @@ impl GroupShard {
         let mut effects = Effects::default();
         let group_id = &request.member.group_id;
         let mut change = self.change_of(GroupType::Streams, group_id, now, &mut effects);
-        let result = change.streams_heartbeat(request);
+        let work = |change: &mut Change<'_>| change.streams_heartbeat(request);
+        let result = change.beat(
+            "StreamsGroupHeartbeat",
+            (&request.member, &request.topology),
+            work,
+        );
         match &result {
             Ok(_) => change.append(Some((token, GroupReply::Written(Ok(()))))),
             Err(refusal) => {
@@ -64,7 +69,12 @@ impl Change<'_> {
             self.require_existing_tasks(&member_id, owned, &topics.configured)?;
         }
         let (offsets, end_offsets) = (&request.task_offsets, &request.task_end_offsets);
-        (self.group.live).report_offsets(&member_id, offsets.as_ref(), end_offsets.as_ref());
+        (self.group.live).report_offsets(
+            &member_id,
+            offsets.as_ref(),
+            end_offsets.as_ref(),
+            &mut self.shard.charge,
+        );
 
         let settings = self.streams_settings();
         self.update_epoch(calls_for_assignment, topology.epoch, &topics, &settings);

@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use highwater_coordinator::{Charge, Footprint, Growth};
+
 use super::answer::EndpointPartitions;
 use super::stored::StreamsParts;
 use super::topics::ConfiguredTopology;
@@ -11,9 +13,6 @@ use crate::records::streams::StreamsFields;
 use crate::records::{ConsumerRecord, Part};
 use crate::state::Now;
 use crate::topology::TaskOffsets;
-
-/// The most task offsets and end offsets that are kept of all members of a group. They are only hints.
-const MAX_REPORTED_OFFSETS: usize = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(in crate::state) struct Live {
@@ -27,8 +26,6 @@ pub(in crate::state) struct Live {
     /// That list, once a member has needed it in this epoch.
     pub(super) endpoints: Option<Arc<[EndpointPartitions]>>,
     offsets: HashMap<MemberId, ReportedOffsets>,
-    /// The number of entries in `offsets`.
-    offset_count: usize,
 }
 
 /// The topology as it was last compared with the metadata.
@@ -46,12 +43,6 @@ pub struct ReportedOffsets {
     pub offsets: Arc<TaskOffsets>,
     /// Where the changelogs end.
     pub end_offsets: Arc<TaskOffsets>,
-}
-
-impl ReportedOffsets {
-    fn count(&self) -> usize {
-        self.offsets.len() + self.end_offsets.len()
-    }
 }
 
 impl Live {
@@ -76,7 +67,7 @@ impl Live {
                 thread.endpoint != before.thread(id).endpoint
             }
             (ConsumerRecord::Member(id, _), _) => {
-                self.take_offsets(id);
+                self.offsets.remove(id);
                 has_endpoint(id)
             }
             (ConsumerRecord::Current(id, _), Some(StreamsFields::Current(tasks))) => {
@@ -98,30 +89,35 @@ impl Live {
         self.offsets.get(member_id)
     }
 
-    /// `None` is "as before".
+    /// `None` is "as before". Offsets are only hints, so they are dropped if there is no room for them.
     pub(super) fn report_offsets(
         &mut self,
         member_id: &MemberId,
         offsets: Option<&Arc<TaskOffsets>>,
         end_offsets: Option<&Arc<TaskOffsets>>,
+        charge: &mut Charge,
     ) {
         if offsets.is_none() && end_offsets.is_none() {
             return;
         }
-        let before = self.take_offsets(member_id).unwrap_or_default();
+        let before = self.offsets.remove(member_id).unwrap_or_default();
+        let bytes =
+            |it: &ReportedOffsets| (*it.offsets).heap_bytes() + (*it.end_offsets).heap_bytes();
+        let bytes_before = bytes(&before);
         let reported = ReportedOffsets {
             offsets: offsets.cloned().unwrap_or(before.offsets),
             end_offsets: end_offsets.cloned().unwrap_or(before.end_offsets),
         };
-        if self.offset_count + reported.count() <= MAX_REPORTED_OFFSETS {
-            self.offset_count += reported.count();
+        let more = bytes(&reported).saturating_sub(bytes_before);
+        if charge.has_room(more, Growth::New) {
+            charge.note(more);
             self.offsets.insert(member_id.clone(), reported);
         }
     }
+}
 
-    fn take_offsets(&mut self, member_id: &str) -> Option<ReportedOffsets> {
-        let reported = self.offsets.remove(member_id)?;
-        self.offset_count -= reported.count();
-        Some(reported)
-    }
+highwater_coordinator::footprint! {
+    Live { topics, shutdown_by, endpoints, offsets; delayed_until_ms, endpoint_epoch }
+    CheckedTopics { configured; image_offset, metadata_hash }
+    ReportedOffsets { offsets, end_offsets; }
 }

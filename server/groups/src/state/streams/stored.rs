@@ -144,3 +144,5 @@ impl StoredGroup {
         }
     }
 }
+
+highwater_coordinator::footprint! { StreamsParts { basis, topology, readers, threads, targets, currents; } }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_config::streams::StreamsGroupSettings;
+use highwater_coordinator::Growth;
 use highwater_replication::cluster::ClusterImage;
 
 use super::live::CheckedTopics;
@@ -16,6 +17,9 @@ use crate::records::{ConsumerRecord, Part};
 use crate::state::TimerKey;
 use crate::state::change::Change;
 use crate::topology::{TaskOffsets, Topology};
+
+/// About the memory of a task, once a member has it.
+const TASK_BYTES: usize = 256;
 
 /// Why a target assignment is held back, and for how many milliseconds.
 #[derive(Clone, Copy)]
@@ -135,9 +139,22 @@ impl Change<'_> {
             && !self.group.is_empty()
             && let Some(topology) = self.group.stored.streams().topology.clone()
         {
+            self.heartbeat = Some(self.state_key());
             let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
             self.update_epoch(false, topology.epoch, &topics, &settings);
-            self.update_task_target(&settings);
+            // Otherwise the next heartbeat makes it, and is told why it is refused.
+            let tasks = topics
+                .configured
+                .subtopologies
+                .values()
+                .map(|part| part.tasks as usize);
+            if self
+                .shard
+                .charge
+                .has_room(tasks.sum::<usize>() * TASK_BYTES, Growth::New)
+            {
+                self.update_task_target(&settings);
+            }
         }
     }
 

@@ -1,8 +1,9 @@
-//! The checks of a request's entry that need no look at the log.
+//! The checks of a request's entry that come before its batch is looked into.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_config::Budget;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::partition::Partition;
@@ -10,6 +11,8 @@ use highwater_storage::record_batch::{BatchHeader, Compression};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
+use super::refusal::Refusal;
+use super::retries::Sequenced;
 use crate::api::partitions;
 use crate::part::RecordsPart;
 
@@ -26,7 +29,7 @@ pub(super) fn admit<'a>(
     ctx: &RequestContext,
     topic: &TopicProduceData,
     data: &'a PartitionProduceData,
-) -> Result<(Arc<Partition>, &'a Bytes), ResponseError> {
+) -> Result<(Arc<Partition>, &'a Bytes), Refusal> {
     let partition = if ctx.api_version >= TOPIC_IDS_FROM {
         partitions::by_id(part, topic.topic_id, data.index)?
     } else {
@@ -34,7 +37,7 @@ pub(super) fn admit<'a>(
     };
     let internal = topic_name::is_internal(&partition.topic_partition().topic);
     if internal && ctx.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
-        return Err(ResponseError::InvalidTopicException);
+        return Err(ResponseError::InvalidTopicException.into());
     }
     let records = data.records.as_ref().filter(|records| !records.is_empty());
     let records = records.ok_or(ResponseError::InvalidRecord)?;
@@ -42,7 +45,21 @@ pub(super) fn admit<'a>(
         && let Ok(header) = BatchHeader::parse(records)
         && header.compression().ok() == Some(Compression::Zstd)
     {
-        return Err(ResponseError::UnsupportedCompressionType);
+        return Err(ResponseError::UnsupportedCompressionType.into());
+    }
+    if part.is_short_of_producer_memory()
+        && let Some(Sequenced { producer_id, .. }) = Sequenced::of(records)
+        && partition.check_leader(None).is_ok()
+        && !partition.log().knows_producer(producer_id)
+    {
+        let (key, limit) = (Budget::PRODUCERS.key, part.max_producer_bytes);
+        // Every client retries this one, and idle producers are being forgotten meanwhile.
+        return Err(Refusal {
+            message: Some(format!(
+                "Produce is refused by {key}={limit}: there is no memory for another producer."
+            )),
+            ..ResponseError::NotEnoughReplicas.into()
+        });
     }
     Ok((partition, records))
 }

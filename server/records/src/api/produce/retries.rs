@@ -12,6 +12,7 @@
 //! This happens once to each batch: a producer that has given up the refused one hears the log's answer when it retries.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::LazyLock;
 
 use highwater_network::Session;
 use highwater_storage::record_batch::BatchHeader;
@@ -25,8 +26,9 @@ use crate::api::pending::EntryIndex;
 
 /// How many refusals each connection may remember, whatever the others do.
 const OWN_ROOM: usize = 64;
-/// How many more all connections of the process may remember together.
-static SHARED_ROOM: Semaphore = Semaphore::const_new(100_000);
+/// How many more all connections of the process may remember together: one for each 4 KiB of its memory.
+static SHARED_ROOM: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(highwater_host::process_memory() / 4096));
 /// How many of those one connection may take.
 const MAX_BORROWED: usize = 10_000;
 

@@ -61,7 +61,7 @@ pub(super) async fn verify(
                 indexes.push(index);
                 batches.push((partition, header.base_sequence));
             }
-            Err(error) => _ = checks.insert(index, Err(error.into())),
+            Err(refusal) => _ = checks.insert(index, Err(refusal)),
         }
     }
     let Some(producer) = only_producer else {

@@ -82,6 +82,7 @@ impl World {
                 ..ShareCoordinatorConfig::default()
             },
             exists: Box::new(move |key| flag.load(Ordering::Relaxed) && key.partition < PARTITIONS),
+            group_ids: Default::default(),
             writes: 0.into(),
         });
         World {

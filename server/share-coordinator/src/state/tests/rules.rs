@@ -4,8 +4,8 @@ use highwater_coordinator::StateMachine;
 use highwater_share::DeliveryState::*;
 
 use super::harness::*;
+use crate::operation::NO_STATE;
 use crate::operation::Operation::{Delete, Summary, Write};
-use crate::operation::{MAX_BATCHES, NO_STATE};
 use crate::records::Kind;
 
 /// Partition 0 has state epoch 2 and leader epoch 3, and starts at 10.
@@ -141,7 +141,7 @@ fn a_snapshot_follows_so_many_updates_or_one_that_kafka_would_merge_otherwise() 
 fn a_state_is_bounded_and_its_snapshot_fits_a_batch_of_kafkas_default_size() {
     let mut world = led(0);
     let singles = (5..).map(|index| batch(2 * index, 2 * index, Available, 1));
-    let singles = Vec::from_iter(singles.take(MAX_BATCHES + 1));
+    let singles = Vec::from_iter(singles.take(highwater_share::MAX_STATE_BATCHES + 1));
     let mut write = |start, batches| world.ask(0, Write(state((2, 3), start, batches))).err();
     assert_eq!(write(10, &singles), Some(42));
     assert_eq!(write(10, &singles[1..]), None);

@@ -147,23 +147,23 @@ fn a_restarted_process_gets_the_tasks_whose_state_it_has() {
 }
 
 #[test]
-fn a_group_keeps_a_bounded_number_of_task_offsets() {
+fn task_offsets_are_kept_only_if_the_budget_has_room() {
     let mut app = App::new();
-    let id = SubtopologyId::from("1");
-    let offsets = (0..MAX_LISTED_TASKS as i32).map(|partition| ((id.clone(), partition), 0));
-    let offsets = Some(Arc::new(TaskOffsets::from_iter(offsets)));
+    app.shard
+        .charge
+        .begin(highwater_coordinator::StateBudget::new(4 << 20));
     app.configure(|config| config.initial_rebalance_delay.default = 3_000);
-    let join = |app: &mut App, member_id: &str| {
+    let id = SubtopologyId::from("1");
+    let kept = [("a", 1_000), ("b", MAX_LISTED_TASKS as i32)].map(|(member_id, tasks)| {
+        let offsets = (0..tasks).map(|partition| ((id.clone(), partition), 0));
+        let offsets = Some(Arc::new(TaskOffsets::from_iter(offsets)));
         let mut request = joining(member_id, "p");
-        (request.task_offsets, request.task_end_offsets) = (offsets.clone(), offsets.clone());
+        (request.task_offsets, request.task_end_offsets) = (offsets.clone(), offsets);
         app.send(request).unwrap();
         let described = app.described().members.pop().unwrap();
         !described.offsets.offsets.is_empty()
-    };
-    let kept = ["a", "b", "c", "d", "e", "f"].map(|member_id| join(&mut app, member_id));
-    assert_eq!(kept, [true, true, true, true, true, false]);
-    app.send(beat("a", -1)).unwrap();
-    assert!(join(&mut app, "g"));
+    });
+    assert_eq!(kept, [true, false]);
 }
 
 #[test]

@@ -1,0 +1,197 @@
+//! `coordinator.state.max.bytes`: what the shards of all three coordinators may hold together.
+//!
+//! A shard counts with the [footprint](crate::Footprint) that it had when it was last measured. A request that would add to it
+//! is admitted by a rough estimate from above, and the shard is measured again when those estimates have become a
+//! noticeable part of it. So the walks cost a constant share of the requests' work, and no error adds up. Loading is never
+//! refused.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+use kafka_protocol::ResponseError;
+
+/// What a client is told at the limit. It tries again, so it waits until something has ended or expired.
+pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
+
+/// The budget of one broker.
+#[derive(Debug)]
+pub struct StateBudget {
+    limit: usize,
+    used: AtomicUsize,
+    has_warned: AtomicBool,
+}
+
+impl StateBudget {
+    /// A budget of `limit` bytes.
+    pub fn new(limit: usize) -> Arc<Self> {
+        let (used, has_warned) = Default::default();
+        Arc::new(StateBudget {
+            limit,
+            used,
+            has_warned,
+        })
+    }
+}
+
+/// What a request does to the state. The end of the budget is kept for those who are at work, so that a flood of new
+/// names stops no group and no producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Growth {
+    /// A new group or id.
+    New,
+    /// A new member or offset of a known group.
+    Addition,
+    /// What known members and ids need to go on: a rebalance, or the next transaction.
+    Change,
+}
+
+/// One shard's part of the budget. Without a budget it admits everything.
+#[derive(Debug, Default)]
+pub struct Charge {
+    budget: Option<Arc<StateBudget>>,
+    measured: usize,
+    /// The estimates since then.
+    changed: usize,
+    /// When to measure in any case, since what ends by itself has no estimate.
+    measure_at_ms: Option<i64>,
+}
+
+impl Charge {
+    /// Whether so many bytes more fit.
+    pub fn has_room(&self, bytes: usize, growth: Growth) -> bool {
+        self.budget.as_ref().is_none_or(|budget| {
+            let eighths = match growth {
+                // A broker that has taken over another's groups may be above the limit.
+                Growth::Change if bytes <= budget.limit / 256 => 12,
+                Growth::Change if bytes <= budget.limit / 16 => 8,
+                Growth::Addition if bytes <= budget.limit / 256 => 6,
+                _ => 5,
+            };
+            bytes == 0 || budget.used.load(Relaxed) + bytes <= budget.limit / 8 * eighths
+        })
+    }
+
+    /// Takes note that a request of this API adds so many bytes at most.
+    ///
+    /// # Errors
+    /// The message to go with [`NO_ROOM`], if there is no [room](Self::has_room).
+    pub fn admit(&mut self, api: &str, bytes: usize, growth: Growth) -> Result<(), String> {
+        let Some(budget) = self
+            .budget
+            .as_ref()
+            .filter(|_| !self.has_room(bytes, growth))
+        else {
+            self.note(bytes);
+            return Ok(());
+        };
+        let (limit, used) = (budget.limit, budget.used.load(Relaxed));
+        let message = format!(
+            "{api} needs {bytes} bytes, but the coordinators hold {used} of coordinator.state.max.bytes={limit}, \
+             of which three eighths are kept for members and ids that they know."
+        );
+        if !budget.has_warned.swap(true, Relaxed) {
+            tracing::warn!(
+                "{message} Requests that add to the state are refused until it has shrunk."
+            );
+        }
+        Err(message)
+    }
+
+    /// Takes note that the state has grown or shrunk by about so many bytes.
+    pub fn note(&mut self, bytes: usize) {
+        self.changed = self.changed.saturating_add(bytes);
+    }
+
+    /// Whether the state is to be measured, after an operation.
+    pub(crate) fn is_due(&mut self, now_ms: i64) -> bool {
+        let Some(budget) = &self.budget else {
+            return false;
+        };
+        let least = budget.limit / 2048;
+        if self.measured > least {
+            let pause_ms = (self.measured / 4096).max(1000) as i64;
+            self.measure_at_ms.get_or_insert(now_ms + pause_ms);
+        }
+        let free = (budget.limit / 8 * 5).saturating_sub(budget.used.load(Relaxed));
+        self.changed > (self.measured / 8).max(free / 256).max(least)
+            || self.measure_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
+    pub(crate) fn deadline_ms(&self) -> Option<i64> {
+        self.measure_at_ms
+    }
+
+    /// Has the shard count against `budget` from now on.
+    pub fn begin(&mut self, budget: Arc<StateBudget>) {
+        (self.budget, self.changed) = (Some(budget), usize::MAX);
+    }
+
+    pub(crate) fn set(&mut self, bytes: usize) {
+        if let Some(budget) = &self.budget {
+            let change = bytes.wrapping_sub(self.measured);
+            if budget.used.fetch_add(change, Relaxed).wrapping_add(change) < budget.limit / 2 {
+                budget.has_warned.store(false, Relaxed);
+            }
+            (self.measured, self.changed, self.measure_at_ms) = (bytes, 0, None);
+        }
+    }
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    fn charge_of(budget: &Arc<StateBudget>, bytes: usize) -> Charge {
+        let mut charge = Charge::default();
+        charge.begin(Arc::clone(budget));
+        assert!(charge.is_due(0));
+        charge.set(bytes);
+        charge
+    }
+
+    #[test]
+    fn the_end_of_the_budget_is_for_those_who_are_at_work() {
+        let budget = StateBudget::new(64 * MIB);
+        let (mut own, mut other) = (charge_of(&budget, MIB), charge_of(&budget, 39 * MIB));
+        let refusal = own.admit("JoinGroup", 1, Growth::New).unwrap_err();
+        assert!(
+            refusal.contains("JoinGroup")
+                && refusal.contains("coordinator.state.max.bytes=67108864")
+        );
+        let fits = |growth| [1000, MIB, 5 * MIB].map(|bytes| own.has_room(bytes, growth));
+        assert_eq!(fits(Growth::Addition), [true, false, false]);
+        other.set(50 * MIB);
+        assert_eq!(fits(Growth::Addition), [false; 3]);
+        assert_eq!(fits(Growth::Change), [true, true, false]);
+        other.set(70 * MIB);
+        assert_eq!(fits(Growth::Change), [true, false, false]);
+        other.set(96 * MIB);
+        assert!(own.has_room(0, Growth::New) && !own.has_room(1, Growth::Change));
+        drop(other);
+        assert!(own.has_room(39 * MIB, Growth::New));
+    }
+
+    #[test]
+    fn a_shard_is_measured_after_much_has_changed_or_some_time() {
+        let budget = StateBudget::new(64 * MIB);
+        let mut large = charge_of(&budget, 8 * MIB);
+        large.note(MIB);
+        assert!(!large.is_due(0) && large.is_due(2048));
+        large.set(8 * MIB);
+        large.note(MIB + 1);
+        assert!(large.is_due(2048));
+        let mut small = charge_of(&budget, 1000);
+        assert!(!small.is_due(0));
+        assert_eq!(small.deadline_ms(), None);
+    }
+}

@@ -174,7 +174,30 @@ impl Partition {
     }
 
     /// Whole batches below `upper_bound`; `None` when the read may not wait but would have to.
+    ///
+    /// Some clients do not advance past an answer that has only batches without records, so a consumer gets one only if
+    /// nothing else follows.
     fn read_records(
+        &self,
+        mut request: PartitionReadRequest,
+        upper_bound: i64,
+    ) -> Result<Option<LogRead>, PartitionError> {
+        let mut passed = None;
+        while let Some(read) = self.read_batches(request, upper_bound)? {
+            if read.records.is_empty() {
+                return Ok(passed.or(Some(read)));
+            }
+            let is_consumer = request.isolation != ReadIsolation::LogEnd;
+            match is_consumer.then(|| end_without_records(&read)).flatten() {
+                Some(next_offset) => request.fetch_offset = next_offset,
+                None => return Ok(Some(read)),
+            }
+            passed = Some(read);
+        }
+        Ok(None)
+    }
+
+    fn read_batches(
         &self,
         request: PartitionReadRequest,
         upper_bound: i64,
@@ -339,6 +362,15 @@ impl Partition {
             end_offset: self.log().log_end_offset(),
         }
     }
+}
+
+/// The offset after the batches of a read, if none of them has a record.
+fn end_without_records(read: &LogRead) -> Option<i64> {
+    let next = Batches::new(&read.records).try_fold(None, |_, batch| {
+        let (header, _) = batch.ok()?;
+        (header.records_count == 0).then(|| Some(header.next_offset()))
+    });
+    next.flatten()
 }
 
 /// The offset after the last batch of a read.

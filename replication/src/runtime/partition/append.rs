@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use highwater_host::{aside, task};
-use highwater_storage::record_batch::ValidatedBatch;
+use highwater_host::{aside, clock, task};
+use highwater_storage::record_batch::{RecordBatchBuilder, ValidatedBatch};
 use highwater_storage::{
     AppendError, AppendInfo, AppendOrigin, LeaderEpoch, StorageError, TxnCheck,
 };
@@ -151,6 +151,49 @@ impl Partition {
             // It fails only when the runtime ends.
             let _ = task::spawn_blocking(move || drop(this.role.lock())).await;
         }
+    }
+
+    /// A leader whose log ends in a hole appends a batch without records. Only a batch takes a follower to the end of a
+    /// log, and no `acks=all` write brings one while that follower is missing from the ISR. After a failure, as on a full
+    /// disk, the lag timer tries again.
+    pub(super) fn maybe_append_behind_hole(self: &Arc<Self>) {
+        if !self.may_end_in_hole.load(Ordering::Relaxed) {
+            return;
+        }
+        let view = self.view();
+        if !view.is_leader() {
+            return;
+        }
+        match aside::run(|| self.append_behind_hole(view.leader_epoch)) {
+            Ok(()) => self.may_end_in_hole.store(false, Ordering::Relaxed),
+            Err(error) => {
+                tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot take followers past a hole at the end of the log yet");
+            }
+        }
+    }
+
+    fn append_behind_hole(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), PartitionError> {
+        let (log, end) = (&self.log, self.log.log_end_offset());
+        if log.log_start_offset() >= end || !log.read(end - 1, 1, end, true)?.records.is_empty() {
+            // In another epoch, the log that was read may have been cut since.
+            return self.check_leader(Some(epoch));
+        }
+        // The batch takes a new offset, since a follower may have a record at each of the hole's.
+        let batch = RecordBatchBuilder::new()
+            .base_offset(end)
+            .last_offset_delta(0)
+            .leader_epoch(epoch.0)
+            .build()
+            .expect("a header alone is within every limit");
+        let append = |epoch| {
+            // Otherwise a producer has come first.
+            if log.log_end_offset() == end {
+                log.append_unflushed_as_follower(&batch, &[], epoch, clock::now_ms())?;
+            }
+            Ok(())
+        };
+        self.append_with(Some(epoch), Acks::Leader, append)
+            .map(drop)
     }
 
     /// Has `append` write to the log in the current leader epoch, if this replica leads and may take the write.

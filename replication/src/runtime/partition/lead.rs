@@ -159,6 +159,7 @@ impl Partition {
         if !self.leads_followers() {
             return;
         }
+        self.maybe_append_behind_hole();
         self.lead(|leader, partition| {
             let offsets = partition.offsets();
             partition

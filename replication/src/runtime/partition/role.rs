@@ -45,6 +45,8 @@ pub struct Partition {
     pub(super) is_follower_throttled: AtomicBool,
     /// As leader, it found the disk full.
     pub(super) is_out_of_space: AtomicBool,
+    /// The log was opened with a hole, and is not known to have a batch behind it.
+    pub(super) may_end_in_hole: AtomicBool,
 }
 
 /// What the role lock guards.
@@ -106,6 +108,7 @@ impl Partition {
             topic_partition,
             topic_id,
             traffic: context.traffic.of(topic_id),
+            may_end_in_hole: AtomicBool::new(log.first_hole().is_some()),
             context,
             log,
             role: Mutex::new(Role {
@@ -217,6 +220,7 @@ impl Partition {
             changed.inspect_err(|_| self.wake_all())?
         };
         self.finish(deferred);
+        self.maybe_append_behind_hole();
         Ok(change)
     }
 

@@ -14,6 +14,7 @@ use crate::state::isr::IsrProposal;
 
 mod flushing;
 mod following;
+mod holes;
 mod leading;
 
 const ALL: &[BrokerId] = &[B1, B2, B3];

@@ -173,7 +173,8 @@ impl PartitionHistory {
         let is_deleted = |end| {
             sample.is_first && sample.view.is_leader() && end <= self.committed.offsets().start
         };
-        let gap_end = sample.contents.last_gap_end();
+        let hole_end = sample.ends_in_hole().then_some(sample.contents.end_offset);
+        let gap_end = hole_end.or_else(|| sample.contents.last_gap_end());
         let has_gap = gap_end.is_some_and(|end| self.committed.has_branches || is_deleted(end));
         if has_gap && !self.committed.has_branches {
             self.copies.on_start_taken_back();

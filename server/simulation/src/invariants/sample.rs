@@ -201,6 +201,15 @@ pub(crate) struct ReplicaSample {
 }
 
 impl ReplicaSample {
+    /// Whether the log still ends in a hole with which it was opened, as a leader's does until its first append.
+    pub(super) fn ends_in_hole(&self) -> bool {
+        let log = &self.contents;
+        let last = log.visible().last();
+        self.had_hole
+            && log.end_offset == self.status.recovered_end_offset
+            && last.map_or(log.start_offset, |last| last.next_offset()) < log.end_offset
+    }
+
     /// Of a leader: the epoch since which it leads without a break.
     pub(super) fn led_since(&self) -> Option<LeaderEpoch> {
         match self.view.role {

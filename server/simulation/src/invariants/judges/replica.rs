@@ -274,7 +274,7 @@ fn a_batch_reaches_the_end(step: &Step<'_>) -> Verdict {
     let last = log.visible().last();
     let end = last.map_or(log.start_offset, |last| last.next_offset());
     ensure!(
-        end == log.end_offset,
+        end == log.end_offset || step.now.ends_in_hole(),
         "log-end",
         "the batches end at {end}, the log at {}",
         log.end_offset

@@ -1,0 +1,66 @@
+//! A leader whose log has a hole.
+
+use highwater_storage::record_batch::Batches;
+
+use super::*;
+
+/// Broker 1 has had three segments of five offsets and an empty one, and has lost the one that begins at `lost`.
+/// It leads alone in epoch 2.
+fn leading_without(lost: i64) -> Fixture {
+    let fixture = Fixture::leading(1, &[B1]);
+    for _ in 0..3 {
+        fixture.append(5, Acks::Leader).expect("appended");
+        fixture.partition.log().roll_now(NOW_MS).expect("rolled");
+    }
+    let segment = format!("{lost:020}.log");
+    let fixture = fixture.restarted(|dir| std::fs::remove_file(dir.join(segment)).expect("lost"));
+    assert_eq!(fixture.partition.log().first_hole(), Some(lost..lost + 5));
+    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
+    fixture
+}
+
+/// The first offset and the number of records of each batch that a reader gets.
+fn batches(fixture: &Fixture, request: PartitionReadRequest) -> Vec<(i64, i32)> {
+    let read = fixture.partition.read(request, "").expect("read");
+    let records = read.records.expect("records").records;
+    let headers = Batches::new(&records).map(|batch| batch.expect("whole").0);
+    Vec::from_iter(headers.map(|header| (header.base_offset, header.records_count)))
+}
+
+#[test]
+fn a_follower_gets_past_a_hole_at_the_end_and_into_the_isr_without_a_write() {
+    let leader = leading_without(10);
+    let follower = Fixture::on(B2, 1);
+    let copy = follower.partition.log();
+    for _ in 0..4 {
+        if let Some(read) = leader.fetch(B2, copy.log_end_offset()).records {
+            let appended = copy.append_as_follower(&read.records, LeaderEpoch(2), NOW_MS);
+            appended.expect("copied");
+        }
+    }
+    assert_eq!(copy.log_end_offset(), leader.log_end_offset());
+    assert!(leader.proposal().is_some());
+    assert_eq!(leader.log_end_offset(), 16, "no offset is used again");
+}
+
+#[test]
+fn a_hole_with_a_batch_behind_it_takes_no_offset() {
+    assert_eq!(leading_without(5).log_end_offset(), 15);
+    let again = leading_without(10).restarted(|_| {});
+    again.become_as(leadership(Some(B1), 3, 3, &[B1]));
+    assert_eq!(again.log_end_offset(), 16);
+}
+
+#[test]
+fn a_consumer_gets_a_batch_without_records_alone_only_at_the_end() {
+    let leader = leading_without(10);
+    assert_eq!(batches(&leader, read_request(10)), [(15, 0)]);
+    leader.partition.log().roll_now(NOW_MS).expect("rolled");
+    leader.append(2, Acks::Leader).expect("appended");
+    assert_eq!(batches(&leader, read_request(10)), [(16, 2)]);
+    let as_follower = PartitionReadRequest {
+        isolation: ReadIsolation::LogEnd,
+        ..read_request(10)
+    };
+    assert_eq!(batches(&leader, as_follower), [(15, 0)]);
+}

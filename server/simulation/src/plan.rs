@@ -127,6 +127,11 @@ impl Plan {
         has_share_group(self.seed)
     }
 
+    /// Half of the seeds with a share group.
+    pub(crate) fn has_share_crowd(&self) -> bool {
+        self.seed % 5 == 4
+    }
+
     pub(crate) fn has_large_offsets(&self) -> bool {
         self.seed % 11 < 2
     }

@@ -59,7 +59,8 @@ impl Load {
         let mut clients = JoinSet::new();
         let mut share_group = None;
         if plan.has_share_group() {
-            let group = share_group.insert(Box::pin(ShareGroup::start(&context)).await);
+            let group = share_group
+                .insert(Box::pin(ShareGroup::start(&context, plan.has_share_crowd())).await);
             for number in 1..=rng.u32(2..=3) {
                 clients.spawn(ShareConsumer::new(group, format!("share-consumer-{number}")).run());
             }

@@ -41,7 +41,8 @@ impl ShareHistory {
         let seen = counts
             .map(|delivery| delivery.acquired.delivery_count)
             .max();
-        i64::from(seen.unwrap_or(0)) + self.unanswered_fetches >= self.rules.delivery_limit.into()
+        i64::from(seen.unwrap_or(0)) + self.unseen_deliveries(offset)
+            >= self.rules.delivery_limit.into()
     }
 
     /// Whether the delivery was acknowledged as one of `kinds`, and no loss can have undone that.

@@ -29,7 +29,9 @@ pub(crate) struct ShareHistory {
     pub(super) rules: ShareRules,
     pub(super) deliveries: BTreeMap<i64, Vec<Delivery>>,
     /// Each may have raised delivery counts without anybody seeing it.
-    pub(super) unanswered_fetches: i64,
+    unanswered_fetches: i64,
+    /// From this offset on, so many of those were over before the records came.
+    closed_before: (i64, i64),
     pub(super) stored: Stored,
 }
 
@@ -39,6 +41,7 @@ impl ShareHistory {
             rules,
             deliveries: BTreeMap::new(),
             unanswered_fetches: 0,
+            closed_before: (i64::MAX, 0),
             stored: Stored::default(),
         }
     }
@@ -68,6 +71,17 @@ impl ShareHistory {
 
     pub(crate) fn on_fetch_answered(&mut self) {
         self.unanswered_fetches -= 1;
+    }
+
+    /// The broker has seen the close of each connection with an unanswered fetch, and no log has had `offset` yet.
+    pub(crate) fn on_all_closed(&mut self, offset: i64) {
+        self.closed_before = (offset, self.unanswered_fetches);
+    }
+
+    /// How often the offset may have been delivered without anybody seeing it.
+    pub(super) fn unseen_deliveries(&self, offset: i64) -> i64 {
+        let (first_offset, closed) = self.closed_before;
+        self.unanswered_fetches - if offset >= first_offset { closed } else { 0 }
     }
 
     pub(crate) fn on_delivered(

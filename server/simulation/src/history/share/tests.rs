@@ -235,6 +235,16 @@ fn a_record_is_left_only_for_a_reason() {
     assert_eq!(end(&released, own, true), Some(NONE_SKIPPED));
     released.on_fetch_sent();
     assert_eq!(end(&released, own, true), None, "a delivery nobody saw");
+    released.on_all_closed(OFFSET + 1);
+    assert_eq!(
+        end(&released, own, true),
+        None,
+        "closed after the record came"
+    );
+    released.on_all_closed(OFFSET);
+    assert_eq!(end(&released, own, true), Some(NONE_SKIPPED));
+    released.on_fetch_sent();
+    assert_eq!(end(&released, own, true), None, "a later fetch");
 
     let (accepted, _) = after(Accept, 1);
     assert_eq!(end(&accepted, log(4, 6, false), true), Some(NONE_SKIPPED));

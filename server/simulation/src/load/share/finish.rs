@@ -14,6 +14,7 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, TopicName};
 
 use super::consumer::ShareConsumer;
+use super::crowd;
 use super::group::{DEAD_LETTER_TOPIC, GROUP, ShareGroup};
 use super::records;
 use crate::history::{FinalLog, StableRecord};
@@ -29,15 +30,11 @@ const LATEST: i64 = -1;
 
 pub(in crate::load) async fn finish(group: &Arc<ShareGroup>) {
     let mut consumer = ShareConsumer::new(group, "last-share-consumer");
-    let mut deadline = Deadline::start();
-    let partitions = loop {
-        match Box::pin(drain(group, &mut consumer)).await {
-            Ok(Progress::Done(partitions)) => break partitions,
-            Ok(Progress::Acquired) => deadline = Deadline::start(),
-            Ok(Progress::Waiting(problem)) => deadline.back_off(DRAINS, problem).await,
-            Err(failure) => deadline.back_off(DRAINS, failure).await,
-        }
-    };
+    let mut partitions = drain_all(group, &mut consumer).await;
+    if group.has_crowd {
+        Box::pin(crowd::play(group, &partitions)).await;
+        partitions = drain_all(group, &mut consumer).await;
+    }
     let deadline = Deadline::start();
     for (partition, end) in partitions {
         let id = partition.id();
@@ -46,6 +43,19 @@ pub(in crate::load) async fn finish(group: &Arc<ShareGroup>) {
             deadline
                 .back_off(AVAILABLE, format!("{partition} cannot be read: {failure}"))
                 .await;
+        }
+    }
+}
+
+/// Returns what [`Progress::Done`] has.
+async fn drain_all(group: &ShareGroup, consumer: &mut ShareConsumer) -> Vec<(Partition, i64)> {
+    let mut deadline = Deadline::start();
+    loop {
+        match Box::pin(drain(group, consumer)).await {
+            Ok(Progress::Done(partitions)) => return partitions,
+            Ok(Progress::Acquired) => deadline = Deadline::start(),
+            Ok(Progress::Waiting(problem)) => deadline.back_off(DRAINS, problem).await,
+            Err(failure) => deadline.back_off(DRAINS, failure).await,
         }
     }
 }

@@ -36,6 +36,8 @@ pub(in crate::load) struct ShareGroup {
     pub(super) context: Arc<Context>,
     pub(super) rules: ShareRules,
     pub(super) has_dead_letters: bool,
+    /// Whether a crowd of idle consumers dies after the load.
+    pub(super) has_crowd: bool,
     is_earliest: bool,
     /// Whether a consumer has fetched from each of the first partitions before anything was produced.
     has_early_start: bool,
@@ -44,7 +46,7 @@ pub(in crate::load) struct ShareGroup {
 
 impl ShareGroup {
     /// Draws the settings, and waits until each broker has them. No fault and no producer runs yet.
-    pub(in crate::load) async fn start(context: &Arc<Context>) -> Arc<Self> {
+    pub(in crate::load) async fn start(context: &Arc<Context>, has_crowd: bool) -> Arc<Self> {
         let mut client = Client::new(context, "share-admin");
         let rng = &mut client.rng;
         let is_earliest = rng.bool();
@@ -56,6 +58,7 @@ impl ShareGroup {
                 is_read_committed: rng.u8(..3) > 0,
             },
             has_dead_letters: rng.u8(..3) == 0,
+            has_crowd,
             is_earliest,
             has_early_start: !is_earliest && rng.u8(..3) > 0,
             histories: Mutex::default(),

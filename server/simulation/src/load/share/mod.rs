@@ -1,6 +1,7 @@
 //! The consumers of a share group (KIP-932), which reads all topics.
 
 mod consumer;
+mod crowd;
 mod finish;
 mod group;
 mod records;

@@ -1,0 +1,160 @@
+//! Each API of a broker's listener, in its first and last version, repeated for as long as the broker's memory grows.
+
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+
+use highwater::api::apis;
+use highwater::network::ListenerKind;
+use highwater_wire::Api;
+
+use super::*;
+use crate::requests::{Maker, Series};
+
+/// So little that each budget fills within seconds.
+const MEMORY: usize = 16 * MIB;
+/// The largest budget of what stays, and a broker without clients.
+const MAX_KEPT: usize = MEMORY / 3 + 3 * MIB / 2;
+/// A list begins with so many elements, and is halved until the request is not too heavy.
+const MOST: usize = 1 << 11;
+/// These have to fill a budget. Otherwise their requests have not got far enough to test anything.
+const FILLING: [&str; 14] = [
+    "AlterClientQuotas",
+    "AlterConfigs",
+    "AlterUserScramCredentials",
+    "ConsumerGroupHeartbeat",
+    "CreateAcls",
+    "CreateTopics",
+    "IncrementalAlterConfigs",
+    "InitProducerId",
+    "InitializeShareGroupState",
+    "JoinGroup",
+    "OffsetCommit",
+    "Produce",
+    "ShareGroupHeartbeat",
+    "StreamsGroupHeartbeat",
+];
+
+fn all_series(seed: u64) -> [Series; 5] {
+    let series = |has_fresh_groups, has_fresh_topics, name_bytes, elements| Series {
+        has_fresh_groups,
+        has_fresh_topics,
+        name_bytes,
+        elements,
+    };
+    let some_bytes = 16 << (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 62);
+    [
+        series(true, false, 16, [1, 1]),
+        series(true, false, 32_000, [1, 1]),
+        series(false, false, 32_000, [1, 1]),
+        series(true, true, some_bytes, [MOST, 1]),
+        series(true, false, some_bytes, [1, MOST]),
+    ]
+}
+
+/// False if the broker has closed the connection.
+fn is_answered(client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
+    let header = client.header(api.key(), version, api.is_flexible(version));
+    let (stream, mut length) = (&mut client.stream, [0; 4]);
+    stream
+        .write_all(&client::with_length(&[&header, body].concat()))
+        .is_ok()
+        && stream.read_exact(&mut length).is_ok()
+        && stream
+            .read_exact(&mut vec![0; u32::from_be_bytes(length) as usize])
+            .is_ok()
+}
+
+/// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
+fn repeat(node: &Node, api: Api, version: i16, mut maker: Maker) -> Client {
+    let mut client = node.connect();
+    while !is_answered(&mut client, api, version, &maker.next_body()) {
+        client = node.connect();
+        if maker.series.elements == [1, 1] {
+            return client;
+        }
+        maker.series.elements = maker.series.elements.map(|count| count.div_ceil(2));
+    }
+    let is_large = maker.series.elements != [1, 1];
+    let mut requests = if is_large { 1 } else { 16 };
+    loop {
+        let before = node.meter.in_use();
+        for _ in 0..requests {
+            if !is_answered(&mut client, api, version, &maker.next_body()) {
+                client = node.connect();
+            }
+        }
+        if node.meter.in_use() < before + 64 * requests || node.meter.peak() > MEMORY {
+            return client;
+        }
+        requests = (2 * requests).min(if is_large { 4 } else { 256 });
+    }
+}
+
+/// `HIGHWATER_MEMORY_SEED` gives other names and lengths, and `HIGHWATER_MEMORY_API` chooses one API.
+#[test]
+fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
+    let _turn = take_turn();
+    let first_seed = std::env::var("HIGHWATER_MEMORY_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let is_chosen =
+        |name: &str| std::env::var("HIGHWATER_MEMORY_API").map_or(true, |api| api == name);
+    let (mut filled, mut faults, mut seed) = (BTreeSet::new(), Vec::new(), first_seed);
+    for entry in apis(ListenerKind::Broker).filter(|entry| is_chosen(entry.name)) {
+        let (api, mut node) = (Api::of(entry.key).unwrap(), Node::within(MEMORY));
+        let mut has_filled_by_lists = false;
+        let (first, last) = (entry.min_version, entry.max_version);
+        for (index, version) in [
+            (3, first),
+            (3, last),
+            (4, last),
+            (1, first),
+            (2, last),
+            (0, last),
+        ] {
+            // The smallest requests take longest to fill what others have filled already.
+            if index == 0 && has_filled_by_lists {
+                continue;
+            }
+            seed += 1;
+            // Each credential costs a key derivation, so a few long ones have to fill the budget.
+            if entry.name == "AlterUserScramCredentials" && index != 1 {
+                continue;
+            }
+            let series = all_series(seed)[index];
+            let client = repeat(
+                &node,
+                api,
+                version,
+                Maker::new(api, version, node.topic_id, series, seed),
+            );
+            let (kept, peak) = (node.meter.in_use(), node.meter.peak());
+            let mut line = format!(
+                "{} v{version} {series:?}: {} KiB kept, {} at most",
+                entry.name,
+                kept >> 10,
+                peak >> 10
+            );
+            let mut is_fault = kept > MAX_KEPT || peak > MEMORY;
+            drop(client);
+            if kept > MEMORY / 8 || is_fault {
+                filled.insert(entry.name);
+                has_filled_by_lists |= index == 3 && kept > MEMORY / 5;
+                node = node.restart();
+                let (loaded, peak) = (node.meter.in_use(), node.meter.peak());
+                line += &format!("; after a restart {} and {}", loaded >> 10, peak >> 10);
+                #[expect(clippy::print_stdout, reason = "for --nocapture")]
+                {
+                    println!("{line}");
+                }
+                is_fault |= loaded > kept + kept / 4 || peak > MEMORY;
+                drop(node);
+                node = Node::within(MEMORY);
+            }
+            faults.extend(is_fault.then_some(line));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+    let untested = FILLING
+        .iter()
+        .filter(|name| is_chosen(name) && !filled.contains(*name));
+    assert_eq!(Vec::from_iter(untested), [&""; 0]);
+}

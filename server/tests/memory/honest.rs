@@ -1,0 +1,139 @@
+//! The other side of the budgets: who is served at a limit, and that memory comes back.
+
+use super::*;
+
+fn commit(client: &mut Client, group: &str, partitions: i32) -> i16 {
+    use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+    let partition = |index| OffsetCommitRequestPartition::default().with_partition_index(index);
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(text(TOPIC).into())
+        .with_partitions((0..partitions).map(partition).collect());
+    let request = OffsetCommitRequest::default().with_group_id(text(group).into());
+    client.call(&request.with_topics(vec![topic]), 8).topics[0].partitions[0].error_code
+}
+
+fn join(client: &mut Client, group: &str, member: &str) -> ConsumerGroupHeartbeatResponse {
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(text(group).into())
+        .with_member_id(text(member))
+        .with_rebalance_timeout_ms(60_000)
+        .with_subscribed_topic_names(Some(vec![text(TOPIC).into()]))
+        .with_topic_partitions(Some(Vec::new()));
+    client.call(&request, 1)
+}
+
+#[test]
+fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
+    let _turn = take_turn();
+    let node = Node::start();
+    let mut client = node.connect();
+    assert_eq!(commit(&mut client, "known", 1), 0);
+    assert_eq!(join(&mut client, "consumers", "first").error_code, 0);
+    let before = node.meter.in_use();
+    let names = (0..).map(|index| format!("flood-{index}"));
+    let flood = Vec::from_iter(names.take_while(|name| commit(&mut client, name, 1) == 0));
+    let taken = node.meter.in_use() - before;
+    assert!(
+        taken > MEMORY / 8,
+        "refused while most of the budget is free: {taken}"
+    );
+
+    let refused = join(&mut client, &"new".repeat(10_000), "first");
+    assert_eq!(refused.error_code, COORDINATOR_NOT_AVAILABLE);
+    let message = refused.error_message.unwrap();
+    assert!(
+        message.contains("ConsumerGroupHeartbeat")
+            && message.contains("coordinator.state.max.bytes=22369621")
+    );
+    assert_eq!(commit(&mut client, "known", PARTITIONS), 0);
+    assert_eq!(join(&mut client, "consumers", "second").error_code, 0);
+
+    for names in flood.chunks(1000) {
+        let names = names.iter().map(|name| text(name).into()).collect();
+        client.call(&DeleteGroupsRequest::default().with_groups_names(names), 2);
+    }
+    until(|| commit(&mut client, "new", 1) == 0 && node.meter.in_use() < before + taken / 20);
+}
+
+#[test]
+fn a_flood_of_producers_stops_no_known_one() {
+    use highwater_storage::record_batch::RecordBatchBuilder;
+    use produce_request::{PartitionProduceData, TopicProduceData};
+
+    let _turn = take_turn();
+    let node = Node::start();
+    let mut client = node.connect();
+    let mut produce = |producer_id, sequence| {
+        let mut batch = RecordBatchBuilder::new().producer(producer_id, 0, sequence);
+        batch.append(0, None, None);
+        let data = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
+        let topic = TopicProduceData::default()
+            .with_name(text(TOPIC).into())
+            .with_partition_data(
+                (0..PARTITIONS)
+                    .map(|index| data.clone().with_index(index))
+                    .collect(),
+            );
+        let request = ProduceRequest::default()
+            .with_acks(1)
+            .with_topic_data(vec![topic]);
+        client
+            .call(&request, 9)
+            .responses
+            .remove(0)
+            .partition_responses
+            .remove(0)
+    };
+    let refused = (0..)
+        .map(|id| (id, produce(id, 0)))
+        .find(|(_, answer)| answer.error_code != 0);
+    let (served, refused) = refused.unwrap();
+    assert!(served * i64::from(PARTITIONS) > 20_000);
+    assert!(
+        refused
+            .error_message
+            .unwrap()
+            .contains("producer.state.max.bytes=8388608")
+    );
+    assert_eq!(produce(0, 1).error_code, 0);
+}
+
+#[test]
+fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+
+    let _turn = take_turn();
+    let node = Node::start();
+    let mut client = node.connect();
+    let create = |client: &mut Client, name: &str| {
+        let topic = create_topics_request::CreatableTopic::default().with_name(text(name).into());
+        let topics = vec![topic.with_num_partitions(2000).with_replication_factor(1)];
+        client
+            .call(&CreateTopicsRequest::default().with_topics(topics), 7)
+            .topics
+            .remove(0)
+    };
+    assert_eq!(create(&mut client, "a").error_code, 0);
+    let refused = create(&mut client, "b");
+    assert!(
+        refused
+            .error_message
+            .unwrap()
+            .contains("metadata.state.max.bytes")
+    );
+    let setting = AlterableConfig::default()
+        .with_name(text("retention.ms"))
+        .with_value(Some(text("1000")));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(2)
+        .with_resource_name(text("a"));
+    let request = IncrementalAlterConfigsRequest::default()
+        .with_resources(vec![resource.with_configs(vec![setting])]);
+    assert_eq!(client.call(&request, 1).responses[0].error_code, 0);
+    let request = DeleteTopicsRequest::default().with_topic_names(vec![text("a").into()]);
+    assert_eq!(
+        client.call(&request.with_timeout_ms(60_000), 5).responses[0].error_code,
+        0
+    );
+    assert_eq!(create(&mut client, "b").error_code, 0);
+}

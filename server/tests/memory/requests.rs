@@ -1,0 +1,226 @@
+//! Requests of any API, made from Kafka's schemas. The names in them are fresh or repeated, short or long, few or many.
+//!
+//! A field gets its default unless [`Maker::value`] knows a value that takes a request further into its handler.
+
+use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::Api;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use uuid::Uuid;
+
+use crate::{PARTITIONS, TOPIC};
+
+const SCHEMAS: &str = include_str!("../../test-cluster/src/requests/messages.jsonl");
+/// Lists that a first request leaves empty.
+const EMPTY: [&str; 16] = [
+    "AcknowledgementBatches",
+    "ActiveTasks",
+    "Assignments",
+    "ClientTags",
+    "CopartitionGroups",
+    "Deletions",
+    "ForgottenTopicsData",
+    "RepartitionSinkTopics",
+    "RepartitionSourceTopics",
+    "SourceTopicRegex",
+    "StandbyTasks",
+    "StateChangelogTopics",
+    "TaskEndOffsets",
+    "TaskOffsets",
+    "TopicPartitions",
+    "WarmupTasks",
+];
+
+#[derive(Deserialize)]
+struct Field {
+    name: String,
+    kind: String,
+    is_array: bool,
+    versions: (i16, i16),
+    nullable_from: i16,
+    role: String,
+    default: i64,
+    fields: Vec<Field>,
+}
+
+/// How a series of requests differs from one to the next, and how large they are.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Series {
+    /// Otherwise only members, settings and the like are.
+    pub(crate) has_fresh_groups: bool,
+    pub(crate) has_fresh_topics: bool,
+    pub(crate) name_bytes: usize,
+    /// The elements of the outermost lists, and of those within them.
+    pub(crate) elements: [usize; 2],
+}
+
+pub(crate) struct Maker {
+    api: Api,
+    version: i16,
+    fields: Vec<Field>,
+    topic_id: Uuid,
+    pub(crate) series: Series,
+    serial: u64,
+    out: Vec<u8>,
+}
+
+impl Maker {
+    pub(crate) fn new(api: Api, version: i16, topic_id: Uuid, series: Series, seed: u64) -> Self {
+        let line = SCHEMAS.lines().nth(api.key() as usize).unwrap();
+        let (_, fields, _): (i16, _, IgnoredAny) = serde_json::from_str(line).unwrap();
+        Maker {
+            api,
+            version,
+            fields,
+            topic_id,
+            series,
+            serial: seed << 32,
+            out: Vec::new(),
+        }
+    }
+
+    /// The next request's body.
+    pub(crate) fn next_body(&mut self) -> Vec<u8> {
+        let fields = std::mem::take(&mut self.fields);
+        self.fields(&fields, 0, 0);
+        self.fields = fields;
+        std::mem::take(&mut self.out)
+    }
+
+    fn fields(&mut self, fields: &[Field], depth: usize, index: usize) {
+        for field in fields {
+            if !(field.versions.0..=field.versions.1).contains(&self.version) {
+                continue;
+            }
+            if !field.is_array {
+                self.value(field, depth, index);
+                continue;
+            }
+            let count = match (self.api.name(), &*field.name) {
+                ("CreateTopics", "Configs") => 0,
+                ("ShareGroupHeartbeat" | "ConsumerGroupHeartbeat", "SubscribedTopicNames") => {
+                    self.series.elements[0]
+                }
+                (_, name) if EMPTY.contains(&name) => 0,
+                (_, "Entity" | "Ops" | "Configs" | "SourceTopics") => 1,
+                _ => *self.series.elements.get(depth).unwrap_or(&1),
+            };
+            self.length(Some(count), 4);
+            (0..count).for_each(|index| self.value(field, depth + 1, index));
+        }
+        if self.api.is_flexible(self.version) {
+            self.out.push(0);
+        }
+    }
+
+    fn value(&mut self, field: &Field, depth: usize, index: usize) {
+        let is_nullable = field.nullable_from <= self.version && !field.is_array;
+        match &*field.kind {
+            "struct" => {
+                self.out.extend(is_nullable.then_some(1));
+                self.fields(&field.fields, depth, index);
+            }
+            "string" => {
+                let text = self.text(field, is_nullable);
+                self.length(text.as_ref().map(String::len), 2);
+                self.out.extend(text.unwrap_or_default().as_bytes());
+            }
+            "bytes" => {
+                let bytes = match &*field.name {
+                    "Records" => {
+                        let mut batch =
+                            RecordBatchBuilder::new().producer(self.fresh() as i64, 0, 0);
+                        batch.append(highwater_host::clock::now_ms(), None, None);
+                        batch.build().unwrap().to_vec()
+                    }
+                    _ => vec![0; self.series.name_bytes],
+                };
+                self.length(Some(bytes.len()), 4);
+                self.out.extend(bytes);
+            }
+            "uuid" => {
+                let id = match self.series.has_fresh_topics || field.role != "topic" {
+                    true => Uuid::from_u64_pair(7, self.fresh()),
+                    false => self.topic_id,
+                };
+                self.out.extend(id.as_bytes());
+            }
+            kind => {
+                let bytes = kind[3..].parse::<usize>().unwrap() / 8;
+                let number = self.number(field, index);
+                self.out.extend(&number.to_be_bytes()[8 - bytes..]);
+            }
+        }
+    }
+
+    fn number(&self, field: &Field, index: usize) -> i64 {
+        match (self.api.name(), &*field.name) {
+            // The join phase then waits for nobody.
+            ("JoinGroup", "RebalanceTimeoutMs") => 0,
+            ("JoinGroup", "SessionTimeoutMs") => 600_000,
+            ("AlterClientQuotas", "Value") => 1e9_f64.to_bits().cast_signed(),
+            ("CreateAcls", _) => 3,
+            // A group's settings.
+            (_, "ResourceType") => 32,
+            (_, name) if name.to_lowercase().ends_with("timeoutms") => 60_000,
+            (_, "Acks" | "NumPartitions" | "ReplicationFactor" | "Mechanism") => 1,
+            (_, "MaxRecords" | "BatchSize" | "PartitionMaxBytes" | "Iterations") => 4096,
+            (_, "SessionEpoch" | "CommittedOffset") => 0,
+            _ if field.role == "partition" && self.series.has_fresh_topics => index as i64,
+            _ if field.role == "partition" => index as i64 % i64::from(PARTITIONS),
+            _ => field.default,
+        }
+    }
+
+    fn text(&mut self, field: &Field, is_nullable: bool) -> Option<String> {
+        let (series, api) = (self.series, self.api.name());
+        let (serial, bytes) = (self.fresh(), series.name_bytes);
+        let fresh = |most: usize| {
+            let (head, bytes) = (format!("{serial:x}-"), bytes.min(most));
+            let tail = "x".repeat(bytes.saturating_sub(head.len()));
+            head + &tail
+        };
+        Some(match (api, &*field.name, &*field.role) {
+            ("Produce", "TransactionalId", _) => return None,
+            (_, _, "topic") if series.has_fresh_topics => fresh(249),
+            (_, _, "topic") => TOPIC.to_owned(),
+            (_, "GroupId", _) | (_, _, "group" | "transaction") if !series.has_fresh_groups => {
+                "g".to_owned()
+            }
+            ("JoinGroup" | "OffsetCommit", "MemberId", _) => String::new(),
+            (_, "MemberId", _) if api.starts_with("Share") => fresh(36),
+            (_, "ProtocolType", _) | ("JoinGroup", "Name", _) => "p".to_owned(),
+            ("AlterConfigs" | "IncrementalAlterConfigs", "Name", _) => {
+                "consumer.session.timeout.ms".to_owned()
+            }
+            ("AlterConfigs" | "IncrementalAlterConfigs", "Value", _) => "50000".to_owned(),
+            ("AlterClientQuotas", "Key", _) => "producer_byte_rate".to_owned(),
+            (_, "EntityType", _) => "client-id".to_owned(),
+            (_, "Principal", _) => format!("User:{}", fresh(100)),
+            (_, "Host", _) => "*".to_owned(),
+            (_, "SubtopologyId" | "ProcessId", _) => fresh(255),
+            (_, "CommittedMetadata", _) => fresh(4096),
+            (_, "MemberId" | "EntityName", _) | (_, _, "group" | "transaction") => {
+                fresh(usize::MAX)
+            }
+            _ if is_nullable => return None,
+            _ => fresh(usize::MAX),
+        })
+    }
+
+    fn fresh(&mut self) -> u64 {
+        self.serial += 1;
+        self.serial
+    }
+
+    /// `None` is null. Without compact lengths it takes so many bytes.
+    fn length(&mut self, length: Option<usize>, classic_bytes: usize) {
+        let length = length.map_or(-1, |length| length as i32);
+        if self.api.is_flexible(self.version) {
+            let compact = (length + 1).cast_unsigned();
+            highwater_replication::primitives::write_unsigned_varint(compact, &mut self.out);
+        } else {
+            self.out.extend(&length.to_be_bytes()[4 - classic_bytes..]);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Each route of the HTTP port, many times at once, on a broker that has a record of twice its memory.
+
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+
+use highwater::broker::BrokerPages;
+use highwater::web::{BrokerSite, WebServer};
+use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
+use serde_json::{Value, json};
+
+use super::*;
+
+const PAGES: &str = include_str!("../../web/src/broker_pages.rs");
+const CALLS: &str = include_str!("../../console/src/calls.rs");
+
+/// The texts that begin the arms of the `match`es in a file.
+fn arms(source: &str) -> impl Iterator<Item = &str> {
+    let lines = source.lines().filter(|line| line.contains(" => "));
+    lines.filter_map(|line| line.trim().strip_prefix('"')?.split('"').next())
+}
+
+/// Stores a value of so many zeros in a batch of a few kilobytes.
+fn produce_zeros(node: &Node, partition: i32, bytes: usize) {
+    let mut batch = RecordBatchBuilder::new().compression(Compression::Zstd);
+    batch.append(0, Some(b"key"), Some(&vec![0; bytes]));
+    let data = produce_request::PartitionProduceData::default().with_index(partition);
+    let topic = produce_request::TopicProduceData::default()
+        .with_name(text(TOPIC).into())
+        .with_partition_data(vec![data.with_records(Some(batch.build().unwrap()))]);
+    let request = ProduceRequest::default()
+        .with_acks(1)
+        .with_topic_data(vec![topic]);
+    let response = node.connect().call(&request, 9);
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+}
+
+/// The status, and the length of the whole response. An endless one is left after its head.
+fn ask(address: SocketAddr, path: &str, arguments: Option<&Value>) -> (u16, usize) {
+    let body = arguments.map(Value::to_string).unwrap_or_default();
+    let (method, length) = (arguments.map_or("GET", |_| "POST"), body.len());
+    let mut stream = TcpStream::connect(address).unwrap();
+    let head =
+        format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {length}");
+    write!(stream, "{method} {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
+    let mut response = vec![0; 12];
+    stream.read_exact(&mut response).unwrap();
+    if path != "/events" {
+        stream.read_to_end(&mut response).unwrap();
+    }
+    let status = str::from_utf8(&response[9..12]).unwrap().parse().unwrap();
+    (status, response.len())
+}
+
+#[test]
+fn no_route_takes_a_broker_beyond_its_budgets() {
+    let _turn = take_turn();
+    let node = Node::start();
+    produce_zeros(&node, 0, 2 * MEMORY);
+    produce_zeros(&node, 1, MEMORY / 8);
+    let _host = highwater_host::enter(Arc::new(Small(MEMORY)));
+    let runtime =
+        highwater_host::task::build_runtime(&mut tokio::runtime::Builder::new_multi_thread())
+            .unwrap();
+    let server = runtime.block_on(async {
+        let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let pages = BrokerPages::new(Arc::clone(node.broker.broker()));
+        WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
+    });
+    let address = server.addresses()[0];
+    let record = |partition| json!({"topic": TOPIC, "partition": partition, "offset": 0});
+    let page = json!({"topic": TOPIC, "start": "newest"});
+    let search = json!({"topic": TOPIC, "start": "newest", "search": "bmVlZGxl"});
+    let arguments = [
+        json!({}),
+        json!({"name": "x".repeat(MIB)}),
+        record(0),
+        record(1),
+        page,
+        search,
+    ];
+    let pages = arms(PAGES).filter(|path| path.starts_with('/'));
+    let calls = arms(CALLS).flat_map(|name| {
+        arguments
+            .iter()
+            .map(move |it| (format!("/console/{name}"), Some(it)))
+    });
+    let routes = Vec::from_iter(pages.map(|path| (path.to_owned(), None)).chain(calls));
+    assert!(routes.len() > 100, "the routes were not found");
+    for (path, arguments) in routes {
+        std::thread::scope(|scope| {
+            for _ in 0..6 {
+                scope.spawn(|| {
+                    allocations::leave_out_this_thread();
+                    ask(address, &path, arguments);
+                });
+            }
+        });
+        assert!(
+            node.meter.peak() <= MEMORY * 3 / 4,
+            "{path}: {}",
+            node.meter.peak()
+        );
+    }
+    // What fits into the budget is served.
+    assert_eq!(ask(address, "/console/records", Some(&arguments[4])).0, 200);
+    assert_eq!(ask(address, "/console/download", Some(&record(0))).0, 409);
+    let (status, bytes) = ask(address, "/console/download", Some(&record(1)));
+    assert!(status == 200 && bytes > MEMORY / 8);
+}

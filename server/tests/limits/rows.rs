@@ -1,0 +1,271 @@
+//! The tests of each row in the tables of `docs/limits.md`.
+
+use std::fs;
+use std::path::Path;
+
+/// The first words of a row, without backticks and brackets, and below them its tests as `path::function`. A test shows
+/// that abuse is `refused`, that an honest client is `served`, or `both`.
+const TESTS: &str = "\
+queued.max.request.bytes
+    refused server/tests/network/limits.rs::a_large_request_waits_for_memory_and_small_ones_do_not
+    refused server/tests/network/memory.rs::a_client_that_only_trickles_loses_its_memory_to_one_that_waits
+    served  server/tests/network/memory.rs::slow_senders_wait_for_each_other_and_all_finish
+queued.max.waiting.bytes
+    refused server/tests/limits/fetches.rs::above_the_budget_a_waiting_fetch_is_answered_early_and_a_small_one_waits
+    refused server/tests/network/memory.rs::above_the_budget_heavy_requests_wait_unhandled_and_light_ones_do_not
+    served  server/tests/limits/fetches.rs::within_the_budget_fetches_wait_for_their_records
+    served  server/tests/limits/groups.rs::the_members_of_a_classic_group_all_join_however_small_the_budget_of_waiting_requests
+queued.max.response.bytes
+    refused server/tests/network/memory.rs::responses_that_nobody_reads_are_bounded_over_all_connections
+    served  server/tests/network/memory.rs::slow_readers_of_large_responses_wait_for_each_other_and_all_finish
+fetch.sessions.max.bytes
+    both    server/tests/limits/fetches.rs::a_fetch_has_a_session_within_their_budget_and_is_served_without_one_above_it
+share.sessions.max.bytes
+    both    server/tests/limits/share.rs::share_sessions_may_fill_their_budget_and_a_small_one_is_served_beyond_it
+    both    server/tests/limits/share.rs::share_partitions_beyond_the_budget_are_refused_and_the_others_deliver
+    both    server/tests/limits/share.rs::a_dead_letter_has_a_copy_of_its_record_only_if_that_fits_its_topic
+coordinator.state.max.bytes
+    both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
+producer.state.max.bytes
+    both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one
+metadata.state.max.bytes
+    both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
+http.max.response.bytes
+    both    server/tests/memory/routes.rs::no_route_takes_a_broker_beyond_its_budgets
+    both    server/web/src/budget.rs::a_large_response_waits_until_an_earlier_one_is_sent_and_a_small_one_does_not
+max.connections, also
+    both    server/tests/network/serving.rs::at_max_connections_a_client_waits_until_another_ends
+    both    server/tests/network/limits.rs::a_listener_at_its_own_limit_accepts_again_when_a_connection_ends
+max.connections.before.login
+    refused server/tests/network/limits.rs::connections_that_do_not_log_in_are_few_and_leave_the_others_alone
+    served  server/tests/network/limits.rs::a_fleet_that_returns_at_once_logs_in_in_turn
+strangers on any other listener
+    both    server/tests/limits/connections.rs::strangers_may_have_a_quarter_of_the_descriptors
+max.connections.per.ip
+    both    server/tests/network/serving.rs::connections_from_one_address_are_limited_and_counted_again_when_one_ends
+max.connection.creation.rate
+    both    server/network/src/connection_rates.rs::the_rate_of_all_pauses_every_listener_but_that_of_the_brokers
+file descriptors
+    both    server/tests/descriptors.rs::without_descriptors_clients_are_turned_away_and_served_again_when_there_are_some
+connections.max.login.ms
+    refused server/tests/network/limits.rs::a_login_that_is_not_finished_in_time_is_ended
+    served  server/tests/network/limits.rs::each_step_of_a_login_has_its_own_time
+connections.max.idle.ms
+    both    server/tests/network/serving.rs::an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_handler_runs
+what one connection has pending
+    both    server/tests/network/serving.rs::requests_in_flight_are_bounded
+    both    server/tests/network/serving.rs::a_client_that_does_not_read_is_not_read_from
+refused batches
+    both    server/records/src/api/produce/retries.rs::connections_share_their_room_and_keep_the_newest_refusals
+sasl.server.max.receive.size
+    both    server/tests/limits/connections.rs::a_login_may_fill_the_largest_frame_and_no_more
+    refused server/network/src/login/tests.rs::a_stranger_has_no_long_list_decoded
+socket.request.max.bytes
+    both    server/tests/network/serving.rs::the_largest_request_is_served_and_one_byte_more_is_not
+weight
+    both    server/tests/limits/requests.rs::a_fetch_may_weigh_an_eighth_of_the_memory
+elements in all its arrays
+    both    server/tests/limits/requests.rs::a_request_may_have_a_million_elements_and_strings_of_32_767_bytes
+how often a response describes
+    both    server/tests/broker/limits.rs::nothing_is_described_more_than_twice_in_one_response
+invalid records
+    both    server/tests/limits/requests.rs::a_response_lists_1000_invalid_records_of_a_batch_and_5000_in_all
+fetch.max.bytes
+    both    server/tests/limits/fetches.rs::a_response_has_up_to_fetch_max_bytes_and_the_rest_comes_with_the_next
+max.incremental.fetch.session.cache.slots
+    both    server/records/src/fetch_session/cache.rs::a_full_cache_answers_without_a_session
+max.request.partition.size.limit
+    both    server/tests/limits/requests.rs::partitions_beyond_the_size_of_a_page_come_with_the_next
+partitions that it creates
+    both    replication/cluster/src/tests/create_topics.rs::more_than_10000_partitions_refuse_the_whole_request
+    both    replication/cluster/src/tests/security_changes.rs::one_request_creates_or_deletes_a_bounded_number_of_acls
+    served  server/tests/limits/streams.rs::changelogs_that_need_more_metadata_records_than_one_request_may_write_are_all_created
+message.max.bytes
+    both    storage/src/record_batch/validation_tests.rs::a_batch_may_be_as_large_as_the_limit_and_no_larger
+    refused storage/src/record_batch/inflating_tests.rs::recompressing_stops_at_the_largest_batch
+max.decompressed.message.bytes
+    both    server/tests/limits/batches.rs::a_batch_of_any_codec_may_inflate_to_max_decompressed_message_bytes
+    both    server/tests/limits/batches.rs::in_the_topics_of_coordinators_a_batch_may_inflate_only_to_max_message_bytes
+how far back
+    both    storage/src/record_batch/inflating_tests.rs::a_window_may_be_as_large_as_max_message_bytes
+    both    storage/src/record_batch/inflating_tests.rs::a_large_window_is_refused_only_if_the_payload_can_fill_it
+decompressed size of a gzip member
+    refused storage/src/record_batch/inflating_tests.rs::gzip_is_stopped_at_the_size_that_it_declares
+    served  server/tests/limits/batches.rs::a_batch_of_any_codec_may_inflate_to_max_decompressed_message_bytes
+produced batches that take
+    refused server/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
+    served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
+searches by timestamp
+    refused server/records/src/blocking_jobs.rs::a_job_waits_while_as_many_run_as_may
+    served  server/tests/limits/batches.rs::more_expensive_batches_and_searches_than_may_run_at_once_are_all_served
+group.max.size
+    both    server/groups/src/state/tests/join.rs::a_full_group_takes_nobody_else
+    both    server/tests/limits/groups.rs::a_full_consumer_group_takes_only_its_members
+    both    server/groups/src/state/tests/streams/membership.rs::a_full_group_takes_no_new_member
+    both    server/groups/src/runtime/tests/share/membership.rs::a_full_group_takes_only_its_members
+offset.metadata.max.bytes
+    both    server/groups/src/state/tests/offsets.rs::metadata_is_measured_in_utf16_units
+size of one offset commit
+    both    server/tests/limits/groups.rs::a_commit_may_fill_one_batch
+    both    server/tests/limits/groups.rs::a_classic_group_may_fill_one_batch_and_a_join_8_mib
+a subscription's regular expression
+    both    server/wire/src/re2/tests.rs::size_and_depth_are_bounded
+group.share.max.share.sessions
+    both    server/tests/limits/share.rs::a_broker_has_up_to_max_share_sessions
+share.partition.max.record.locks
+    both    server/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
+    both    server/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
+a Streams topology
+    both    server/tests/limits/streams.rs::a_topology_may_reach_each_of_its_limits
+active tasks of a Streams group
+    both    server/tests/limits/streams.rs::a_group_may_have_100_000_tasks_and_its_member_may_list_them
+what a Streams member sends
+    both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
+    both    server/tests/limits/streams.rs::a_group_may_have_100_000_tasks_and_its_member_may_list_them
+requests that wait for the previous request
+    refused server/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
+    served  server/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
+producer_byte_rate
+    refused compat-tests/tests/security/quotas.rs::a_throttled_producer_is_answered_at_once_and_then_not_read
+    served  server/quotas/src/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit
+controller_mutation_rate
+    both    server/tests/broker/limits.rs::topics_are_created_automatically_only_within_the_mutation_quota
+    both    compat-tests/tests/security/quotas.rs::mutations_beyond_the_quota_are_refused_or_for_old_clients_throttled
+connection_creation_rate
+    both    server/network/src/connection_rates.rs::an_address_above_its_rate_is_refused_and_others_are_not
+log.cleaner.dedupe.buffer.size
+    refused storage/src/record_batch/compaction/offset_map.rs::a_full_map_is_within_its_bytes_even_while_a_table_grows
+    both    storage/src/log_manager/tests/reconfiguring.rs::a_smaller_key_map_takes_more_passes
+    served  storage/src/log/tests/compaction.rs::a_segment_with_more_keys_than_the_map_is_compacted_in_several_passes
+size of a batch after compaction
+    both    server/tests/limits/batches.rs::compaction_lets_a_batch_grow_to_16_mib
+open segment and index files
+    both    storage/src/log/tests/many_segments.rs::segments_share_few_descriptors_and_maps
+files with writes
+    both    storage/src/log/tests/many_segments.rs::busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback
+the files of those two rows
+    both    storage/src/log/tests/many_segments.rs::busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback
+offsets of a partition
+    both    storage/src/log/tests/large_offsets.rs::a_batch_for_which_no_offsets_are_left_is_refused
+connections that are being served
+    both    server/web/src/server/tests.rs::silent_clients_keep_nobody_waiting_and_the_oldest_gives_way
+size of a request's head
+    both    server/tests/limits/http.rs::a_head_may_have_16_kib_and_the_body_of_a_call_2_mib
+    refused server/web/src/server/tests.rs::clients_that_send_nothing_are_dropped_and_make_room_for_others
+lifetime of a connection
+    refused server/tests/limits/http.rs::a_call_whose_body_never_comes_is_closed_at_the_end_of_its_lifetime
+    served  server/web/src/server/tests.rs::a_stream_of_events_outlasts_other_requests
+committed offsets whose lag
+    both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
+kinds of client software
+    both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
+open overview pages
+    both    server/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
+calls that read records
+    refused server/tests/limits/http.rs::a_third_call_that_reads_records_waits_and_gives_up
+    served  server/tests/limits/http.rs::two_calls_read_records_at_the_same_time
+one such call
+    refused server/tests/cli/console.rs::cursors_follow_retention_and_the_tail_never_falls_behind
+    served  server/console/src/records/scan.rs::pages_have_every_record_once_and_in_order_in_both_directions
+partitions in a chart
+    both    server/tests/limits/http.rs::a_chart_may_have_20_000_partitions
+";
+
+/// The first heading of the one table that lists no limits.
+const TABLE_OF_WEIGHTS: &str = "part of the request";
+
+fn read(path: &str) -> Option<String> {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)).ok()
+}
+
+/// The first cell of each row of limits.
+fn rows(page: &str) -> Vec<String> {
+    let lines = Vec::from_iter(page.lines());
+    let first_cell = |line: &&str| {
+        line.split('|')
+            .nth(1)
+            .unwrap()
+            .trim()
+            .replace(['`', '[', ']'], "")
+    };
+    let tables = lines.split(|line| !line.starts_with('|'));
+    tables
+        .filter(|table| {
+            table
+                .first()
+                .is_some_and(|head| first_cell(head) != TABLE_OF_WEIGHTS)
+        })
+        .flat_map(|table| table.iter().skip(2).map(first_cell))
+        .collect()
+}
+
+/// The first words of each entry, with the side and the test of each of its lines.
+fn entries(table: &str) -> Vec<(&str, Vec<(&str, &str)>)> {
+    let mut entries = Vec::<(_, Vec<_>)>::new();
+    for line in table.lines() {
+        match line.strip_prefix("    ").and_then(|it| it.split_once(' ')) {
+            Some((side, test)) => entries.last_mut().unwrap().1.push((side, test.trim())),
+            None => entries.push((line, Vec::new())),
+        }
+    }
+    entries
+}
+
+/// Whether the file has this function, with a test's attribute above it.
+fn exists(test: &str) -> bool {
+    let found = test.split_once("::").and_then(|(path, function)| {
+        let source = read(path)?;
+        let (before, _) = source.split_once(&format!("fn {function}("))?;
+        let (_, attributes) = before.rsplit_once("\n\n")?;
+        Some(attributes.contains("#[test]") || attributes.contains("#[tokio::test"))
+    });
+    found == Some(true)
+}
+
+fn faults(page: &str, table: &str) -> Vec<String> {
+    let (rows, entries, mut faults) = (rows(page), entries(table), Vec::new());
+    for row in &rows {
+        let count = entries
+            .iter()
+            .filter(|(words, _)| row.starts_with(words))
+            .count();
+        faults.extend((count != 1).then(|| format!("{row}: {count} entries")));
+    }
+    for (words, tests) in &entries {
+        let count = rows.iter().filter(|row| row.starts_with(words)).count();
+        faults.extend((count != 1).then(|| format!("{words}: {count} rows")));
+        for wanted in ["refused", "served"] {
+            if !tests
+                .iter()
+                .any(|(side, _)| [wanted, "both"].contains(side))
+            {
+                faults.push(format!("{words}: no test of who is {wanted}"));
+            }
+        }
+        for (_, test) in tests {
+            if !exists(test) {
+                faults.push(format!("{words}: there is no {test}"));
+            }
+        }
+    }
+    faults
+}
+
+#[test]
+fn each_limit_has_a_test_of_both_sides() {
+    let faults = faults(&read("docs/limits.md").unwrap(), TESTS);
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+fn a_missing_entry_row_side_or_test_is_noticed() {
+    let page = "| limit |\n|---|\n| `new` |\n| old one |\n\n| part of the request |\n|---|\n| a string |\n";
+    let table = "old\n    served server/tests/limits/rows.rs::faults\ngone\n    both server/tests/limits/rows.rs::each_limit_has_a_test_of_both_sides\n";
+    let expected = [
+        "new: 0 entries",
+        "old: no test of who is refused",
+        "old: there is no server/tests/limits/rows.rs::faults",
+        "gone: 0 rows",
+    ];
+    assert_eq!(faults(page, table), expected);
+}

@@ -1,0 +1,230 @@
+//! The topologies, tasks and members of Streams groups.
+
+use highwater_wire::messages::streams_group_heartbeat_request::{
+    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
+};
+use highwater_wire::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+
+use super::*;
+
+const INVALID_REQUEST: i16 = 42;
+const STREAMS_INVALID_TOPOLOGY: i16 = 130;
+const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
+
+/// A broker whose coordinator can store the largest topology and the largest assignment.
+fn roomy() -> Node {
+    Node::with(&[("message.max.bytes", &(8 * MIB).to_string())]).with_coordinators()
+}
+
+fn reading(id: &str, topic: &str) -> Subtopology {
+    Subtopology {
+        subtopology_id: text(id),
+        source_topics: vec![text(topic)],
+        ..Default::default()
+    }
+}
+
+fn joining(group: &str, subtopologies: Vec<Subtopology>) -> StreamsGroupHeartbeatRequest {
+    StreamsGroupHeartbeatRequest {
+        group_id: text(group),
+        member_id: text("m"),
+        rebalance_timeout_ms: 600_000,
+        topology: Some(Topology {
+            epoch: 0,
+            subtopologies,
+        }),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        process_id: Some(text("p")),
+        ..Default::default()
+    }
+}
+
+/// So many pairs, whose keys and values have so many bytes together.
+fn pairs(count: usize, bytes: usize) -> Vec<KeyValue> {
+    let pairs = (0..count).map(|index| KeyValue {
+        key: text(&format!("{index:03}")),
+        value: letters((bytes + index) / count - 3),
+    });
+    pairs.collect()
+}
+
+fn active_tasks(response: &StreamsGroupHeartbeatResponse) -> usize {
+    let tasks = response.active_tasks.iter().flatten();
+    tasks.map(|tasks| tasks.partitions.len()).sum()
+}
+
+/// Joins, and sends heartbeats until the member has tasks. Returns its next heartbeat and the number of its tasks.
+fn run(
+    client: &mut Client,
+    mut request: StreamsGroupHeartbeatRequest,
+) -> (StreamsGroupHeartbeatRequest, usize) {
+    let mut tasks = 0;
+    until(|| {
+        let response = client.call(&request, 0);
+        assert_eq!(response.error_code, 0, "{:?}", response.error_message);
+        for status in response.status.iter().flatten() {
+            assert!(!status.status_detail.contains("failed"), "{status:?}");
+        }
+        (request.member_epoch, request.topology) = (response.member_epoch, None);
+        tasks = active_tasks(&response);
+        tasks > 0
+    });
+    (request, tasks)
+}
+
+#[test]
+fn a_topology_may_reach_each_of_its_limits() {
+    let with_id = |bytes| reading(&"0".repeat(bytes), "t");
+    // The subtopology, its source and the co-partition group are three entries.
+    let with_entries = |entries: usize| Subtopology {
+        copartition_groups: vec![CopartitionGroup {
+            source_topics: vec![0; entries - 3],
+            ..Default::default()
+        }],
+        ..reading("0", "t")
+    };
+    // The id and the two names are three bytes.
+    let with_bytes = |bytes: usize| Subtopology {
+        state_changelog_topics: vec![TopicInfo {
+            name: text("c"),
+            topic_configs: pairs(200, bytes - 3),
+            ..Default::default()
+        }],
+        ..reading("0", "t")
+    };
+    let node = roomy();
+    let mut client = node.connect();
+    for (group, parts) in [
+        ("id", [256, 255].map(with_id)),
+        ("entries", [100_001, 100_000].map(with_entries)),
+        ("bytes", [4 * MIB + 1, 4 * MIB].map(with_bytes)),
+    ] {
+        let errors = parts.map(|part| client.call(&joining(group, vec![part]), 0).error_code);
+        assert_eq!(errors, [STREAMS_INVALID_TOPOLOGY, 0], "{group}");
+    }
+}
+
+#[test]
+fn a_group_may_have_100_000_tasks_and_its_member_may_list_them() {
+    let node = roomy();
+    node.create_topic("hundred", 100, &[]);
+    node.create_topic("one", 1, &[]);
+    let mut client = node.connect();
+    let parts = Vec::from_iter((0..1000).map(|id| reading(&id.to_string(), "hundred")));
+
+    let too_many = [&parts[..], &[reading("1000", "one")]].concat();
+    let response = client.call(&joining("above", too_many), 0);
+    assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
+    let status = &response.status.unwrap()[0];
+    assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
+    assert!(status.status_detail.contains("100001 tasks"), "{status:?}");
+
+    let (mut heartbeat, tasks) = run(&mut client, joining("within", parts.clone()));
+    assert_eq!(tasks, 100_000);
+    let mut owned = Vec::from_iter(parts.into_iter().map(|part| TaskIds {
+        subtopology_id: part.subtopology_id,
+        partitions: (0..100).collect(),
+    }));
+    heartbeat.active_tasks = Some(owned.clone());
+    assert_eq!(client.call(&heartbeat, 0).error_code, 0);
+    owned[0].partitions.push(100);
+    heartbeat.active_tasks = Some(owned);
+    assert_eq!(client.call(&heartbeat, 0).error_code, INVALID_REQUEST);
+}
+
+#[test]
+fn what_a_member_sends_may_reach_each_of_its_limits() {
+    type Change = fn(&mut StreamsGroupHeartbeatRequest, usize);
+    let changes: [(&str, usize, Change); 5] = [
+        ("process", 1024, |it, bytes| {
+            it.process_id = Some(letters(bytes))
+        }),
+        ("host", 1024, |it, bytes| {
+            let host = letters(bytes);
+            it.user_endpoint = Some(Endpoint { host, port: 1 });
+        }),
+        ("tags", 256, |it, count| {
+            it.client_tags = Some(pairs(count, 4 * count))
+        }),
+        ("tag-bytes", 16 * KIB, |it, bytes| {
+            it.client_tags = Some(pairs(256, bytes))
+        }),
+        ("offsets", 100_000, |it, count| {
+            let offsets = (0..count as i32).map(|partition| TaskOffset {
+                subtopology_id: text("0"),
+                partition,
+                offset: 0,
+            });
+            it.task_offsets = Some(offsets.collect());
+        }),
+    ];
+    let node = Node::with(&[]).with_coordinators();
+    let mut client = node.connect();
+    for (group, limit, change) in changes {
+        let errors = [limit + 1, limit].map(|amount| {
+            let mut request = joining(group, vec![reading("0", "t")]);
+            change(&mut request, amount);
+            client.call(&request, 0).error_code
+        });
+        assert_eq!(errors, [INVALID_REQUEST, 0], "{group}");
+    }
+}
+
+/// Each changelog takes 26 metadata records: the topic, its partition, its settings, and one more for
+/// `min.insync.replicas`, which clears the eligible leader replicas.
+#[test]
+fn changelogs_that_need_more_metadata_records_than_one_request_may_write_are_all_created() {
+    const CHANGELOGS: usize = 401;
+    const SETTINGS: [(&str, &str); 23] = [
+        ("cleanup.policy", "compact"),
+        ("compression.gzip.level", "1"),
+        ("compression.type", "producer"),
+        ("compression.zstd.level", "1"),
+        ("delete.retention.ms", "86400000"),
+        ("file.delete.delay.ms", "60000"),
+        ("flush.messages", "1000000"),
+        ("flush.ms", "86400000"),
+        ("index.interval.bytes", "4096"),
+        ("max.compaction.lag.ms", "86400000"),
+        ("max.message.bytes", "1000000"),
+        ("message.timestamp.after.max.ms", "86400000"),
+        ("message.timestamp.before.max.ms", "86400000"),
+        ("message.timestamp.type", "CreateTime"),
+        ("min.cleanable.dirty.ratio", "0.5"),
+        ("min.compaction.lag.ms", "0"),
+        ("min.insync.replicas", "1"),
+        ("preallocate", "false"),
+        ("retention.bytes", "-1"),
+        ("retention.ms", "-1"),
+        ("segment.bytes", "100000000"),
+        ("segment.jitter.ms", "0"),
+        ("segment.ms", "86400000"),
+    ];
+    let settings = SETTINGS.map(|(key, value)| KeyValue {
+        key: text(key),
+        value: text(value),
+    });
+    let changelogs = (0..CHANGELOGS).map(|index| TopicInfo {
+        name: text(&format!("changelog-{index}")),
+        topic_configs: settings.to_vec(),
+        ..Default::default()
+    });
+    let part = Subtopology {
+        state_changelog_topics: changelogs.collect(),
+        ..reading("0", "t")
+    };
+    let node = Node::with(&[]).with_coordinators();
+    node.create_topic("t", 1, &[]);
+    let mut client = node.connect();
+    assert_eq!(run(&mut client, joining("g", vec![part])).1, 1);
+    let topics = client
+        .call(&MetadataRequest::default().with_topics(None), 12)
+        .topics;
+    let names = topics.iter().flat_map(|topic| &topic.name);
+    assert_eq!(
+        names.filter(|name| name.starts_with("changelog-")).count(),
+        CHANGELOGS
+    );
+}

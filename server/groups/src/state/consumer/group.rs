@@ -1,5 +1,6 @@
 //! A consumer group with all that was appended, and the counts that spare a heartbeat a walk over its members.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -189,10 +190,13 @@ impl Index {
 }
 
 pub(super) fn count<K: Ord + Clone>(counts: &mut Counts<K>, key: &K, change: isize) {
-    let count = counts.entry(key.clone()).or_default();
-    *count = count.saturating_add_signed(change);
-    if *count == 0 {
-        counts.remove(key);
+    let mut count = match counts.entry(key.clone()) {
+        Entry::Occupied(count) => count,
+        Entry::Vacant(count) => count.insert_entry(0),
+    };
+    *count.get_mut() = count.get().saturating_add_signed(change);
+    if *count.get() == 0 {
+        count.remove();
     }
 }
 

@@ -206,17 +206,21 @@ impl Reconciliation<'_> {
 
     fn take_up_free_tasks(&self, assigned: &mut TasksByRole) -> MemberState {
         let mut state = MemberState::Stable;
-        for (task, role) in self.target.iter() {
-            if assigned.of(role).contains(task) {
-                continue;
-            }
-            if (self.is_free)(task, role) {
-                assigned.standby.remove(task);
-                assigned.warmup.remove(task);
-                assigned.of_mut(role).insert(task.clone());
-            } else {
+        for role in Role::ALL {
+            let missing = self.target.of(role).difference(assigned.of(role)).cloned();
+            let (free, held): (Vec<_>, Vec<_>) =
+                missing.partition(|task| (self.is_free)(task, role));
+            if !held.is_empty() {
                 state = MemberState::UnreleasedPartitions;
             }
+            for task in &free {
+                assigned.standby.remove(task);
+                assigned.warmup.remove(task);
+            }
+            // In one merge: a search for each task would compare long ids millions of times.
+            assigned
+                .of_mut(role)
+                .append(&mut free.into_iter().collect());
         }
         state
     }

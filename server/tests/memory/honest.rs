@@ -65,7 +65,7 @@ fn a_flood_of_producers_stops_no_known_one() {
     let mut client = node.connect();
     let mut produce = |producer_id, sequence| {
         let mut batch = RecordBatchBuilder::new().producer(producer_id, 0, sequence);
-        batch.append(0, None, None);
+        batch.append(highwater_host::clock::now_ms(), None, None);
         let data = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
         let topic = TopicProduceData::default()
             .with_name(text(TOPIC).into())

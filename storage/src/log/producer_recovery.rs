@@ -110,18 +110,21 @@ pub(super) fn recover_producers(
     Ok(())
 }
 
-/// Whether the log has another batch at the offset where the index of `segment` has the marker of `txn`. Where it has
-/// none, or a damaged one, the index is all that is known of the marker.
+/// Whether the offset at which the index of `segment` has the marker of `txn` belongs to another segment, or has
+/// another batch. Where it has none, or a damaged one, the index is all that is known of the marker.
 fn is_contradicted(txn: &AbortedTxn, segment: &Segment, segments: &SegmentList) -> bool {
     let holder = &segments.as_slice()[segments.floor(txn.last_offset)];
+    // Reads and truncations look for an entry in the segment of its offset only.
+    if holder.base_offset() != segment.base_offset() {
+        return true;
+    }
     let look = || {
         let found = holder.find(txn.last_offset, holder.size()).ok()??;
         let (header, end) = (found.header, found.end_position());
         let map = holder.map(end).ok()?;
         let batch = map.get(found.position as usize..end as usize);
         verify_crc(batch).ok()?;
-        let is_its_marker = holder.base_offset() == segment.base_offset()
-            && header.is_control()
+        let is_its_marker = header.is_control()
             && header.producer_id == txn.producer_id
             && !read_marker(batch)
                 .is_ok_and(|marker| marker.is_some_and(|marker| marker.is_commit));

@@ -127,6 +127,36 @@ fn an_abort_is_dropped_where_a_restored_log_has_another_batch_in_place_of_its_ma
 }
 
 #[test]
+fn an_abort_in_the_index_of_an_earlier_segment_does_not_outlive_a_truncation() {
+    let begin = |is_rolled: bool| {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        write(&log, (8, 0), 0, 1, TxnCheck::default()).expect("appended");
+        if is_rolled {
+            log.roll_now(NOW_MS).expect("rolled");
+        }
+        write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+        (fixture, log)
+    };
+    // Compaction has merged the backup's two segments with the one that had the marker.
+    let ((backup, older), (fixture, log)) = (begin(true), begin(false));
+    older.close().expect("closed");
+    end(&log, (7, 0), ABORT, 1).expect("ended");
+    log.roll_now(NOW_MS).expect("rolled");
+    write(&log, (8, 0), 1, 1, TxnCheck::default()).expect("appended");
+    log.close().expect("closed");
+    drop((older, log));
+    for file in std::fs::read_dir(backup.dir()).expect("listed").flatten() {
+        std::fs::copy(file.path(), fixture.dir().join(file.file_name())).expect("laid over");
+    }
+
+    let log = fixture.open_with(true, 4);
+    log.truncate_to(2).expect("truncated");
+    end(&log, (7, 0), COMMIT, 1).expect("ended");
+    assert_eq!(log.aborted_transactions(0, 3).expect("read"), []);
+}
+
+#[test]
 fn an_abort_stays_in_the_index_when_its_marker_is_damaged() {
     // The last bytes of the producer id and of the marker's type.
     for damaged in [50, 69] {

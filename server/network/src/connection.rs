@@ -163,9 +163,7 @@ impl Connection {
                     return Ok(Poll::Ready(End::Broken));
                 }
             }
-            if let Some(opening) = &mut self.opening
-                && opening.poll_timed_out(&self.ctx, cx).is_ready()
-            {
+            if self.poll_login_timed_out(cx).is_ready() {
                 return Ok(Poll::Ready(End::Broken));
             }
             self.handle_frames(cx);

@@ -36,21 +36,28 @@ impl Opening {
         Opening { deadline, limit }
     }
 
-    /// The client has completed the handshake or a request.
+    /// The client has completed the handshake or a request, or the broker is at work on one.
     pub(crate) fn on_step(&mut self) {
         self.deadline.set(sleep(self.limit));
     }
 
-    /// Ready when its time is over, which is counted and logged.
+    /// Ready when its time is over, which is counted and logged. If the client `has_sent` what the broker has yet to
+    /// look at, the broker is the one who is late, and the time begins again.
     pub(crate) fn poll_timed_out(
         &mut self,
         ctx: &RequestContext,
+        has_sent: impl Fn() -> bool,
         cx: &mut Context<'_>,
     ) -> Poll<()> {
-        self.deadline.as_mut().poll(cx).map(|()| {
-            let detail = "the login has not gone on within connections.max.login.ms";
-            audit::refused(ctx, CloseReason::LoginTimedOut, detail);
-        })
+        while self.deadline.as_mut().poll(cx).is_ready() {
+            if !has_sent() {
+                let detail = "the login has not gone on within connections.max.login.ms";
+                audit::refused(ctx, CloseReason::LoginTimedOut, detail);
+                return Poll::Ready(());
+            }
+            self.on_step();
+        }
+        Poll::Pending
     }
 
     /// Shakes hands. A client's certificate becomes the session in `ctx`, unless SASL is to say who it is.
@@ -75,9 +82,12 @@ impl Opening {
                 open.note_step(clock::now());
             }
             wakes += 1;
-            match open.is_stopping() || self.poll_timed_out(ctx, cx).is_ready() {
-                true => Poll::Ready(None),
-                false => handshake.as_mut().poll(cx).map(Some),
+            if open.is_stopping() {
+                return Poll::Ready(None);
+            }
+            match handshake.as_mut().poll(cx) {
+                Poll::Ready(ended) => Poll::Ready(Some(ended)),
+                Poll::Pending => self.poll_timed_out(ctx, || false, cx).map(|()| None),
             }
         });
         let (stream, name) = match ended.await? {

@@ -284,6 +284,21 @@ fn each_step_of_a_login_has_its_own_time() {
 }
 
 #[test]
+fn the_time_that_the_broker_takes_does_not_count_against_a_login() {
+    let served = with_sasl(NetworkConfig {
+        connections_max_login: Duration::from_secs(3),
+        failed_authentication_delay: Duration::from_secs(4),
+        ..NetworkConfig::default()
+    });
+    let mut client = served.connect();
+    client.write_frame(b"\0\x11\0\0\0\0\0\x07\xff\xff\0\x05PLAIN");
+    assert_eq!(client.receive(), 7);
+    client.write_frame(b"\0a\0wrong");
+    client.expect_end();
+    assert_eq!(served.metrics.refused(CloseReason::LoginTimedOut), 0);
+}
+
+#[test]
 fn a_listener_at_its_own_limit_accepts_again_when_a_connection_ends() {
     let limits = ListenerLimits {
         max_connections: Some(1),

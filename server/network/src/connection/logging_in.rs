@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use highwater_host::clock;
@@ -21,6 +22,18 @@ impl Connection {
         self.frames.set_limit(sasl.max_frame_bytes);
         self.login = Some(Box::new(Login::new(sasl)));
         self.opening = Some(opening);
+    }
+
+    /// Ready when the client has let the time for a step of its login pass.
+    pub(super) fn poll_login_timed_out(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(opening) = &mut self.opening else {
+            return Poll::Pending;
+        };
+        if self.running.is_some() {
+            opening.on_step();
+        }
+        let has_sent = || self.frames.has_frame() || self.stream.socket().unread_bytes() > 0;
+        opening.poll_timed_out(&self.ctx, has_sent, cx)
     }
 
     /// Gives up what is parked if the client may no longer be served: a fetch would bring it records that are written

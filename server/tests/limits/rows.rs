@@ -28,6 +28,7 @@ coordinator.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
 producer.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one
+    both    server/tests/memory/honest.rs::a_flood_of_markers_stops_no_known_producer
 metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
 http.max.response.bytes
@@ -50,6 +51,7 @@ file descriptors
 connections.max.login.ms
     refused server/tests/network/limits.rs::a_login_that_is_not_finished_in_time_is_ended
     served  server/tests/network/limits.rs::each_step_of_a_login_has_its_own_time
+    served  server/tests/network/limits.rs::the_time_that_the_broker_takes_does_not_count_against_a_login
 connections.max.idle.ms
     both    server/tests/network/serving.rs::an_idle_connection_is_closed_also_when_a_request_is_parked_but_not_while_a_handler_runs
 what one connection has pending

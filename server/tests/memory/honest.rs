@@ -99,6 +99,30 @@ fn a_flood_of_producers_stops_no_known_one() {
 }
 
 #[test]
+fn a_flood_of_markers_stops_no_known_producer() {
+    use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+
+    let _turn = take_turn();
+    let node = Node::start();
+    let mut client = node.connect();
+    let mut abort = |producer_id: i64| {
+        let topic = WritableTxnMarkerTopic::default()
+            .with_name(text(TOPIC).into())
+            .with_partition_indexes((0..PARTITIONS).collect());
+        let marker = WritableTxnMarker::default()
+            .with_producer_id(producer_id.into())
+            .with_topics(vec![topic]);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+        client.call(&request, 1).markers[0].topics[0].partitions[0].error_code
+    };
+    // The budget has room for 328 producers in each partition.
+    let refused = (0..500).find(|id| abort(*id) != 0).unwrap();
+    assert!(refused > 400, "{refused}");
+    let not_enough_replicas = kafka_protocol::ResponseError::NotEnoughReplicas.code();
+    assert_eq!([abort(refused), abort(0)], [not_enough_replicas, 0]);
+}
+
+#[test]
 fn a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted() {
     use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 

@@ -22,7 +22,11 @@ fn arms(source: &str) -> impl Iterator<Item = &str> {
 /// Stores a value of so many zeros in a batch of a few kilobytes.
 fn produce_zeros(node: &Node, partition: i32, bytes: usize) {
     let mut batch = RecordBatchBuilder::new().compression(Compression::Zstd);
-    batch.append(highwater_host::clock::now_ms(), Some(b"key"), Some(&vec![0; bytes]));
+    batch.append(
+        highwater_host::clock::now_ms(),
+        Some(b"key"),
+        Some(&vec![0; bytes]),
+    );
     let data = produce_request::PartitionProduceData::default().with_index(partition);
     let topic = produce_request::TopicProduceData::default()
         .with_name(text(TOPIC).into())

@@ -27,22 +27,30 @@ pub(crate) struct Opening {
     deadline: Pin<Box<Sleep>>,
     /// For each step. A login has few of them.
     limit: Duration,
+    /// The time of this step has begun again once.
+    is_prolonged: bool,
 }
 
 impl Opening {
     pub(crate) fn begin(open: &OpenConnection) -> Self {
         let limit = open.config().connections_max_login;
         let deadline = Box::pin(sleep(limit));
-        Opening { deadline, limit }
+        Opening {
+            deadline,
+            limit,
+            is_prolonged: false,
+        }
     }
 
     /// The client has completed the handshake or a request, or the broker is at work on one.
     pub(crate) fn on_step(&mut self) {
         self.deadline.set(sleep(self.limit));
+        self.is_prolonged = false;
     }
 
     /// Ready when its time is over, which is counted and logged. If the client `has_sent` what the broker has yet to
-    /// look at, the broker is the one who is late, and the time begins again.
+    /// look at, the broker is the one who is late, and the time begins again. That is so once for a step: the broker may
+    /// have no memory for what was sent.
     pub(crate) fn poll_timed_out(
         &mut self,
         ctx: &RequestContext,
@@ -50,12 +58,13 @@ impl Opening {
         cx: &mut Context<'_>,
     ) -> Poll<()> {
         while self.deadline.as_mut().poll(cx).is_ready() {
-            if !has_sent() {
+            if self.is_prolonged || !has_sent() {
                 let detail = "the login has not gone on within connections.max.login.ms";
                 audit::refused(ctx, CloseReason::LoginTimedOut, detail);
                 return Poll::Ready(());
             }
             self.on_step();
+            self.is_prolonged = true;
         }
         Poll::Pending
     }

@@ -12,6 +12,10 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 /// A listener with PLAIN and frames of up to 100 bytes before the login.
 fn with_sasl(config: NetworkConfig) -> Served {
+    with_sasl_frames(config, 100)
+}
+
+fn with_sasl_frames(config: NetworkConfig, max_frame_bytes: usize) -> Served {
     let jaas = format!(
         r#"{} required user_a="1";"#,
         Mechanism::Plain.login_module()
@@ -23,7 +27,7 @@ fn with_sasl(config: NetworkConfig) -> Served {
             max_lifetime_ms: None,
         }],
         credentials: Arc::new(NoCredentials),
-        max_frame_bytes: 100,
+        max_frame_bytes,
     };
     let security = ListenerSecurity {
         tls: None,
@@ -296,6 +300,27 @@ fn the_time_that_the_broker_takes_does_not_count_against_a_login() {
     client.write_frame(b"\0a\0wrong");
     client.expect_end();
     assert_eq!(served.metrics.refused(CloseReason::LoginTimedOut), 0);
+}
+
+#[test]
+fn strangers_whose_bytes_find_no_memory_are_ended_too() {
+    let config = NetworkConfig {
+        connections_max_login: Duration::from_secs(1),
+        queued_max_request_bytes: Some(1 << 20),
+        ..NetworkConfig::default()
+    };
+    let served = with_sasl_frames(config, 500_000);
+    let start = [&500_000_u32.to_be_bytes()[..], &[0; 60_000]].concat();
+    let strangers = [(); 20].map(|()| {
+        let mut stranger = served.connect();
+        stranger.stream.write_all(&start).unwrap();
+        stranger
+    });
+    for mut stranger in strangers {
+        let ended = stranger.stream.read(&mut [0]).map_err(|error| error.kind());
+        let is_ended = matches!(ended, Ok(0) | Err(std::io::ErrorKind::ConnectionReset));
+        assert!(is_ended, "{ended:?}");
+    }
 }
 
 #[test]

@@ -62,8 +62,7 @@ pub(super) fn components(
         controller.clone(),
     );
     let metadata = || Arc::clone(controller.publisher());
-    let marker_writer = MarkerWriter::new(Arc::clone(&replicas), Arc::clone(&groups))
-        .within(budget(Budget::PRODUCERS));
+    let marker_writer = MarkerWriter::new(Arc::clone(&replicas), Arc::clone(&groups));
     let markers = Arc::new(MarkerChannel::new(
         &current,
         metadata(),

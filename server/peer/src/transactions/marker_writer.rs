@@ -12,7 +12,6 @@ use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
-use highwater_storage::producer_state::producer_state_bytes;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use highwater_transactions::{Answer, TxnMarker};
@@ -27,8 +26,6 @@ pub struct MarkerWriter {
     pub(super) replicas: Arc<ReplicaManager>,
     groups: Arc<GroupCoordinator>,
     rounds: Arc<Rounds>,
-    /// Above so much producer state, a marker waits if its producer is new to the partition.
-    max_producer_bytes: usize,
 }
 
 impl MarkerWriter {
@@ -38,17 +35,7 @@ impl MarkerWriter {
             replicas,
             groups,
             rounds: Arc::default(),
-            max_producer_bytes: usize::MAX,
         }
-    }
-
-    /// Keeps to `producer.state.max.bytes`. Markers may exceed it by a quarter, so that a producer whose batches the
-    /// budget has refused can still abort.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn within(mut self, budget: usize) -> Self {
-        self.max_producer_bytes = budget.saturating_add(budget / 4);
-        self
     }
 
     /// As [`write`](Self::write), for a partition of a WriteTxnMarkers request, which its sender may have given up.
@@ -84,13 +71,6 @@ impl MarkerWriter {
         let Ok(partition) = self.replicas.partition(topic, index) else {
             return Answer::Ready(Err(ResponseError::UnknownTopicOrPartition));
         };
-        // A marker makes its producer known, even if no batch came before it. The coordinator sends it again.
-        if producer_state_bytes() > self.max_producer_bytes
-            && partition.check_leader(None).is_ok()
-            && !partition.log().knows_producer(marker.producer.id)
-        {
-            return Answer::Ready(Err(ResponseError::NotEnoughReplicas));
-        }
         if topic == GROUP_METADATA_TOPIC {
             return self.write_for_groups(marker, index);
         }

@@ -75,6 +75,28 @@ fn run(
 }
 
 #[test]
+fn a_new_group_is_not_refused_for_the_assignment_of_a_deleted_one() {
+    let node = Node::with(&[("group.streams.initial.rebalance.delay.ms", "1000")]);
+    let node = node.with_coordinators();
+    node.create_topic("t", 33, &[]);
+    let mut client = node.connect();
+    let too_many = (0..3000).map(|id| reading(&format!("{id:0255}"), "t"));
+    let mut request = joining("g", too_many.collect());
+    request.member_epoch = client.call(&request, 0).member_epoch;
+    request.topology = None;
+    // The timer is the first to make the assignment, unless the machine is slow.
+    std::thread::sleep(Duration::from_millis(1500));
+    until(|| client.call(&request, 0).error_code == ResponseError::UnknownServerError.code());
+    request.member_epoch = -1;
+    assert_eq!(client.call(&request, 0).error_code, 0);
+    let delete = DeleteGroupsRequest::default().with_groups_names(vec![text("g").into()]);
+    assert_eq!(client.call(&delete, 1).results[0].error_code, 0);
+
+    let (_, tasks) = run(&mut client, joining("g", vec![reading("0", "t")]));
+    assert_eq!(tasks, 33);
+}
+
+#[test]
 fn a_topology_may_reach_each_of_its_limits() {
     let with_id = |bytes| reading(&"0".repeat(bytes), "t");
     // The subtopology, its source and the co-partition group are three entries.

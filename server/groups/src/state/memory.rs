@@ -153,11 +153,9 @@ impl Change<'_> {
         if !self.shard.refused.is_empty() {
             let key = key(&self.shard.refused);
             // Every member that is in the group would have the same assignment made as the timer.
-            let of_timer = self
-                .shard
-                .refused
-                .get(&state)
-                .filter(|_| request.epoch > JOIN);
+            let of_timer = self.shard.refused.get(&state).filter(|_| {
+                request.epoch > JOIN && self.group.stored.members.contains_key(&*request.member_id)
+            });
             match of_timer.or(self.shard.refused.get(&key)) {
                 Some(None) => return Err(self.refuse_again(request, too_large())),
                 Some(&Some((bytes, growth))) => {

@@ -104,6 +104,8 @@ impl Change<'_> {
     }
 
     pub(in crate::state) fn delete_consumer_group(&mut self) {
+        // The next group of this name has the same epochs again.
+        self.shard.refused.clear();
         for record in self.group.stored.tombstones() {
             self.put(record);
         }

@@ -28,7 +28,7 @@ coordinator.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
 producer.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one
-    both    server/tests/memory/honest.rs::a_flood_of_markers_stops_no_known_producer
+    both    server/tests/memory/honest.rs::a_flood_of_markers_is_written_and_stays_within_the_budget
 metadata.state.max.bytes
     both    server/tests/memory/honest.rs::a_full_cluster_takes_small_changes_and_new_topics_once_one_is_deleted
 http.max.response.bytes

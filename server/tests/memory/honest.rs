@@ -99,7 +99,7 @@ fn a_flood_of_producers_stops_no_known_one() {
 }
 
 #[test]
-fn a_flood_of_markers_stops_no_known_producer() {
+fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
     use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 
     let _turn = take_turn();
@@ -116,10 +116,9 @@ fn a_flood_of_markers_stops_no_known_producer() {
         client.call(&request, 1).markers[0].topics[0].partitions[0].error_code
     };
     // The budget has room for 328 producers in each partition.
-    let refused = (0..500).find(|id| abort(*id) != 0).unwrap();
-    assert!(refused > 400, "{refused}");
-    let not_enough_replicas = kafka_protocol::ResponseError::NotEnoughReplicas.code();
-    assert_eq!([abort(refused), abort(0)], [not_enough_replicas, 0]);
+    (0..400).for_each(|id| assert_eq!(abort(id), 0));
+    let kept = highwater_storage::producer_state::producer_state_bytes();
+    assert!(kept.abs_diff(MEMORY / 8) < 1000, "{kept}");
 }
 
 #[test]

@@ -7,11 +7,22 @@ use std::sync::atomic::Ordering::Relaxed;
 const PRODUCER_BYTES: usize = 400;
 
 static PRODUCERS: AtomicUsize = AtomicUsize::new(0);
+static MAX_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
 
 /// About the bytes that all logs of this process keep for their producers.
 #[doc(hidden)]
 pub fn producer_state_bytes() -> usize {
     PRODUCERS.load(Relaxed) * PRODUCER_BYTES
+}
+
+/// Above `max_bytes`, a log no longer remembers a producer of which it has seen nothing but a marker.
+#[doc(hidden)]
+pub fn limit_producer_state(max_bytes: usize) {
+    MAX_BYTES.store(max_bytes, Relaxed);
+}
+
+pub(super) fn is_full() -> bool {
+    producer_state_bytes() > MAX_BYTES.load(Relaxed)
 }
 
 /// The producers that one log adds to that count.

@@ -248,6 +248,11 @@ impl ProducerStateManager {
             return None;
         }
         if header.is_control() {
+            // No marker can be refused. This one ends nothing, and the coordinator fences its producer too.
+            let id = header.producer_id;
+            if super::census::is_full() && !self.has(id) && !self.verifications.has(id) {
+                return None;
+            }
             return match read_marker(batch) {
                 Ok(Some(marker)) => self.apply_marker(header, marker),
                 Ok(None) => {

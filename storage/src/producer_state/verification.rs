@@ -152,6 +152,10 @@ impl Verifications {
         }
     }
 
+    pub(super) fn has(&self, producer_id: i64) -> bool {
+        self.0.contains_key(&producer_id)
+    }
+
     pub(super) fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) {
         self.0
             .retain(|_, pending| now_ms.saturating_sub(pending.last_asked_ms) < expiration_ms);

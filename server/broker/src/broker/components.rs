@@ -56,6 +56,7 @@ pub(super) fn components(
     let fetch_sessions =
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
             .within(budget(Budget::FETCH_SESSIONS));
+    highwater_storage::producer_state::limit_producer_state(budget(Budget::PRODUCERS));
     let groups = group_coordinator(&current, &replicas);
     let producer_ids = ProducerIdManager::new(
         controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),

@@ -119,17 +119,6 @@ fn add(
             .verify_partitions(id, producer, &partitions);
         return Answer::Ready(verified.unwrap_or_else(|error| vec![Err(error); count]));
     }
-    // A marker makes its producer known to a partition, even if no batch came before it.
-    let is_new_to = |each: &TopicPartition| {
-        let hosted = part.records.replicas.partition(&each.topic, each.partition);
-        hosted.is_ok_and(|hosted| !hosted.log().knows_producer(producer.id))
-    };
-    if is_from_client
-        && part.records.is_short_of_producer_memory()
-        && partitions.iter().any(is_new_to)
-    {
-        return Answer::Ready(vec![Err(ResponseError::CoordinatorNotAvailable); count]);
-    }
     let version = if is_from_client {
         0
     } else {

@@ -5,6 +5,7 @@
 //! watched offset calls [`OffsetWatch::advance`]; nothing polls, and with nobody waiting a move
 //! costs one atomic load.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering, fence};
 
@@ -15,14 +16,24 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub struct OffsetWatch {
     waiters: Mutex<Waiters>,
-    /// Length of the list, read without the lock.
+    /// Of waiters and callbacks together, read without the lock.
     count: AtomicUsize,
 }
 
-#[derive(Debug, Default)]
+type Callback = Box<dyn FnOnce() + Send>;
+
+#[derive(Default)]
 struct Waiters {
     next_id: u64,
     list: Vec<Waiter>,
+    /// By id.
+    callbacks: Vec<(u64, Callback)>,
+}
+
+impl fmt::Debug for Waiters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.list.fmt(f)
+    }
 }
 
 #[derive(Debug)]
@@ -40,15 +51,26 @@ impl OffsetWatch {
     /// Look at the partition again after this call and before sleeping.
     #[must_use = "the waiter is taken off the list when this is dropped"]
     pub fn register(self: &Arc<Self>, wake_at_offset: i64, notify: Arc<Notify>) -> Registration {
+        self.add(|waiters, id| {
+            waiters.list.push(Waiter {
+                id,
+                wake_at_offset,
+                notify,
+            });
+        })
+    }
+
+    /// Has `callback` called once, when the offset next moves or everyone is woken. It runs under the list's lock.
+    pub(super) fn on_next_change(self: &Arc<Self>, callback: Callback) -> Registration {
+        self.add(|waiters, id| waiters.callbacks.push((id, callback)))
+    }
+
+    fn add(self: &Arc<Self>, push: impl FnOnce(&mut Waiters, u64)) -> Registration {
         let mut waiters = self.waiters.lock();
         let id = waiters.next_id;
         waiters.next_id += 1;
-        waiters.list.push(Waiter {
-            id,
-            wake_at_offset,
-            notify,
-        });
-        self.count.store(waiters.list.len(), Ordering::SeqCst);
+        push(&mut waiters, id);
+        self.recount(&waiters);
         // Pairs with the fence of `wake_where`: either the one who moves the offset sees this waiter, or the
         // look that follows sees the moved offset.
         fence(Ordering::SeqCst);
@@ -70,7 +92,15 @@ impl OffsetWatch {
 
     /// How many requests wait here.
     pub fn waiting(&self) -> usize {
-        self.count.load(Ordering::Relaxed)
+        match self.count.load(Ordering::Relaxed) {
+            0 => 0,
+            _ => self.waiters.lock().list.len(),
+        }
+    }
+
+    fn recount(&self, waiters: &Waiters) {
+        let count = waiters.list.len() + waiters.callbacks.len();
+        self.count.store(count, Ordering::SeqCst);
     }
 
     fn wake_where(&self, due: impl Fn(&Waiter) -> bool) {
@@ -78,7 +108,13 @@ impl OffsetWatch {
         if self.count.load(Ordering::SeqCst) == 0 {
             return;
         }
-        let waiters = self.waiters.lock();
+        let mut waiters = self.waiters.lock();
+        if !waiters.callbacks.is_empty() {
+            for (_, callback) in std::mem::take(&mut waiters.callbacks) {
+                callback();
+            }
+            self.recount(&waiters);
+        }
         for waiter in waiters.list.iter().filter(|waiter| due(waiter)) {
             // `notify_one` keeps a permit for a waiter that is not asleep yet.
             waiter.notify.notify_one();
@@ -89,11 +125,16 @@ impl OffsetWatch {
         let mut waiters = self.waiters.lock();
         if let Some(position) = waiters.list.iter().position(|waiter| waiter.id == id) {
             waiters.list.swap_remove(position);
+        } else if let Some(position) = waiters.callbacks.iter().position(|(own, _)| *own == id) {
+            drop(waiters.callbacks.swap_remove(position));
         }
         if waiters.list.is_empty() {
             waiters.list.shrink_to(8);
         }
-        self.count.store(waiters.list.len(), Ordering::SeqCst);
+        if waiters.callbacks.is_empty() {
+            waiters.callbacks.shrink_to_fit();
+        }
+        self.recount(&waiters);
     }
 }
 
@@ -102,6 +143,12 @@ impl OffsetWatch {
 pub struct Registration {
     watch: Arc<OffsetWatch>,
     id: u64,
+}
+
+impl Registration {
+    pub(super) fn is_with(&self, watch: &Arc<OffsetWatch>) -> bool {
+        Arc::ptr_eq(&self.watch, watch)
+    }
 }
 
 impl Drop for Registration {

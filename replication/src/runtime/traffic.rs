@@ -10,7 +10,7 @@ use super::metrics::Counter;
 
 /// The counters of a topic. Its partitions share them, so that no count falls when one of them moves away.
 ///
-/// As in Kafka, a request counts once for each partition that it names.
+/// As in Kafka, a request counts once for each partition that it names. A fetch leaves out the idle ones of its session.
 #[derive(Debug, Default)]
 // A cache line of its own, and all in that one.
 #[repr(align(64))]

@@ -148,6 +148,16 @@ impl LeaderState {
         })
     }
 
+    /// A member of the ISR still had everything when it fetched at `fetched_ms`, and that fetch left the partition out.
+    pub(crate) fn on_idle_fetch(&mut self, follower: BrokerId, fetched_ms: i64) {
+        if self.isr.committed().contains(&follower)
+            && let Some(progress) = self.follower_mut(follower)
+        {
+            progress.last_fetch_ms = progress.last_fetch_ms.max(Some(fetched_ms));
+            progress.last_caught_up_ms = progress.last_caught_up_ms.max(Some(fetched_ms));
+        }
+    }
+
     /// The lag timer (each half of `replica.lag.time.max.ms`): proposes that the members leave
     /// that lack records and have not caught up for too long, or that became observers.
     pub fn on_lag_check(&mut self, log: LogOffsets, moment: &Moment<'_>) -> LeaderEffects {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use highwater_cluster::acls::{Operation, ResourceType};
+use highwater_cluster::acls::{Acls, Operation, ResourceType};
 use highwater_config::AuthorizerConfig;
 use highwater_metadata::MetadataPublisher;
 use highwater_network::RequestContext;
@@ -61,6 +61,12 @@ impl Authorizer {
     #[inline]
     pub fn is_enabled(&self) -> bool {
         self.0.is_some()
+    }
+
+    /// The ACLs that it judges by at present.
+    #[doc(hidden)]
+    pub fn acls(&self) -> Option<Acls> {
+        Some(self.0.as_ref()?.metadata.peek().acls().clone())
     }
 
     /// Whether this client may do everything.

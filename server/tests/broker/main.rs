@@ -2,6 +2,7 @@
 
 #[path = "../support/client.rs"]
 mod client;
+mod fetch_sessions;
 mod limits;
 
 use std::net::SocketAddr;

@@ -17,6 +17,9 @@ const SMALL_BYTES: usize = 1 << 10;
 const LARGE_BYTES: usize = 256 << 10;
 const ROUNDS: usize = 7;
 const REQUESTS: usize = 32;
+const IDLE_PARTITIONS: i32 = 500;
+/// One look at each idle partition for each fetch would take ten times the bytes and CPU.
+const IDLE_GROWTH: f64 = 1.5;
 
 #[derive(Debug)]
 struct Cost {
@@ -87,13 +90,40 @@ fn measure([mut small, mut large]: [Exchange; 2]) -> Cost {
     }
 }
 
+/// A replicated write costs about the same beside many partitions to which nobody writes.
+fn check_idle_partitions(address: &str) {
+    let mut small = wire::produce(address, "small", SMALL_BYTES);
+    let mut medians = || {
+        let rounds = [(); ROUNDS].map(|()| round(&mut small));
+        [0, 1, 2].map(|figure| {
+            let mut values = rounds.map(|round| round[figure]);
+            values.sort_by(f64::total_cmp);
+            values[ROUNDS / 2]
+        })
+    };
+    let alone = medians();
+    wire::create_topic(address, "idle", IDLE_PARTITIONS, 3);
+    // The followers are at work on the new logs for a while.
+    wire::produce(address, "idle", SMALL_BYTES);
+    let began = std::time::Instant::now();
+    loop {
+        let beside = medians();
+        let growth = [0, 1, 2].map(|figure| beside[figure] / alone[figure]);
+        eprintln!("allocations, bytes and CPU beside idle partitions: {growth:.2?} times");
+        if growth.iter().all(|times| *times <= IDLE_GROWTH) {
+            return;
+        }
+        assert!(began.elapsed() < wire::PATIENCE, "{growth:.2?}");
+    }
+}
+
 #[test]
 fn requests_stay_within_their_budgets() {
     allocations::leave_out_this_thread();
     let topics = [("small", SMALL_BYTES), ("large", LARGE_BYTES)];
     let produce = |address: &str, replicas| {
         measure(topics.map(|(topic, bytes)| {
-            wire::create_topic(address, topic, replicas);
+            wire::create_topic(address, topic, 1, replicas);
             wire::produce(address, topic, bytes)
         }))
     };
@@ -108,7 +138,8 @@ fn requests_stay_within_their_budgets() {
             "replicated produce",
             produce(address, 3),
             REPLICATED_PRODUCE,
-        ))
+        ));
+        check_idle_partitions(address);
     });
     for (name, cost, _) in &costs {
         eprintln!("{name}: {cost:.2?}");

@@ -16,7 +16,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 
 use crate::client::{Client, decode, encode, read_frame, with_length};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A connection, a request, and the first reply to it; both frames with their length.
 pub(crate) struct Exchange {
@@ -80,15 +80,16 @@ fn name(topic: &'static str) -> TopicName {
     TopicName(StrBytes::from_static_str(topic))
 }
 
-/// One partition, which broker 1 leads.
-pub(crate) fn create_topic(address: &str, topic: &'static str, replicas: i32) {
+/// Broker 1 leads all partitions.
+pub(crate) fn create_topic(address: &str, topic: &'static str, partitions: i32, replicas: i32) {
     let assignment = CreatableReplicaAssignment::default()
         .with_broker_ids((1..=replicas).map(BrokerId).collect());
+    let assignments = (0..partitions).map(|index| assignment.clone().with_partition_index(index));
     let topic = CreatableTopic::default()
         .with_name(name(topic))
         .with_num_partitions(-1)
         .with_replication_factor(-1)
-        .with_assignments(vec![assignment]);
+        .with_assignments(assignments.collect());
     let request = CreateTopicsRequest::default().with_topics(vec![topic]);
     until_good(address, 7, &request, |reply| {
         reply.topics[0].error_code == 0

@@ -116,6 +116,7 @@ pub struct Log {
     is_closed: AtomicBool,
     /// Why the log is offline: it could not be read, written or forced to disk.
     failure: OnceLock<StorageError>,
+    on_shortened: retention::OnShortened,
     epochs: RwLock<LeaderEpochCache>,
     /// One flush at a time; those who wait find their work done.
     flushing: Mutex<()>,

@@ -407,6 +407,7 @@ impl OpenLog {
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),
+            on_shortened: Default::default(),
             epochs: RwLock::new(epochs),
             flushing: Mutex::new(()),
             writer: Mutex::new(Writer {

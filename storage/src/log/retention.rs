@@ -1,9 +1,10 @@
 //! Deleting old segments: by time, by size, and below the log's start.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::Log;
 use crate::errors::StorageError;
@@ -12,7 +13,30 @@ use crate::log_config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
+/// See [`Log::on_shortened`].
+#[derive(Default)]
+pub(super) struct OnShortened(Mutex<Option<Box<dyn Fn() + Send>>>);
+
+impl OnShortened {
+    pub(super) fn call(&self) {
+        self.0.lock().iter().for_each(|callback| callback());
+    }
+}
+
+impl fmt::Debug for OnShortened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OnShortened")
+    }
+}
+
 impl Log {
+    /// Has `callback`, in place of an earlier one, called whenever the log's start has moved or its end was cut off.
+    /// It may run under the log's locks.
+    #[doc(hidden)]
+    pub fn on_shortened(&self, callback: impl Fn() + Send + 'static) {
+        *self.on_shortened.0.lock() = Some(Box::new(callback));
+    }
+
     /// Moves the log's start up (DeleteRecords). On disk when it returns. Gives the log's start; an offset below it
     /// changes nothing.
     ///
@@ -61,6 +85,7 @@ impl Log {
             writer.producers.on_log_start_offset_incremented(offset);
             self.publish_unstable_offset(&writer.producers, high_watermark);
             self.epochs.write().truncate_from_start(offset);
+            self.on_shortened.call();
             tracing::info!(topic_partition = %self.topic_partition, offset, "moved the log start");
         }
         Ok(())
@@ -160,6 +185,7 @@ impl Log {
         writer.producers.on_log_start_offset_incremented(new_start);
         self.publish_unstable_offset(&writer.producers, self.high_watermark());
         drop(writer);
+        self.on_shortened.call();
         self.epochs.write().truncate_from_start(new_start);
         self.flush_epochs_or_warn();
         tracing::info!(

@@ -77,6 +77,7 @@ impl Log {
         let mut epochs = self.epochs.write();
         // Batches are cut off whole, so the log may end before the offset.
         epochs.truncate_from_end(offset.min(self.log_end_offset()));
+        self.on_shortened.call();
         epochs.flush()
     }
 
@@ -256,6 +257,7 @@ impl Log {
         writer.tail_is_dirty = false;
         writer.producers.clear(offset);
         self.on_producers_rebuilt(&mut writer.producers);
+        self.on_shortened.call();
         {
             let mut epochs = self.epochs.write();
             epochs.clear();

@@ -185,6 +185,12 @@ impl Acls {
             })
     }
 
+    /// Whether these are a clone of `earlier` that nothing has changed. It compares no ACL.
+    #[doc(hidden)]
+    pub fn is_unchanged_since(&self, earlier: &Self) -> bool {
+        Arc::ptr_eq(&self.by_name, &earlier.by_name)
+    }
+
     /// Whether exactly this ACL exists.
     pub fn contains(&self, acl: &Acl) -> bool {
         let entries = tree_of(acl.resource_type, acl.pattern_type)

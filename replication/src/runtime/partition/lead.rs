@@ -161,6 +161,7 @@ impl Partition {
         }
         self.maybe_append_behind_hole();
         self.lead(|leader, partition| {
+            partition.count_idle_fetches(leader);
             let offsets = partition.offsets();
             partition
                 .context
@@ -185,6 +186,7 @@ impl Partition {
     pub fn on_brokers_changed(self: &Arc<Self>) {
         if self.leads_followers() {
             self.move_high_watermark();
+            self.low_watermark_watch.wake_all();
         }
     }
 

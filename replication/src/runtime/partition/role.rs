@@ -9,6 +9,7 @@ use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
 use super::flush::Flushing;
+use super::idle::IdleFollower;
 use super::view::{PartitionView, RoleView, role_view};
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
@@ -38,6 +39,8 @@ pub struct Partition {
     /// Where those wait who need their records on this replica's disk.
     pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
     pub(super) flushing: Mutex<Flushing>,
+    /// At most one for each follower.
+    pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
     /// Of the producers that wait for a role lock which is held over disk I/O, one at a time takes a thread for that.
     pub(super) turnstile: tokio::sync::Mutex<()>,
     /// Whether this replica is throttled as leader, and as follower.
@@ -121,12 +124,15 @@ impl Partition {
             low_watermark_watch: Arc::default(),
             flush_watch: Arc::default(),
             flushing: Mutex::default(),
+            idle_followers: Mutex::default(),
             turnstile: tokio::sync::Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
         };
         partition.set_throttled(settings);
+        let readers = [&partition.high_watermark_watch, &partition.log_end_watch].map(Arc::clone);
+        (partition.log).on_shortened(move || readers.iter().for_each(|watch| watch.wake_all()));
         partition
     }
 

@@ -1,9 +1,11 @@
 //! The bounded set of fetch sessions of one broker.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
 
+use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use rpds::RedBlackTreeMapSync;
 
 use super::session::FetchSession;
 
@@ -28,37 +30,27 @@ pub struct FetchSessionCache {
     max_slots: usize,
     max_partitions: usize,
     eviction_ms: i64,
-    slots: Arc<Mutex<Slots>>,
+    /// A fetch finds its session without a lock.
+    slots: Arc<ArcSwap<Slots>>,
+    /// Held by whoever adds, removes or resizes a session.
+    totals: Arc<Mutex<Totals>>,
 }
+
+type Slots = RedBlackTreeMapSync<i32, Slot>;
 
 #[derive(Debug, Default)]
-struct Slots {
-    by_id: HashMap<i32, Slot>,
-    /// Of all sessions.
+struct Totals {
     partitions: usize,
     evictions: u64,
-}
-
-impl Slots {
-    fn put(&mut self, id: i32, slot: Slot) {
-        self.partitions += slot.partitions;
-        self.by_id.insert(id, slot);
-    }
-
-    fn remove(&mut self, id: i32) -> Option<Slot> {
-        let slot = self.by_id.remove(&id)?;
-        self.partitions -= slot.partitions;
-        Some(slot)
-    }
 }
 
 #[derive(Debug)]
 struct Slot {
     session: SharedSession,
     privileged: bool,
-    partitions: usize,
+    partitions: AtomicUsize,
     created_ms: i64,
-    last_used_ms: i64,
+    last_used_ms: AtomicI64,
 }
 
 impl FetchSessionCache {
@@ -69,7 +61,8 @@ impl FetchSessionCache {
             max_slots,
             max_partitions: MAX_PARTITIONS,
             eviction_ms,
-            slots: Arc::default(),
+            slots: Arc::new(ArcSwap::from_pointee(Slots::new_sync())),
+            totals: Arc::default(),
         }
     }
 
@@ -83,9 +76,9 @@ impl FetchSessionCache {
 
     /// The session of this id, marked as used now.
     pub fn get(&self, id: i32, now_ms: i64) -> Option<SharedSession> {
-        let mut slots = self.slots.lock();
-        let slot = slots.by_id.get_mut(&id)?;
-        slot.last_used_ms = now_ms;
+        let slots = self.slots.load();
+        let slot = slots.get(&id)?;
+        slot.last_used_ms.store(now_ms, Relaxed);
         Some(Arc::clone(&slot.session))
     }
 
@@ -96,18 +89,29 @@ impl FetchSessionCache {
 
     /// As [`resized`](Self::resized); false if the session has grown and all together are above their limit.
     pub(super) fn resize_within_limit(&self, id: i32, partitions: usize) -> bool {
-        let mut slots = self.slots.lock();
-        let Some(slot) = slots.by_id.get_mut(&id) else {
+        let is_resized = |slot: &Slot| slot.partitions.load(Relaxed) != partitions;
+        if !self.slots.load().get(&id).is_some_and(is_resized) {
+            return true;
+        }
+        let (mut totals, slots) = (self.totals.lock(), self.slots.load());
+        let Some(slot) = slots.get(&id) else {
             return true;
         };
-        let before = std::mem::replace(&mut slot.partitions, partitions);
-        slots.partitions = slots.partitions - before + partitions;
-        partitions <= before || slots.partitions <= self.max_partitions
+        let before = slot.partitions.swap(partitions, Relaxed);
+        totals.partitions = totals.partitions - before + partitions;
+        partitions <= before || totals.partitions <= self.max_partitions
     }
 
     /// Closes a session; unknown ids are ignored.
     pub fn remove(&self, id: i32) {
-        self.slots.lock().remove(id);
+        let mut totals = self.totals.lock();
+        let before = self.slots.load_full();
+        if let Some(slot) = before.get(&id) {
+            totals.partitions -= slot.partitions.load(Relaxed);
+            self.slots.store(Arc::new(before.remove(&id)));
+        }
+        // The session ends with `before`, which takes as long as it has partitions.
+        drop(totals);
     }
 
     /// Keeps `session` and returns its new id, or 0 where there is no place for it.
@@ -125,42 +129,41 @@ impl FetchSessionCache {
         if partitions > self.max_partitions || session.has_overlong_name() {
             return 0;
         }
-        let mut slots = self.slots.lock();
-        let mut evicted = Vec::new();
-        while slots.by_id.len() >= self.max_slots
-            || slots.partitions + partitions > self.max_partitions
-        {
+        let mut totals = self.totals.lock();
+        let before = self.slots.load_full();
+        // Changed on a copy, so that nobody gives way in vain.
+        let (mut slots, mut all) = (Slots::clone(&before), totals.partitions + partitions);
+        while slots.size() >= self.max_slots || all > self.max_partitions {
             let Some(victim) = self.victim(&slots, privileged, partitions, now_ms) else {
-                // Nobody gives way in vain.
-                for (id, slot) in evicted {
-                    slots.put(id, slot);
-                }
                 return 0;
             };
-            evicted.extend(slots.remove(victim).map(|slot| (victim, slot)));
+            all -= slots[&victim].partitions.load(Relaxed);
+            slots.remove_mut(&victim);
         }
-        slots.evictions += evicted.len() as u64;
+        totals.partitions = all;
+        totals.evictions += (before.size() - slots.size()) as u64;
         let id = loop {
             let id = random_id();
-            if id > 0 && !slots.by_id.contains_key(&id) {
+            if id > 0 && !slots.contains_key(&id) {
                 break id;
             }
         };
-        let session = Arc::new(Mutex::new(session));
         let slot = Slot {
-            session,
+            session: Arc::new(Mutex::new(session)),
             privileged,
-            partitions,
+            partitions: partitions.into(),
             created_ms: now_ms,
-            last_used_ms: now_ms,
+            last_used_ms: now_ms.into(),
         };
-        slots.put(id, slot);
+        slots.insert_mut(id, slot);
+        self.slots.store(Arc::new(slots));
+        drop(totals);
         id
     }
 
     /// How many sessions there are.
     pub fn len(&self) -> usize {
-        self.slots.lock().by_id.len()
+        self.slots.load().size()
     }
 
     /// Whether there is none.
@@ -170,12 +173,12 @@ impl FetchSessionCache {
 
     /// How many sessions were evicted to make place for others.
     pub fn evictions(&self) -> u64 {
-        self.slots.lock().evictions
+        self.totals.lock().evictions
     }
 
     /// How many partitions all sessions remember.
     pub fn partitions_cached(&self) -> usize {
-        self.slots.lock().partitions
+        self.totals.lock().partitions
     }
 
     fn victim(
@@ -186,20 +189,25 @@ impl FetchSessionCache {
         now_ms: i64,
     ) -> Option<i32> {
         let idle = slots
-            .by_id
             .iter()
-            .filter(|(_, slot)| now_ms - slot.last_used_ms > self.eviction_ms)
-            .min_by_key(|(_, slot)| slot.last_used_ms);
+            .filter(|(_, slot)| now_ms - slot.last_used_ms.load(Relaxed) > self.eviction_ms)
+            .min_by_key(|(_, slot)| slot.last_used_ms.load(Relaxed));
         if let Some((id, _)) = idle {
             return Some(*id);
         }
         // A privileged session may push out any ordinary one; among equals the one that holds
         // fewer partitions yields, once it has had its time.
-        let rank = |slot: &Slot| (slot.privileged, slot.partitions, slot.created_ms);
-        let (id, weakest) = slots.by_id.iter().min_by_key(|(_, slot)| rank(slot))?;
+        let rank = |slot: &Slot| {
+            (
+                slot.privileged,
+                slot.partitions.load(Relaxed),
+                slot.created_ms,
+            )
+        };
+        let (id, weakest) = slots.iter().min_by_key(|(_, slot)| rank(slot))?;
         let yields = (privileged && !weakest.privileged)
             || (privileged == weakest.privileged
-                && weakest.partitions < partitions
+                && weakest.partitions.load(Relaxed) < partitions
                 && now_ms - weakest.created_ms > self.eviction_ms);
         yields.then_some(*id)
     }

@@ -71,7 +71,7 @@ pub enum FetchContext {
         id: i32,
         /// The session.
         session: SharedSession,
-        /// Its partitions in this answer's order.
+        /// Its partitions that may have changed, in this answer's order.
         targets: Vec<FetchTarget>,
     },
 }
@@ -148,6 +148,7 @@ impl FetchSessionCache {
             self.remove(id);
             return Ok(FetchContext::Sessionless(Vec::new()));
         }
+        session.wake_changed(None);
         session.resolve_names(name_of);
         session.next_epoch = epoch_after(epoch);
         if !self.resize_within_limit(id, session.len()) || is_overlong {

@@ -1,11 +1,14 @@
 //! One fetch session: the partitions it remembers and the rule of what a response may leave out.
 
-use std::collections::HashSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_replication::cluster::topic_name::MAX_TOPIC_NAME_LENGTH;
+use highwater_replication::runtime::partition::IdleWatch;
 use indexmap::IndexMap;
 use uuid::Uuid;
+
+use super::idle::Watching;
 
 /// How a request names a topic: by name up to Fetch v12, by id from v13.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -77,8 +80,11 @@ pub struct PartitionResult {
 }
 
 #[derive(Debug)]
-struct CachedPartition {
-    target: FetchTarget,
+pub(super) struct CachedPartition {
+    pub(super) target: FetchTarget,
+    /// Counts up in the order in which the client has added its partitions.
+    pub(super) place: u64,
+    pub(super) watch: Option<Box<IdleWatch>>,
     /// As of the last response; -1 before the first and after an error, so that the next differs.
     high_watermark: i64,
     log_start_offset: i64,
@@ -91,10 +97,14 @@ pub struct FetchSession {
     pub uses_topic_ids: bool,
     /// The epoch of the request that comes next.
     pub next_epoch: i32,
-    partitions: IndexMap<PartitionKey, CachedPartition>,
-    /// Where the next response begins: after the last partition that gave records, so that none
+    pub(super) partitions: IndexMap<PartitionKey, CachedPartition>,
+    /// The indexes of the partitions that are not [idle](super::idle), by their places.
+    pub(super) awake: BTreeMap<u64, usize>,
+    pub(super) watching: Watching,
+    next_place: u64,
+    /// The place where the next response begins: after the last partition that gave records, so that none
     /// starves behind the response's byte limit.
-    start: usize,
+    start: u64,
 }
 
 /// The epoch after `epoch`: it wraps to 1, never to 0, which would mean a new session.
@@ -111,6 +121,9 @@ impl FetchSession {
             uses_topic_ids,
             next_epoch: 1,
             partitions: IndexMap::new(),
+            awake: BTreeMap::new(),
+            watching: Watching::default(),
+            next_place: 0,
             start: 0,
         };
         session.update(targets, &[]);
@@ -137,8 +150,8 @@ impl FetchSession {
     /// Adds or changes the partitions that a request names and forgets those it drops.
     pub fn update(&mut self, changed: Vec<FetchTarget>, forgotten: &[PartitionKey]) {
         for target in changed {
-            match self.partitions.get_mut(&target.key) {
-                Some(remembered) => {
+            let index = match self.partitions.get_full_mut(&target.key) {
+                Some((index, _, remembered)) => {
                     let topic_name = remembered
                         .target
                         .topic_name
@@ -148,51 +161,62 @@ impl FetchSession {
                         topic_name,
                         ..target
                     };
+                    index
                 }
                 None => {
                     let key = target.key.clone();
                     let remembered = CachedPartition {
                         target,
+                        place: self.next_place,
+                        watch: None,
                         high_watermark: -1,
                         log_start_offset: -1,
                     };
-                    self.partitions.insert(key, remembered);
+                    self.next_place += 1;
+                    self.partitions.insert_full(key, remembered).0
                 }
-            }
+            };
+            self.wake(index);
         }
-        if !forgotten.is_empty() {
-            let forgotten: HashSet<_> = forgotten.iter().collect();
-            self.partitions.retain(|key, _| !forgotten.contains(key));
-            // The cache counts partitions, not the space that there once was for them.
-            if self.partitions.capacity() > 2 * self.partitions.len() + 16 {
-                self.partitions.shrink_to_fit();
-            }
-        }
-        if self.start >= self.partitions.len() {
-            self.start = 0;
+        forgotten.iter().for_each(|key| self.forget(key));
+        // The cache counts partitions, not the space that there once was for them.
+        if !forgotten.is_empty() && self.partitions.capacity() > 2 * self.partitions.len() + 16 {
+            self.partitions.shrink_to_fit();
         }
     }
 
-    /// Everything to fetch, in this response's order.
+    fn forget(&mut self, key: &PartitionKey) {
+        let Some((index, _, gone)) = self.partitions.swap_remove_full(key) else {
+            return;
+        };
+        self.awake.remove(&gone.place);
+        // The last one has taken its index.
+        if let Some((_, moved)) = self.partitions.get_index(index)
+            && let Some(awake) = self.awake.get_mut(&moved.place)
+        {
+            *awake = index;
+        }
+    }
+
+    /// Everything to fetch, in this response's order. That leaves out partitions which are known not to have changed.
     #[must_use]
     pub fn targets(&self) -> Vec<FetchTarget> {
-        let (before, from) = (0..self.start, self.start..self.partitions.len());
-        from.chain(before)
-            .map(|index| self.partitions[index].target.clone())
-            .collect()
+        let mut targets = Vec::with_capacity(self.awake.len());
+        let awake = (self.awake.range(self.start..)).chain(self.awake.range(..self.start));
+        targets.extend(awake.map(|(_, index)| self.partitions[*index].target.clone()));
+        targets
     }
 
     /// Gives names to topics that were not known yet when the session was made.
     pub fn resolve_names(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
-        for remembered in self.partitions.values_mut() {
-            remembered.target.resolve_name(&name_of);
+        for index in self.awake.values() {
+            self.partitions[*index].target.resolve_name(&name_of);
         }
     }
 
     /// Records what a response says and returns for each entry whether it has to be sent: it has
     /// records or [must be sent](PartitionResult::must_send), or an offset moved since the last.
     pub fn record_response(&mut self, results: &[(PartitionKey, PartitionResult)]) -> Vec<bool> {
-        let mut last_with_records = None;
         let mut send = Vec::with_capacity(results.len());
         for (key, result) in results {
             let Some((index, _, remembered)) = self.partitions.get_full_mut(key) else {
@@ -208,12 +232,13 @@ impl FetchSession {
                 result.high_watermark
             };
             if result.has_records {
-                last_with_records = Some(index);
+                self.start = remembered.place + 1;
             }
-            send.push(result.has_records || result.must_send || moved);
-        }
-        if let Some(index) = last_with_records {
-            self.start = (index + 1) % self.partitions.len();
+            let is_sent = result.has_records || result.must_send || moved;
+            if is_sent && remembered.watch.is_some() {
+                self.wake(index);
+            }
+            send.push(is_sent);
         }
         send
     }

@@ -407,6 +407,41 @@ fn a_lag_check_proposes_that_a_silent_member_leaves() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_follower_is_caught_up_as_of_the_last_fetch_that_left_out_an_idle_partition() {
+    // Whether the session has the partition to the end, and for how long before the append it has not fetched.
+    for (is_watched, silent_s, is_kept) in [(true, 0, true), (true, 31, false), (false, 0, false)] {
+        let (fixture, clock) = (Fixture::leading(1, &[B1, B2]), FetchClock::default());
+        fixture.fetch(B2, 0);
+        let watch = fixture.partition.watch_idle(Some((B2, &clock)), || ());
+        let watch = is_watched.then_some(watch);
+        tokio::time::advance(Duration::from_secs(600)).await;
+        clock.set(fixture.context.now_ms());
+        tokio::time::advance(Duration::from_secs(silent_s)).await;
+        fixture.append(1, Acks::Leader).expect("appended");
+        drop(watch);
+        clock.set(fixture.context.now_ms());
+        fixture.partition.on_lag_check();
+        assert_eq!(fixture.proposal().is_none(), is_kept);
+    }
+}
+
+#[test]
+fn a_partition_is_idle_only_for_a_member_of_the_isr_that_knows_all_is_committed() {
+    let fixture = Fixture::leading(1, &[B1, B2]);
+    let is_idle = |replica, offset| {
+        let read = fixture.fetch(replica, offset);
+        (fixture.partition).is_idle_for(offset, ReadIsolation::LogEnd, Some(replica), &read)
+    };
+    fixture.append(1, Acks::Leader).expect("appended");
+    assert!(!is_idle(B2, 0));
+    assert!(is_idle(B2, 1));
+    // It is proposed for the ISR, so the high watermark waits for it.
+    assert!(!is_idle(B3, 1));
+    fixture.append(1, Acks::Leader).expect("appended");
+    assert!(!is_idle(B2, 2));
+}
+
 #[test]
 fn a_consumer_is_sent_to_an_in_sync_replica_of_its_rack() {
     let fixture = Fixture::leading(1, &[B1, B2]);

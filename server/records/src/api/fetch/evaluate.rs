@@ -105,6 +105,11 @@ impl Evaluation {
         self.ends_wait || self.is_cold || !self.any_known || self.bytes >= limits.min_bytes
     }
 
+    /// The fetch has further partitions, which are hosted here and idle.
+    pub(super) fn count_idle(&mut self) {
+        self.any_known = true;
+    }
+
     /// Whether there are records that could not be had without waiting for the disk.
     pub(super) fn is_cold(&self) -> bool {
         self.is_cold

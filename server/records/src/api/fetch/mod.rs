@@ -2,10 +2,12 @@
 //!
 //! A fetch is evaluated at once. It is answered when it has `min_bytes`, when an entry has an
 //! error, or when it need not wait; else it parks on the offset watches of its partitions and is
-//! evaluated again whenever one of them moves. Nothing polls.
+//! evaluated again whenever one of them moves. Nothing polls. Of a session's partitions, only those that may have
+//! changed are evaluated at all.
 
 mod authorization;
 mod evaluate;
+mod idle;
 mod quota;
 mod response;
 mod splice;
@@ -30,6 +32,7 @@ use tokio::time::Instant;
 use self::authorization::Denials;
 use self::evaluate::{Evaluation, Limits, Pass, Reader};
 use crate::fetch_session::context::SessionError;
+use crate::fetch_session::session::epoch_after;
 use crate::fetch_session::{
     FetchContext, FetchEpoch, FetchTarget, PartitionKey, SessionRequest, TopicRef,
 };
@@ -67,13 +70,15 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         reader: reader(&request, ctx.api_version),
         denials: Denials::default(),
         limits: limits(part, &request),
+        next_epoch: epoch_after(request.session_epoch),
+        has_idle: false,
         deadline: clock::now()
             + Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into()),
     };
     ctx.session
         .fetches_as_follower(fetch.reader.follower.is_some());
     let wait = request.max_wait_ms > 0;
-    let context = match part.fetch_sessions.begin(
+    let mut context = match part.fetch_sessions.begin(
         session_request(request, ctx.api_version),
         clock::now_ms(),
         |id| {
@@ -86,13 +91,9 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         Ok(context) => context,
         Err(error) => return Reply::Ready(refuse_session(ctx, error)),
     };
-    let is_replica = fetch.reader.follower.is_some();
     let judged_at = fetch.metadata_offset();
-    fetch.denials = Denials::of(part, ctx, is_replica, context.targets());
-    if !fetch.denials.is_empty() {
-        // A replica's session could evict those of consumers.
-        fetch.reader.follower = None;
-    }
+    fetch.enter_session(&mut context);
+    fetch.authorize(&context);
     fetch.apply_quota();
     let evaluation = fetch.evaluate(&context, Pass::First);
     let park = wait && !evaluation.is_due(&fetch.limits);
@@ -108,12 +109,11 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     ctx.session.parks(targets + fetch.reader.rack.len());
     Reply::Parked(Box::pin(async move {
         if park {
-            let mut evaluation = fetch.wait(&context).await;
+            let mut evaluation = fetch.wait(&mut context).await;
             // A right that was taken away meanwhile must not bring the records that were written since.
             if fetch.metadata_offset() != judged_at {
-                fetch.denials = Denials::of(&fetch.part, &fetch.ctx, is_replica, context.targets());
+                fetch.authorize(&context);
                 if !fetch.denials.is_empty() {
-                    fetch.reader.follower = None;
                     evaluation = fetch.evaluate(&context, Pass::Again { may_wait: false });
                 }
             }
@@ -133,9 +133,22 @@ struct Fetch {
     denials: Denials,
     limits: Limits,
     deadline: Instant,
+    /// That of its session, until a later request begins.
+    next_epoch: i32,
+    /// Whether its session has idle partitions besides the targets.
+    has_idle: bool,
 }
 
 impl Fetch {
+    fn authorize(&mut self, context: &FetchContext) {
+        let is_replica = self.reader.isolation == ReadIsolation::LogEnd;
+        self.denials = Denials::of(&self.part, &self.ctx, is_replica, context.targets());
+        if !self.denials.is_empty() {
+            // A replica's session could evict those of consumers.
+            self.reader.follower = None;
+        }
+    }
+
     /// Changes whenever ACLs may have; `None` without an authorizer.
     #[inline]
     fn metadata_offset(&self) -> Option<i64> {
@@ -157,14 +170,18 @@ impl Fetch {
 
     fn evaluate(&self, context: &FetchContext, pass: Pass) -> Evaluation {
         let _stopwatch = self.ctx.stopwatch();
-        evaluate::evaluate(
+        let mut evaluation = evaluate::evaluate(
             &self.part,
             &self.reader,
             &self.limits,
             context.targets(),
             &self.denials,
             pass,
-        )
+        );
+        if self.has_idle {
+            evaluation.count_idle();
+        }
+        evaluation
     }
 
     /// Reads on a thread that may wait for the disk, so that no other connection waits.
@@ -180,14 +197,16 @@ impl Fetch {
         })
     }
 
-    /// Sleeps until the fetch is due, its time is over, its client has gone, memory is short or the broker stops.
-    async fn wait(&self, context: &FetchContext) -> Evaluation {
+    /// Sleeps until the fetch is due, its time is over, its client has gone or has sent the session's next fetch, memory is
+    /// short or the broker stops.
+    async fn wait(&mut self, context: &mut FetchContext) -> Evaluation {
         let notify = Arc::new(Notify::new());
         loop {
+            let is_latest = self.add_changed(context, &notify);
             // Registered before the evaluation, so that no move falls between the two.
             let _registrations = self.register(context.targets(), &notify);
             let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
-            if evaluation.is_due(&self.limits) {
+            if !is_latest || evaluation.is_due(&self.limits) {
                 return evaluation;
             }
             drop(evaluation);
@@ -196,6 +215,7 @@ impl Fetch {
             let is_over = !matches!(moved.await, Some(Some(Ok(()))));
             // Nearly every move ends a fetch for any bytes at all, which then need not register again.
             if is_over || self.limits.min_bytes <= 1 {
+                self.add_changed(context, &notify);
                 let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
                 if is_over || evaluation.is_due(&self.limits) {
                     return evaluation;
@@ -261,6 +281,10 @@ impl Fetch {
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
         evaluation.count_as_sent(from_follower);
+        let session = match &context {
+            FetchContext::Incremental { session, .. } => Some(Arc::clone(session)),
+            _ => None,
+        };
         let answer = self.part.fetch_sessions.finish(
             context,
             &results,
@@ -268,6 +292,9 @@ impl Fetch {
             clock::now_ms(),
             response::random_session_id,
         );
+        if let Some(session) = session {
+            self.leave_session(&mut session.lock(), &evaluation, &answer.send);
+        }
         response::encode(&self.part, &self.ctx, evaluation, &answer, throttle_ms)
     }
 }

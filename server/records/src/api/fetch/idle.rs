@@ -1,0 +1,82 @@
+//! What a fetch does about the idle partitions of its session; `fetch_session/idle.rs` has the design.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use tokio::sync::Notify;
+
+use super::Fetch;
+use super::evaluate::{Evaluation, Reader};
+use crate::fetch_session::session::FetchSession;
+use crate::fetch_session::{FetchContext, Terms};
+
+impl Fetch {
+    /// Adds all partitions to the targets if another reader, or other ACLs, may get other answers of them.
+    pub(super) fn enter_session(&mut self, context: &mut FetchContext) {
+        let FetchContext::Incremental {
+            session, targets, ..
+        } = context
+        else {
+            return;
+        };
+        let Reader {
+            follower,
+            isolation,
+            leader_only,
+            rack,
+        } = &self.reader;
+        let client = (self.ctx.session.principal(), self.ctx.peer.ip());
+        let reader = (follower, *isolation as u8, leader_only, rack, client);
+        let terms = Terms {
+            reader: BuildHasherDefault::<DefaultHasher>::new().hash_one(reader),
+            acls: self.part.authorizer.acls(),
+        };
+        let mut session = session.lock();
+        if session.on_fetch(terms, self.part.replicas.context().now_ms()) {
+            *targets = session.targets();
+        }
+        self.has_idle = session.has_idle();
+    }
+
+    /// Adds the idle partitions that have changed to the targets, and has `notify` hear of further ones. False if a
+    /// later request has taken the session over.
+    pub(super) fn add_changed(&mut self, context: &mut FetchContext, notify: &Arc<Notify>) -> bool {
+        let FetchContext::Incremental {
+            session, targets, ..
+        } = context
+        else {
+            return true;
+        };
+        let mut session = session.lock();
+        if session.next_epoch != self.next_epoch {
+            return false;
+        }
+        if session.wake_changed(Some(notify)) {
+            (*targets, self.has_idle) = (session.targets(), session.has_idle());
+            drop(session);
+            self.authorize(context);
+        }
+        true
+    }
+
+    /// Lets the partitions fall idle of which the answer says nothing.
+    pub(super) fn leave_session(
+        &self,
+        session: &mut FetchSession,
+        evaluation: &Evaluation,
+        is_sent: &[bool],
+    ) {
+        // A later request may have changed the targets since they were evaluated.
+        if session.next_epoch != self.next_epoch {
+            return;
+        }
+        let follower = self.reader.follower.map(|(replica, _)| replica);
+        for (entry, is_sent) in evaluation.entries.iter().zip(is_sent) {
+            if !is_sent && let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome) {
+                session.on_left_out(&entry.key, partition, follower, |fetch_offset| {
+                    partition.is_idle_for(fetch_offset, self.reader.isolation, follower, read)
+                });
+            }
+        }
+    }
+}

@@ -23,16 +23,23 @@ use crate::system::MIN_SENDFILE_BYTES;
 /// How long the handler waits for writes that are under way, which may hang on the same disk.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// All maps, by start address. The handler may take this lock: the standard library's mutex does not allocate, and no
-/// thread reads a map while it holds it.
-static MAPS: Mutex<BTreeMap<usize, Map>> = Mutex::new(BTreeMap::new());
+/// All maps, by start address. Addresses belong to the shards by turns, in stripes, and a map is in the shard of each of
+/// its stripes, so that threads which send different records rarely meet at a lock.
+///
+/// The handler may take these locks: the standard library's mutex does not allocate, and no thread reads a map while it
+/// holds one.
+static MAPS: [Shard; 16] = [const { Shard(Mutex::new(BTreeMap::new())) }; 16];
+const STRIPE_BYTES: usize = 1 << 20;
 /// How many of the maps have failed. While none has, checks take no lock.
 static FAILED_MAPS: AtomicUsize = AtomicUsize::new(0);
 /// Writes under way, spread by thread so that they share no cache line.
 static WRITES: [WriteCount; 64] = [const { WriteCount(AtomicUsize::new(0)) }; 64];
 
+#[repr(align(128))]
+struct Shard(Mutex<BTreeMap<usize, Arc<Mutex<Map>>>>);
+
 struct Map {
-    end: usize,
+    addresses: Range<usize>,
     has_failed: bool,
     is_file_unreadable: Arc<AtomicBool>,
     source: Option<Arc<Source>>,
@@ -72,22 +79,38 @@ impl Drop for Writing {
     }
 }
 
-fn maps() -> MutexGuard<'static, BTreeMap<usize, Map>> {
-    MAPS.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn shards_of(map: &[u8]) -> impl Iterator<Item = &'static Shard> {
+    let start = map.as_ptr().addr();
+    let stripes = start / STRIPE_BYTES..(start + map.len()).div_ceil(STRIPE_BYTES);
+    let stripes = stripes.take(MAPS.len());
+    stripes.map(|stripe| &MAPS[stripe % MAPS.len()])
+}
+
+/// Calls `visit` with the map that holds `address`, if there is one.
+fn with_map<T>(address: usize, visit: impl FnOnce(&mut Map) -> T) -> Option<T> {
+    let shard = lock(&MAPS[address / STRIPE_BYTES % MAPS.len()].0);
+    let mut map = lock(shard.range(..=address).next_back()?.1);
+    map.addresses.contains(&address).then(|| visit(&mut map))
 }
 
 /// Makes a new map known to the handler.
 pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
     let start = map.as_ptr().addr();
-    let map = Map {
-        end: start + map.len(),
+    let known = Arc::new(Mutex::new(Map {
+        addresses: start..start + map.len(),
         has_failed: false,
         is_file_unreadable: Arc::clone(is_file_unreadable),
         source: None,
         may_have_source: true,
         calls: None,
-    };
-    maps().insert(start, map);
+    }));
+    for Shard(maps) in shards_of(map) {
+        lock(maps).insert(start, Arc::clone(&known));
+    }
 }
 
 /// Lets sockets send parts of a registered map from `file`, which it shows from the start, while that is open.
@@ -97,36 +120,34 @@ pub fn set_source(map: &[u8], file: &Arc<File>) {
         file: Arc::downgrade(file),
         can_send: OnceLock::new(),
     });
-    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+    with_map(map.as_ptr().addr(), |map| {
         map.source = map.may_have_source.then_some(source);
-    }
+    });
 }
 
 /// Makes all later writes send from the map itself, because its file is about to change.
 #[doc(hidden)]
 pub fn forbid_source(map: &[u8]) {
-    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+    with_map(map.as_ptr().addr(), |map| {
         (map.source, map.may_have_source) = (None, false);
-    }
+    });
 }
 
 /// Has the page faults of a registered map count as calls in the log directory that holds `folder`.
 #[doc(hidden)]
 pub fn set_folder(map: &[u8], folder: &Path) {
     let calls = DiskCalls::around(folder);
-    if let Some(map) = maps().get_mut(&map.as_ptr().addr()) {
+    with_map(map.as_ptr().addr(), |map| {
         map.calls = calls;
-    }
+    });
 }
 
 /// Begins a call for reading `bytes`, if they are part of a map.
 #[doc(hidden)]
 pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
-    let address = bytes.as_ptr().addr();
-    match maps().range(..=address).next_back() {
-        Some((_, map)) if address < map.end => Some(map.calls.as_ref()?.begin()),
-        _ => None,
-    }
+    with_map(bytes.as_ptr().addr(), |map| {
+        Some(map.calls.as_ref()?.begin())
+    })?
 }
 
 /// Begins a call for sending `slices`, in the log directory of the largest. Their pages were in the cache when the
@@ -144,10 +165,8 @@ pub fn begin_sending(slices: &[IoSlice<'_>]) -> Option<Call> {
 #[cfg(feature = "tokio")]
 pub(crate) fn source_of(bytes: &[u8]) -> Option<(Arc<File>, u64)> {
     let address = bytes.as_ptr().addr();
-    let (source, position) = match maps().range(..=address).next_back() {
-        Some((start, map)) if address < map.end => (map.source.clone()?, address - start),
-        _ => return None,
-    };
+    let source_of = |map: &mut Map| Some((map.source.clone()?, address - map.addresses.start));
+    let (source, position) = with_map(address, source_of)??;
     let file = source.file.upgrade()?;
     let can_send = (source.can_send).get_or_init(|| crate::system::prepare_sendfile(&file));
     can_send.then_some((file, position as u64))
@@ -155,10 +174,12 @@ pub(crate) fn source_of(bytes: &[u8]) -> Option<(Arc<File>, u64)> {
 
 /// To be called before the map is unmapped.
 pub fn unregister(map: &[u8]) {
-    if maps()
-        .remove(&map.as_ptr().addr())
-        .is_some_and(|map| map.has_failed)
-    {
+    let start = map.as_ptr().addr();
+    let has_failed = with_map(start, |map| map.has_failed);
+    for Shard(maps) in shards_of(map) {
+        lock(maps).remove(&start);
+    }
+    if has_failed == Some(true) {
         FAILED_MAPS.fetch_sub(1, Ordering::SeqCst);
     }
 }
@@ -166,18 +187,13 @@ pub fn unregister(map: &[u8]) {
 /// Marks the map that holds `address`, if there is one, and returns its addresses once it may be replaced. Runs in the
 /// signal handler, so it neither allocates nor logs.
 pub fn on_fault(address: usize) -> Option<Range<usize>> {
-    let range = {
-        let mut maps = maps();
-        let (start, map) = maps
-            .range_mut(..=address)
-            .next_back()
-            .filter(|(_, map)| address < map.end)?;
+    let range = with_map(address, |map| {
         map.is_file_unreadable.store(true, Ordering::SeqCst);
         if !std::mem::replace(&mut map.has_failed, true) {
             FAILED_MAPS.fetch_add(1, Ordering::SeqCst);
         }
-        *start..map.end
-    };
+        map.addresses.clone()
+    })?;
     wait_for_writes();
     Some(range)
 }
@@ -211,10 +227,9 @@ pub fn check_intact(bytes: &[u8]) -> io::Result<()> {
     if FAILED_MAPS.load(Ordering::SeqCst) == 0 || bytes.is_empty() {
         return Ok(());
     }
-    let address = bytes.as_ptr().addr();
-    match maps().range(..=address).next_back() {
-        Some((_, map)) if address < map.end && map.has_failed => Err(unreadable()),
-        _ => Ok(()),
+    match with_map(bytes.as_ptr().addr(), |map| map.has_failed) {
+        Some(true) => Err(unreadable()),
+        Some(false) | None => Ok(()),
     }
 }
 
@@ -249,5 +264,24 @@ pub fn touch_pages(bytes: &[u8]) {
         .chain(bytes.last())
     {
         std::hint::black_box(*byte);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_map_is_found_by_each_of_its_addresses_and_by_no_other() {
+        let memory = vec![0_u8; 40 * STRIPE_BYTES];
+        for len in [1, STRIPE_BYTES, 3 * STRIPE_BYTES + 1, 38 * STRIPE_BYTES] {
+            let map = &memory[1..=len];
+            let is_found = |at: usize| with_map(memory.as_ptr().addr() + at, |_| ()).is_some();
+            let inside = || (1..len).step_by(STRIPE_BYTES / 2).chain([len]);
+            register(map, &Arc::default());
+            assert!(inside().all(is_found) && !is_found(0) && !is_found(len + 1));
+            unregister(map);
+            assert!(!inside().any(is_found));
+        }
     }
 }

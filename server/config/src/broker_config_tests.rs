@@ -284,7 +284,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 22] = [
+    const FOLLOWED_BY_A_PART: [&str; 23] = [
         "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
@@ -297,6 +297,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.backoff.ms",
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
+        "log.cleaner.threads",
         "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_types::log_config::topic_config_key;
@@ -24,6 +25,8 @@ use crate::stray_keys::listener_warnings;
 use crate::streams::StreamsConfig;
 use crate::{consumer_groups, share, streams};
 
+const CLEANER_THREADS: &str = "log.cleaner.threads";
+
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DynamicScope {
@@ -37,6 +40,7 @@ pub enum DynamicScope {
 #[derive(Debug)]
 pub struct DynamicConfig {
     base: StaticConfig,
+    cleaner_threads: AtomicUsize,
     cordoned_log_dirs: ArcSwap<Vec<PathBuf>>,
     current: ArcSwap<BrokerConfig>,
     share: ArcSwap<ShareConfig>,
@@ -59,8 +63,10 @@ impl DynamicConfig {
         let share = ArcSwap::from_pointee(ShareConfig::from_layers(&layers)?);
         let streams = ArcSwap::from_pointee(StreamsConfig::from_layers(&layers)?);
         let cordoned_log_dirs = ArcSwap::from_pointee(cordon::at_start(&base, &current.load())?);
+        let cleaner_threads = AtomicUsize::new(layers.get(CLEANER_THREADS)?);
         Ok(DynamicConfig {
             base,
+            cleaner_threads,
             cordoned_log_dirs,
             current,
             share,
@@ -83,6 +89,12 @@ impl DynamicConfig {
     #[doc(hidden)]
     pub fn streams(&self) -> Arc<StreamsConfig> {
         self.streams.load_full()
+    }
+
+    /// `log.cleaner.threads` in effect.
+    #[doc(hidden)]
+    pub fn cleaner_threads(&self) -> usize {
+        self.cleaner_threads.load(Ordering::Relaxed)
     }
 
     /// Those of `log.dirs` that get no new replicas.
@@ -109,6 +121,10 @@ impl DynamicConfig {
         let usable_all = usable(all_brokers, DynamicScope::AllBrokers);
         let usable_this = usable(this_broker, DynamicScope::Broker);
         self.apply_cordon(&usable_this);
+        match Layers(vec![&usable_this, &usable_all, self.base.entries()]).get(CLEANER_THREADS) {
+            Ok(threads) => self.cleaner_threads.store(threads, Ordering::Relaxed),
+            Err(error) => tracing::error!(%error, "{CLEANER_THREADS} stays as it is"),
+        }
         let built = self.build(&usable_all, &usable_this).or_else(|error| {
             let config = self.build(&usable_all, &without_listeners(usable_this))?;
             tracing::error!(%error, "the listeners that were set at run time have no effect");

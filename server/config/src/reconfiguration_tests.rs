@@ -50,9 +50,9 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
          errors.deadletterqueue.auto.create.topics.enable=true",
     );
     let (config, none) = (node(""), Entries::new());
-    let apply =
-        |all: &Entries, this: &Entries| (config.apply(all, this), config.share(), config.streams());
-    let before = (config.current(), config.share(), config.streams());
+    let others = || (config.share(), config.streams(), config.cleaner_threads());
+    let apply = |all: &Entries, this: &Entries| (config.apply(all, this), others());
+    let before = (config.current(), others());
     for key in keys::all()
         .filter(|key| key.support == Support::Active && key.update_mode == UpdateMode::ClusterWide)
     {

@@ -1,11 +1,16 @@
 //! Offsets of many partitions in one file: `recovery-point-offset-checkpoint`, `replication-offset-checkpoint`,
 //! `log-start-offset-checkpoint`, `cleaner-offset-checkpoint`.
+//!
+//! A change is made in memory first, and a write takes along all changes made so far. Whoever needs a change on disk
+//! writes only if no other write has taken it there. So any number of changes that are made before the first of them is
+//! needed share one write, and so do those of threads that wait for each other.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use highwater_host::aside;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::file::{Durability, counted_lines, read_text, write_noting_rename};
@@ -35,11 +40,64 @@ pub(crate) struct OffsetCheckpoint {
 #[derive(Debug, Default)]
 struct Offsets {
     has_file: bool,
+    /// What the next write puts into the file. It is the same map as `in_file` until something changes.
+    wanted: Arc<BTreeMap<TopicPartition, i64>>,
     in_file: Arc<BTreeMap<TopicPartition, i64>>,
     being_written: Option<Arc<BTreeMap<TopicPartition, i64>>>,
     /// The highest offsets of the writes that have failed after their rename, since the last one that succeeded. The
     /// file may be any of those.
     in_doubt: Option<BTreeMap<TopicPartition, i64>>,
+}
+
+impl Offsets {
+    /// The highest offset that the file may have for the partition once a write that is under way has ended.
+    fn highest(&self, topic_partition: &TopicPartition) -> Option<i64> {
+        [
+            Some(&*self.in_file),
+            self.being_written.as_deref(),
+            self.in_doubt.as_ref(),
+        ]
+        .into_iter()
+        .filter_map(|offsets| offsets?.get(topic_partition).copied())
+        .max()
+    }
+
+    /// Whether the file is `in_file` for certain, and is not about to change.
+    fn is_settled(&self) -> bool {
+        self.being_written.is_none() && self.in_doubt.is_none()
+    }
+}
+
+/// The offsets of the next write, locked. A value that its holder reads from a log is therefore not older than one that
+/// another thread has put here.
+pub(crate) struct NextWrite<'a>(MutexGuard<'a, Offsets>);
+
+impl NextWrite<'_> {
+    /// Gives the partition this offset, or none.
+    pub(crate) fn put(&mut self, topic_partition: &TopicPartition, offset: Option<i64>) {
+        if self.0.wanted.get(topic_partition).copied() == offset {
+            return;
+        }
+        let wanted = Arc::make_mut(&mut self.0.wanted);
+        match offset {
+            Some(offset) => wanted.insert(topic_partition.clone(), offset),
+            None => wanted.remove(topic_partition),
+        };
+    }
+
+    /// Lowers the partition's offset, if it has a higher one.
+    pub(crate) fn lower(&mut self, topic_partition: &TopicPartition, offset: i64) {
+        if self.0.wanted.get(topic_partition) > Some(&offset) {
+            self.put(topic_partition, Some(offset));
+        }
+    }
+
+    /// Takes out the partitions for which `goes` holds.
+    pub(crate) fn remove_if(&mut self, goes: impl Fn(&TopicPartition) -> bool) {
+        let partitions = self.0.wanted.keys().filter(|partition| goes(partition));
+        let gone: Vec<_> = partitions.cloned().collect();
+        gone.iter().for_each(|partition| self.put(partition, None));
+    }
 }
 
 impl OffsetCheckpoint {
@@ -56,13 +114,16 @@ impl OffsetCheckpoint {
             }
             read => read?,
         };
+        let has_file = offsets.is_some();
+        let in_file = Arc::new(offsets.unwrap_or_default());
         Ok(Self {
             dir: dir.to_owned(),
             name,
             writing: Mutex::new(()),
             offsets: Mutex::new(Offsets {
-                has_file: offsets.is_some(),
-                in_file: Arc::new(offsets.unwrap_or_default()),
+                has_file,
+                wanted: Arc::clone(&in_file),
+                in_file,
                 ..Offsets::default()
             }),
         })
@@ -73,40 +134,37 @@ impl OffsetCheckpoint {
         self.offsets.lock().in_file.get(topic_partition).copied()
     }
 
-    /// The highest offset that the file may have for the partition once a write that is under way has ended.
-    fn highest(&self, topic_partition: &TopicPartition) -> Option<i64> {
-        let offsets = self.offsets.lock();
-        [
-            Some(&*offsets.in_file),
-            offsets.being_written.as_deref(),
-            offsets.in_doubt.as_ref(),
-        ]
-        .into_iter()
-        .filter_map(|offsets| offsets?.get(topic_partition).copied())
-        .max()
-    }
-
     /// Whether there is a valid file, with or without offsets.
     pub(crate) fn exists(&self) -> bool {
         self.offsets.lock().has_file
     }
 
-    /// Writes a file without offsets, unless there is one.
+    /// Writes the file, unless there is one.
     pub(crate) fn create_if_absent(&self) -> Result<(), StorageError> {
-        if self.exists() {
-            return Ok(());
-        }
-        let _writing = self.writing.lock();
-        if !self.exists() {
-            write(&self.dir, self.name, &BTreeMap::new(), &mut false)?;
-            self.offsets.lock().has_file = true;
-        }
-        Ok(())
+        self.write_unless(|offsets| offsets.has_file)
     }
 
     /// All offsets in the file.
     pub(crate) fn all(&self) -> BTreeMap<TopicPartition, i64> {
         BTreeMap::clone(&self.offsets.lock().in_file)
+    }
+
+    /// For changes that need not be on disk yet.
+    pub(crate) fn next_write(&self) -> NextWrite<'_> {
+        NextWrite(aside::lock(&self.offsets))
+    }
+
+    /// Sees to it that the last change of one partition is on disk.
+    pub(crate) fn save(&self, topic_partition: &TopicPartition) -> Result<(), StorageError> {
+        self.write_unless(|offsets| {
+            let wanted = offsets.wanted.get(topic_partition);
+            offsets.is_settled() && offsets.in_file.get(topic_partition) == wanted
+        })
+    }
+
+    /// Sees to it that all changes are on disk.
+    pub(crate) fn save_all(&self) -> Result<(), StorageError> {
+        self.write_unless(|offsets| offsets.is_settled() && offsets.wanted == offsets.in_file)
     }
 
     /// Puts one offset into the file.
@@ -115,28 +173,18 @@ impl OffsetCheckpoint {
         topic_partition: &TopicPartition,
         offset: i64,
     ) -> Result<(), StorageError> {
-        self.change(|known| {
-            known.insert(topic_partition.clone(), offset);
-        })
+        self.next_write().put(topic_partition, Some(offset));
+        self.save(topic_partition)
     }
 
-    /// Lowers the partition's offset, if it has a higher one.
+    /// Lowers the partition's offset in the file, if it has a higher one.
     pub(crate) fn lower(
         &self,
         topic_partition: &TopicPartition,
         offset: i64,
     ) -> Result<(), StorageError> {
-        if self
-            .highest(topic_partition)
-            .is_none_or(|known| known <= offset)
-        {
-            return Ok(());
-        }
-        self.change(|known| {
-            if let Some(known) = known.get_mut(topic_partition) {
-                *known = offset.min(*known);
-            }
-        })
+        self.next_write().lower(topic_partition, offset);
+        self.write_unless(|offsets| offsets.highest(topic_partition) <= Some(offset))
     }
 
     /// Takes a partition out of the file.
@@ -144,45 +192,37 @@ impl OffsetCheckpoint {
         self.remove_all(std::slice::from_ref(topic_partition))
     }
 
-    /// Takes partitions out of the file, with one write.
+    /// Takes partitions out of the file.
     pub(crate) fn remove_all(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
-        if partitions
-            .iter()
-            .all(|partition| self.highest(partition).is_none())
-        {
-            return Ok(());
+        for partition in partitions {
+            self.next_write().put(partition, None);
         }
-        self.change(|known| {
-            for partition in partitions {
-                known.remove(partition);
-            }
-        })
+        self.write_unless(|offsets| partitions.iter().all(|it| offsets.highest(it).is_none()))
     }
 
-    /// Removes the file, which needs no space.
+    /// Removes the file, which needs no space. The next write brings its offsets back.
     pub(crate) fn clear(&self) -> Result<(), StorageError> {
         let (_writing, path) = (self.writing.lock(), self.dir.join(self.name));
         let failed = |error| StorageError::io("remove", &path, error);
         highwater_host::fs::remove_file(&path).map_err(failed)?;
-        *self.offsets.lock() = Offsets::default();
+        let mut offsets = self.offsets.lock();
+        (offsets.has_file, offsets.in_file, offsets.in_doubt) = (false, Arc::default(), None);
+        drop(offsets);
         highwater_host::fs::sync_dir(&self.dir).map_err(failed)
     }
 
-    /// Changes what the file holds, durably, if that is a change. After an error it counts as unchanged, and the
-    /// next call writes it if it may not be.
-    /// Values that `change` reads are not older than those that another thread has written.
-    pub(crate) fn change(
-        &self,
-        change: impl FnOnce(&mut BTreeMap<TopicPartition, i64>),
-    ) -> Result<(), StorageError> {
-        let _writing = self.writing.lock();
-        let mut offsets = self.offsets.lock();
-        let mut changed = BTreeMap::clone(&offsets.in_file);
-        change(&mut changed);
-        if *offsets.in_file == changed && offsets.in_doubt.is_none() {
+    /// Writes the file durably, unless what the caller needs `is_on_disk`, now or after the write that is under way.
+    /// After an error the changes stay for the next write.
+    fn write_unless(&self, is_on_disk: impl Fn(&Offsets) -> bool) -> Result<(), StorageError> {
+        if is_on_disk(&self.offsets.lock()) {
             return Ok(());
         }
-        let changed = Arc::new(changed);
+        let _writing = self.writing.lock();
+        let mut offsets = self.offsets.lock();
+        if is_on_disk(&offsets) {
+            return Ok(());
+        }
+        let changed = Arc::clone(&offsets.wanted);
         offsets.being_written = Some(Arc::clone(&changed));
         let mut is_renamed = false;
         // Whoever creates a partition looks at the offsets, and must not wait for the disk.
@@ -300,7 +340,7 @@ mod tests {
         checkpoint.set(&tp, 2).expect("written");
         fail_to_set();
         checkpoint.lower(&tp, 5).expect("written");
-        assert_eq!(in_file(), Some(2));
+        assert_eq!(in_file(), Some(5));
     }
 
     #[test]

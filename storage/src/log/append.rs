@@ -251,6 +251,7 @@ impl Log {
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
             self.location().log_dir.note_error(error);
+            self.note_use();
             writer.tail_is_dirty = true;
             if let Err(error) = active.truncate_unpublished() {
                 tracing::debug!(topic_partition = %self.topic_partition, %error, "the rest of a failed append stays for now");

@@ -1,12 +1,52 @@
 //! Keeping a log's entries in the checkpoints of its log directory within the log.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::checkpoint::OffsetCheckpoint;
 use crate::errors::StorageError;
 
 use super::Log;
 
+/// See [`Log::expect_truncation`].
+#[doc(hidden)]
+#[derive(Debug)]
+#[must_use = "the truncation is expected only until this is dropped"]
+pub struct ExpectedTruncation(Arc<Log>);
+
+impl Drop for ExpectedTruncation {
+    fn drop(&mut self) {
+        self.0.expected_end_offset.store(i64::MAX, Ordering::SeqCst);
+        // If the truncation has not come, the next checkpoints undo the lowering.
+        self.0.note_use();
+    }
+}
+
 impl Log {
+    /// Tells that the log is about to lose its records from `offset` on. The next write of the checkpoints then lowers them
+    /// for this log too, so that truncations which wait for their turn share one write. Does not wait for the disk.
+    #[doc(hidden)]
+    pub fn expect_truncation(self: &Arc<Self>, offset: i64) -> ExpectedTruncation {
+        self.expected_end_offset.store(offset, Ordering::SeqCst);
+        let log_dir = &self.location().log_dir;
+        for checkpoint in [&log_dir.recovery_points, &log_dir.high_watermarks] {
+            let mut next_write = checkpoint.next_write();
+            // The entry may be that of the next log of this name.
+            if self.check_open().is_ok() {
+                next_write.lower(&self.topic_partition, offset);
+            }
+        }
+        ExpectedTruncation(Arc::clone(self))
+    }
+
+    /// `offset` as a checkpoint is to have it: not beyond an [expected truncation](Self::expect_truncation).
+    pub(crate) fn for_checkpoint(&self, offset: i64) -> i64 {
+        match self.is_closed.load(Ordering::Acquire) {
+            true => offset,
+            false => offset.min(self.expected_end_offset.load(Ordering::SeqCst)),
+        }
+    }
+
     /// Lowers recovery point and high watermark before the log is truncated to `end_offset`: other records will get
     /// the offsets from there on, and after a crash they must count neither as flushed nor as committed.
     pub(super) fn lower_checkpoints(&self, end_offset: i64) -> Result<(), StorageError> {
@@ -36,18 +76,21 @@ impl Log {
 
     /// Writes the current log start offset to its checkpoint.
     pub(super) fn checkpoint_log_start_offset(&self) -> Result<(), StorageError> {
-        let mut result = Ok(());
-        self.location()
-            .log_dir
-            .log_start_offsets
-            .change(|offsets| {
-                // The entry of a deleted log would apply to the next one of its name.
-                result = self.check_open();
-                if result.is_ok() {
-                    offsets.insert(self.topic_partition.clone(), self.log_start_offset());
-                }
-            })?;
-        result
+        let checkpoint = &self.location().log_dir.log_start_offsets;
+        self.note_log_start_offset(checkpoint)?;
+        checkpoint.save(&self.topic_partition)
+    }
+
+    /// Has the next write of `checkpoint` take along the current log start offset.
+    pub(super) fn note_log_start_offset(
+        &self,
+        checkpoint: &OffsetCheckpoint,
+    ) -> Result<(), StorageError> {
+        let mut next_write = checkpoint.next_write();
+        // The entry of a deleted log would apply to the next one of its name.
+        self.check_open()?;
+        next_write.put(&self.topic_partition, Some(self.log_start_offset()));
+        Ok(())
     }
 
     /// Drops a cleaner checkpoint beyond the start of the active segment, which compaction never reaches. The log has

@@ -30,6 +30,10 @@ use crate::segment::{CLEANED_SUFFIX, IndexBuilder, LOG_FIRST, Segment, file_name
 const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
 impl Log {
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.config.load().cleanup_policy.compact
+    }
+
     /// How much is due, if enough is.
     pub(crate) fn dirty_range(&self, now_ms: i64) -> Result<Option<DirtyRange>, StorageError> {
         self.dirty_range_above(self.config.load().min_cleanable_dirty_ratio, now_ms)

@@ -244,6 +244,25 @@ impl Log {
         self.on_writeback(result)
     }
 
+    /// The offset below which a sweep flushes the log.
+    pub(crate) fn offset_due_on_disk(&self, now_ms: i64) -> i64 {
+        let flush_ms = self.config.load().flush_ms;
+        let has_waited = |since| now_ms.saturating_sub(since) >= flush_ms;
+        if flush_ms != i64::MAX
+            && self
+                .writer
+                .lock()
+                .unflushed_since_ms
+                .is_some_and(has_waited)
+        {
+            return self.log_end_offset();
+        }
+        let segments = self.segments.load();
+        let rolled = segments.active().map_or(0, |active| active.base_offset());
+        // The recovery point follows the syncs of `flush.messages`, which leave out the indexes.
+        rolled.max(self.synced_offset())
+    }
+
     /// The sweep: flushes what `flush.ms` makes due, and segments that were rolled; builds damaged indexes again;
     /// closes files that were not used since the last sweep.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
@@ -255,19 +274,7 @@ impl Log {
         }
         self.flush_owed_epochs();
         let config = self.config.load_full();
-        let is_due = config.flush_ms != i64::MAX && {
-            let writer = self.writer.lock();
-            writer
-                .unflushed_since_ms
-                .is_some_and(|since| now_ms.saturating_sub(since) >= config.flush_ms)
-        };
-        let rolled = self.active_segment()?.base_offset();
-        let result = if is_due {
-            self.flush()
-        } else {
-            // The recovery point follows the syncs of `flush.messages`, which leave out the indexes.
-            self.flush_below(rolled.max(self.synced_offset()))
-        };
+        let result = self.flush_below(self.offset_due_on_disk(now_ms));
         let result = result.and_then(|()| self.advance_recovery_point());
         let repaired = self.repair_indexes(&config);
         self.close_idle_files();

@@ -23,6 +23,7 @@ impl Log {
         upper_bound_offset: i64,
     ) -> Result<Option<TimestampedOffset>, ReadError> {
         self.with_segments(|segments| self.find_timestamp(segments, target_ms, upper_bound_offset))
+            .inspect(|_| self.note_use())
             .inspect_err(|_| self.fail_if_unreadable())
     }
 
@@ -61,6 +62,7 @@ impl Log {
         upper_bound_offset: i64,
     ) -> Result<Option<TimestampedOffset>, ReadError> {
         self.with_segments(|segments| self.find_max_timestamp(segments, upper_bound_offset))
+            .inspect(|_| self.note_use())
             .inspect_err(|_| self.fail_if_unreadable())
     }
 

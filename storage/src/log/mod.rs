@@ -30,6 +30,7 @@ mod read;
 mod recovery;
 mod recovery_mark;
 mod relocate;
+mod rest;
 mod retention;
 mod roll;
 mod roll_clock;
@@ -47,6 +48,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+#[doc(hidden)]
+pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use future::FutureLog;
 use highwater_host::aside;
@@ -99,6 +102,9 @@ pub struct Log {
     synced_offset: AtomicI64,
     /// `flush.messages` wants the batches below on disk before they count.
     flush_owed_offset: AtomicI64,
+    /// Where an [expected truncation](Self::expect_truncation) will end the log; `i64::MAX` without one.
+    expected_end_offset: AtomicI64,
+    rest: rest::Rest,
     /// Since the log was opened.
     appended_bytes: AtomicU64,
     /// Whether there may be a recovery mark to remove.
@@ -178,6 +184,10 @@ impl Log {
         self.location.load_full()
     }
 
+    pub(crate) fn lies_in(&self, log_dir: &LogDir) -> bool {
+        std::ptr::eq(&*self.location.load().log_dir, log_dir)
+    }
+
     /// The partition's directory.
     pub fn dir(&self) -> PathBuf {
         self.location().dir.to_path_buf()
@@ -235,6 +245,7 @@ impl Log {
     pub fn set_config(&self, config: LogConfig) {
         if **self.config.load() != config {
             self.config.store(Arc::new(config));
+            self.note_use();
         }
     }
 

@@ -16,6 +16,7 @@ use super::producer_recovery::recover_producers;
 use super::producers::Replay;
 use super::recovery::{Tail, Trust, recover_segment};
 use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
+use super::rest::Rest;
 use super::roll_clock::RollClock;
 use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
@@ -398,6 +399,8 @@ impl OpenLog {
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
             synced_offset: AtomicI64::new(0),
             flush_owed_offset: AtomicI64::new(0),
+            expected_end_offset: AtomicI64::new(i64::MAX),
+            rest: Rest::default(),
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
             has_mark: AtomicBool::new(mark.is_some()),

@@ -80,6 +80,10 @@ impl Log {
                 upper_bound_offset,
                 at_least_one_batch,
             );
+            // A reader that waits at the end opens no file.
+            if fetch_offset < self.log_end_offset() {
+                self.note_use();
+            }
             // A truncation or a deletion meanwhile: what was found may be gone, or was never there.
             if Arc::ptr_eq(&segments, &self.segments.load()) {
                 return read.inspect_err(|error| {

@@ -44,9 +44,7 @@ impl Log {
     /// [`StorageError::OffsetOutOfRange`] above the high watermark. When the disk says no, records below
     /// `offset` are not served any more but may be again after a crash.
     pub fn increment_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
-        self.follow_log_start_offset(offset)?;
-        let start = self.log_start_offset();
-        self.save_last_deleted_epoch();
+        let start = self.begin_incrementing_log_start_offset(offset)?;
         let saved = self.checkpoint_log_start_offset();
         if let Err(error) = &saved {
             self.location().log_dir.note_error(error);
@@ -60,6 +58,20 @@ impl Log {
         } else {
             saved?;
         }
+        Ok(start)
+    }
+
+    /// The part of [`Log::increment_log_start_offset`] before the checkpoint is written. If it is done for many logs
+    /// first, they share one write.
+    ///
+    /// # Errors
+    /// [`StorageError::OffsetOutOfRange`] above the high watermark.
+    #[doc(hidden)]
+    pub fn begin_incrementing_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
+        self.follow_log_start_offset(offset)?;
+        let start = self.log_start_offset();
+        self.save_last_deleted_epoch();
+        self.note_log_start_offset(&self.location().log_dir.log_start_offsets)?;
         Ok(start)
     }
 
@@ -230,6 +242,7 @@ impl Log {
         }
         let is_owed = self.epochs.read().is_flush_due();
         self.owes_epochs.store(is_owed, Ordering::Release);
+        self.note_use();
     }
 
     /// Renames the files of segments, in this order and up to the first error, to be unlinked after `delay_ms`.

@@ -55,6 +55,7 @@ impl Log {
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<Arc<Segment>, StorageError> {
+        self.note_use();
         let old = self.active_segment()?;
         let base_offset = self.log_end_offset();
         if old.size() == 0 && old.base_offset() == base_offset {

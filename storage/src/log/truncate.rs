@@ -264,7 +264,9 @@ impl Log {
             epochs.flush()?;
         }
         self.forget_stand_in(offset)?;
-        self.checkpoint_log_start_offset()
+        // The name of the only segment tells the start, unless the checkpoint has a higher one.
+        let checkpoint = &self.location().log_dir.log_start_offsets;
+        checkpoint.lower(&self.topic_partition, offset)
     }
 
     /// The log ends at `end_offset` now, so an empty segment there stands in for no lost ones any more.

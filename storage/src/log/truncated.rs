@@ -122,6 +122,10 @@ impl Log {
         }
     }
 
+    pub(crate) fn has_truncated_files(&self) -> bool {
+        !self.truncated.lock().is_empty()
+    }
+
     fn on_kept(&self, file: TruncatedFile) {
         tracing::warn!(
             topic_partition = %self.topic_partition, first_offset = file.offset, bytes = file.bytes,
@@ -147,7 +151,7 @@ impl Log {
     }
 }
 
-/// Removes the files that exceed the bounds. `logs` are all those of `log_dir`.
+/// Removes the files that exceed the bounds. `logs` are all those of `log_dir` that have any.
 pub(crate) fn limit_truncated_files(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
     let mut files = Vec::new();
     for (index, log) in logs.iter().enumerate() {

@@ -42,6 +42,7 @@ impl Log {
 
     /// Asks for the work that is due now that the active segment has grown. Needs the writer lock.
     pub(super) fn ask_for_upkeep(&self, old_size: u32, size: u32) {
+        self.note_use();
         let before = self.appended_bytes();
         self.appended_bytes
             .store(before + u64::from(size - old_size), Ordering::Relaxed);
@@ -185,6 +186,7 @@ impl Log {
         let written = self
             .active_segment()
             .and_then(|active| active.look_briefly(|| self.write_mark()));
+        self.note_use();
         if let Err(error) = written {
             tracing::warn!(%error, "cannot write the recovery mark; a start after a crash will check more");
         }
@@ -254,6 +256,7 @@ impl Log {
         self.remove_mark();
         rewrites.unmarked_bytes = self.size_in_bytes();
         writer.last_batch = None;
+        self.note_use();
     }
 
     pub(super) fn remove_mark(&self) {

@@ -1,9 +1,84 @@
-//! Choosing the log that needs compaction most.
+//! Choosing the logs that need compaction most, and sharing the memory for keys among the threads that compact them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use highwater_host::clock;
+use parking_lot::{Condvar, Mutex};
 
 use super::LogManager;
-use crate::log::{CompactionError, Log};
+use crate::log::{CompactionError, DirtyRange, Log};
+use crate::types::TopicPartition;
+
+/// The passes of compaction that are under way.
+#[derive(Debug, Default)]
+pub(super) struct Passes {
+    running: Mutex<Running>,
+    ended: Condvar,
+}
+
+#[derive(Debug)]
+struct Running {
+    /// `log.cleaner.threads`.
+    threads: usize,
+    /// The memory of each pass. A log has only one, since two would write the same files.
+    map_bytes: BTreeMap<TopicPartition, usize>,
+}
+
+impl Default for Running {
+    fn default() -> Self {
+        Self {
+            threads: 1,
+            map_bytes: BTreeMap::new(),
+        }
+    }
+}
+
+impl Running {
+    /// Gives a pass its even share of `buffer_bytes`, if it may begin. After a change of the settings, the passes that
+    /// run may hold more than theirs.
+    fn begin(&mut self, log: &TopicPartition, buffer_bytes: usize) -> Option<usize> {
+        let threads = self.threads.max(1);
+        let share = buffer_bytes / threads;
+        let free_bytes = buffer_bytes.saturating_sub(self.map_bytes.values().sum());
+        if self.map_bytes.len() >= threads || share > free_bytes || self.map_bytes.contains_key(log)
+        {
+            return None;
+        }
+        self.map_bytes.insert(log.clone(), share);
+        Some(share)
+    }
+
+    fn free_threads(&self) -> usize {
+        self.threads.saturating_sub(self.map_bytes.len())
+    }
+}
+
+/// A pass that has begun. It ends when this is dropped.
+struct Pass<'a> {
+    passes: &'a Passes,
+    log: &'a Log,
+    map_bytes: usize,
+}
+
+impl Drop for Pass<'_> {
+    fn drop(&mut self) {
+        self.log.note_use();
+        let mut running = self.passes.running.lock();
+        running.map_bytes.remove(self.log.topic_partition());
+        self.passes.ended.notify_all();
+    }
+}
 
 impl LogManager {
+    /// Changes how many logs are compacted at a time (`log.cleaner.threads`). Passes that are under way go on.
+    #[doc(hidden)]
+    pub fn set_cleaner_threads(&self, threads: usize) {
+        self.passes.running.lock().threads = threads;
+        self.passes.ended.notify_all();
+    }
+
     /// Changes how many bytes compaction may read and write in a second
     /// (`log.cleaner.io.max.bytes.per.second`), also while it runs.
     pub fn set_cleaner_io_max_bytes_per_second(&self, bytes_per_second: f64) {
@@ -21,8 +96,14 @@ impl LogManager {
     /// The reason why a pass has ended early.
     #[doc(hidden)]
     pub fn compact_now(&self, log: &Log, now_ms: i64) -> Result<(), String> {
-        let _alone = self.compacting.lock();
-        let map_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
+        let mut running = self.passes.running.lock();
+        let pass = loop {
+            match self.begin_pass(&mut running, log) {
+                Some(pass) => break pass,
+                None => self.passes.ended.wait(&mut running),
+            }
+        };
+        drop(running);
         let mut last = None;
         loop {
             let dirty = log.dirty_range_above(0.0, now_ms);
@@ -31,49 +112,95 @@ impl LogManager {
             let Some(dirty) = dirty.filter(|dirty| last != Some(*dirty)) else {
                 return Ok(());
             };
-            let compacted = log.compact(&dirty, map_bytes, &self.cleaner_throttle, now_ms);
+            let compacted = log.compact(&dirty, pass.map_bytes, &self.cleaner_throttle, now_ms);
             compacted.map_err(|error| error.to_string())?;
             last = Some(dirty);
         }
     }
 
+    fn begin_pass<'a>(&'a self, running: &mut Running, log: &'a Log) -> Option<Pass<'a>> {
+        let buffer_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
+        let map_bytes = running.begin(log.topic_partition(), buffer_bytes)?;
+        Some(Pass {
+            passes: &self.passes,
+            log,
+            map_bytes,
+        })
+    }
+
+    /// Compacts on up to `log.cleaner.threads` threads until no log is due. While any of them is at work, it looks every
+    /// `backoff` whether there is work for more.
+    #[doc(hidden)]
+    pub fn run_cleaners(&self, backoff: Duration) {
+        // Nothing is sent: the channel ends with the last thread.
+        let (at_work, all_ended) = mpsc::channel::<()>();
+        let mut next = Some(Arc::new(at_work));
+        std::thread::scope(|scope| {
+            while let Some(at_work) = next.take() {
+                let free_threads = self.passes.running.lock().free_threads();
+                for _ in self.due_logs(clock::now_ms()).iter().take(free_threads) {
+                    let at_work = Arc::clone(&at_work);
+                    let work = highwater_host::inherit(move || {
+                        while self.run_cleaner(clock::now_ms()) {}
+                        drop(at_work);
+                    });
+                    let thread = std::thread::Builder::new().name("cleaner".to_owned());
+                    if let Err(error) = thread.spawn_scoped(scope, work) {
+                        tracing::warn!(%error, "no thread for compaction, trying again later");
+                        break;
+                    }
+                }
+                let any_at_work = Arc::downgrade(&at_work);
+                drop(at_work);
+                let _ = all_ended.recv_timeout(backoff);
+                next = any_at_work.upgrade();
+            }
+        });
+    }
+
+    /// The logs at which another thread could begin, the dirtiest first.
+    fn due_logs(&self, now_ms: i64) -> Vec<Arc<Log>> {
+        if !self.settings.load().cleaner_enabled || self.passes.running.lock().free_threads() == 0 {
+            return Vec::new();
+        }
+        let mut due = Vec::new();
+        for log in self.logs_where(Log::is_compacted) {
+            let is_taken =
+                (self.passes.running.lock().map_bytes).contains_key(log.topic_partition());
+            if !is_taken && let Some(dirty) = self.due_range(&log, now_ms) {
+                due.push((log, dirty.dirty_ratio));
+            }
+        }
+        due.sort_by(|(_, first), (_, second)| second.total_cmp(first));
+        due.into_iter().map(|(log, _)| log).collect()
+    }
+
+    fn due_range(&self, log: &Log, now_ms: i64) -> Option<DirtyRange> {
+        let topic_partition = log.topic_partition();
+        // A move would have to copy the compacted segments again.
+        if self.is_moving(topic_partition) || self.uncleanable.lock().contains(topic_partition) {
+            return None;
+        }
+        log.dirty_range(now_ms).unwrap_or_else(|error| {
+            tracing::error!(%topic_partition, %error, "cannot tell whether compaction is due");
+            None
+        })
+    }
+
     /// Compacts the dirtiest log, if one is due; whether one was. Takes as long as the log is large, so it wants
     /// a thread of its own.
     pub fn run_cleaner(&self, now_ms: i64) -> bool {
-        if !self.settings.load().cleaner_enabled {
-            return false;
-        }
-        let _alone = self.compacting.lock();
-        let mut dirtiest = None;
-        for log in self.logs() {
-            // A move would have to copy the compacted segments again.
-            if self.is_moving(log.topic_partition())
-                || self.uncleanable.lock().contains(log.topic_partition())
-            {
-                continue;
-            }
-            match log.dirty_range(now_ms) {
-                Ok(Some(dirty)) => {
-                    if dirtiest
-                        .as_ref()
-                        .is_none_or(|(_, known): &(_, crate::log::DirtyRange)| {
-                            dirty.dirty_ratio > known.dirty_ratio
-                        })
-                    {
-                        dirtiest = Some((log, dirty));
-                    }
-                }
-                Ok(None) => {}
-                Err(error) => {
-                    tracing::error!(topic_partition = %log.topic_partition(), %error, "cannot tell whether compaction is due");
-                }
-            }
-        }
-        let Some((log, dirty)) = dirtiest else {
+        let due = self.due_logs(now_ms);
+        let begun = due.iter().find_map(|log| {
+            let pass = self.begin_pass(&mut self.passes.running.lock(), log)?;
+            // Another thread may have compacted it since it was found due.
+            Some((self.due_range(log, now_ms)?, pass))
+        });
+        let Some((dirty, pass)) = begun else {
             return false;
         };
-        let map_bytes = self.settings.load().cleaner_dedupe_buffer_bytes;
-        match log.compact(&dirty, map_bytes, &self.cleaner_throttle, now_ms) {
+        let log = pass.log;
+        match log.compact(&dirty, pass.map_bytes, &self.cleaner_throttle, now_ms) {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,
             Err(CompactionError::Damaged(reason)) => {
@@ -88,5 +215,25 @@ impl LogManager {
                 false
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_passes_together_keep_within_the_buffer_when_their_number_changes() {
+        let mut running = Running::default();
+        let [a, b, c, d] = [0, 1, 2, 3].map(|index| TopicPartition::new("t", index));
+        assert_eq!(running.begin(&a, 900), Some(900));
+        running.threads = 3;
+        assert_eq!(running.begin(&b, 900), None);
+        running.map_bytes.remove(&a);
+        let shares = [&a, &a, &b, &c, &d].map(|log| running.begin(log, 900));
+        assert_eq!(shares, [Some(300), None, Some(300), Some(300), None]);
+        running.threads = 2;
+        running.map_bytes.remove(&a);
+        assert_eq!(running.begin(&d, 9000), None);
     }
 }

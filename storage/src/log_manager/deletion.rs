@@ -42,7 +42,14 @@ impl LogManager {
         topic_partition: &TopicPartition,
         now_ms: i64,
     ) -> Result<(), StorageError> {
-        first(self.take_away(slice::from_ref(topic_partition), now_ms, Fate::Stray))
+        first(self.set_aside_all(slice::from_ref(topic_partition), now_ms))
+    }
+
+    /// As [`LogManager::set_aside`] of each, but writes every checkpoint only once. Returns the errors.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn set_aside_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
+        self.take_away(partitions, now_ms, Fate::Stray)
     }
 
     fn take_away(&self, partitions: &[TopicPartition], now_ms: i64, fate: Fate) -> Failures {

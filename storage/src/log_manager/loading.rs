@@ -90,7 +90,7 @@ impl LogManager {
             }
         }
         drop(logs);
-        self.lower_high_watermark_checkpoints();
+        self.lower_high_watermark_checkpoints(&self.logs());
         self.write_missing_recovery_points();
         second
     }
@@ -128,9 +128,9 @@ impl LogManager {
         let log = open().inspect_err(|error| {
             (self.offline.lock()).insert(topic_partition.clone(), error.clone());
         })?;
-        self.logs.write().insert(topic_partition.clone(), log);
+        (self.logs.write()).insert(topic_partition.clone(), Arc::clone(&log));
         self.offline.lock().remove(topic_partition);
-        self.lower_high_watermark_checkpoints();
+        self.lower_high_watermark_checkpoints(&[log]);
         Ok(())
     }
 

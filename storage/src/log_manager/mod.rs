@@ -1,6 +1,7 @@
 //! All of a broker's logs: opening them on a few threads, making and deleting them, checkpoints, and the sweeps
 //! that the server calls with the time.
 
+mod checkpoints;
 mod cleaner;
 mod contents;
 mod cordon;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+use cleaner::Passes;
 pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
 use folders::{MoveFolder, is_present};
 pub use folders::{check_link, is_same_dir};
@@ -58,8 +60,7 @@ pub struct LogManager {
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
-    /// Held for a pass of compaction: two passes over one log would write the same files.
-    compacting: Mutex<()>,
+    passes: Passes,
     cleaner_throttle: Throttle,
     /// One log is made, deleted or relocated at a time.
     changing: Mutex<()>,
@@ -128,7 +129,7 @@ impl LogManager {
             logs: RwLock::default(),
             offline: Mutex::default(),
             uncleanable: Mutex::default(),
-            compacting: Mutex::default(),
+            passes: Passes::default(),
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
             cordoned: ArcSwap::default(),
@@ -361,7 +362,16 @@ impl LogManager {
 
     /// All logs that were opened, also those that have failed since.
     pub fn logs(&self) -> Vec<Arc<Log>> {
-        self.logs.read().values().cloned().collect()
+        self.logs_where(|_| true)
+    }
+
+    /// `is_wanted` runs under the lock of all logs, so it must not wait.
+    fn logs_where(&self, is_wanted: impl Fn(&Log) -> bool) -> Vec<Arc<Log>> {
+        let logs = self.logs.read();
+        logs.values()
+            .filter(|log| is_wanted(log))
+            .cloned()
+            .collect()
     }
 
     /// The partitions whose logs could not be opened or have failed since, and why.

@@ -1,6 +1,7 @@
 mod checkpoints;
 mod cordon;
 mod links;
+mod many_logs;
 mod moves;
 mod reconfiguring;
 

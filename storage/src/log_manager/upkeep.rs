@@ -46,8 +46,7 @@ impl LogManager {
     pub(super) fn release_space_if_short(&self, log_dir: &Arc<LogDir>) {
         let reserved = log_dir.upkeep.reserved_bytes();
         if reserved > 0 && (log_dir.is_full() || must_release(log_dir.space().1, reserved)) {
-            let mut logs = self.logs();
-            logs.retain(|log| Arc::ptr_eq(&log.location().log_dir, log_dir));
+            let logs = self.logs_where(|log| log.lies_in(log_dir));
             logs.iter().for_each(|log| log.release_all_space());
         }
     }

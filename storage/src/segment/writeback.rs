@@ -66,6 +66,14 @@ impl Segment {
         !self.was_used.load(Ordering::Relaxed)
     }
 
+    /// Whether no file is open, and no index waits for its repair.
+    pub(crate) fn needs_no_sweep(&self) -> bool {
+        self.is_idle()
+            && !self.has_open_files()
+            && !self.needs_repair.load(Ordering::Relaxed)
+            && self.unsynced_files().next().is_none()
+    }
+
     /// Starts the writeback of all that was written, so that [`Self::finish_writeback`] has little to wait for.
     pub(crate) fn start_all_writeback(&self) {
         for (path, file) in self.unsynced_files() {

@@ -82,18 +82,18 @@ impl Background {
         });
         background.start_upkeep(config);
         let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
-        background.every("flush", interval, interval, |replicas| {
-            replicas.logs().run_flush(now_ms())
-        });
+        for dir in 0..replicas.logs().dir_count() {
+            background.every("flush", interval, interval, move |replicas| {
+                replicas.logs().run_flush_in(dir, now_ms())
+            });
+        }
         let interval = HOUSEKEEPING_INTERVAL;
         background.every("deletion of files", interval, interval, |replicas| {
             replicas.logs().delete_renamed(now_ms())
         });
         let name = "offline partitions";
         background.every(name, interval, interval, |replicas| {
-            if replicas.offline_count() > 0 {
-                replicas.reopen_offline(now_ms());
-            }
+            replicas.reopen_offline(now_ms());
             replicas.look_for_space();
         });
         background
@@ -143,11 +143,10 @@ impl Background {
             }
         });
         publisher.join(&publisher.image(), vec![subscriber]);
-        let config = Arc::clone(config);
-        let rested = move |_| cleaner_rest(Arc::clone(&config), Arc::clone(&changed));
-        let stop = self.stop.subscribe();
+        let (config, of_rests) = (Arc::clone(config), Arc::clone(config));
+        let rested = move |_| cleaner_rest(Arc::clone(&of_rests), Arc::clone(&changed));
         self.every_and_on("cleaner", YEAR, YEAR, rested, move |replicas| {
-            while !*stop.borrow() && replicas.logs().run_cleaner(now_ms()) {}
+            replicas.logs().run_cleaners(cleaner_backoff(&config))
         });
     }
 
@@ -243,9 +242,13 @@ fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc
     running
 }
 
+fn cleaner_backoff(config: &DynamicConfig) -> Duration {
+    millis(config.current().log_cleaner_backoff_ms.max(1))
+}
+
 async fn cleaner_rest(config: Arc<DynamicConfig>, changed: Arc<Notify>) {
     let began = clock::now();
-    let end = || began + millis(config.current().log_cleaner_backoff_ms.max(1));
+    let end = || began + cleaner_backoff(&config);
     while timeout_at(end(), changed.notified()).await.is_ok() {}
 }
 

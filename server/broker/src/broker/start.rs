@@ -27,8 +27,8 @@ use super::metadata_source::MetadataSource;
 use super::running::RunningBroker;
 use super::start_error::StartError;
 use super::wiring::{
-    apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
-    not_started, own_voter, recover_metadata, registration,
+    apply_dynamic_config, broker_subscribers, config_subscriber, configure_logs,
+    controller_registration, not_started, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
 use crate::security::{NodeSecurity, quotas};
@@ -101,8 +101,7 @@ impl RunningBroker {
         let budget = |budget| config.static_config().budget(budget, memory_bytes);
         (server.settings()).set_budgets(budget(Budget::WAITING), budget(Budget::RESPONSES));
         server.settings().set_listeners(current.network_listeners());
-        logs.reconfigure(current.log_manager());
-        logs.set_cordoned(&config.cordoned_log_dirs());
+        configure_logs(&logs, &config);
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;

@@ -213,6 +213,13 @@ pub(super) fn apply_dynamic_config(
     )
 }
 
+/// Gives the logs the settings that are in effect.
+pub(super) fn configure_logs(logs: &LogManager, config: &DynamicConfig) {
+    logs.reconfigure(config.current().log_manager());
+    logs.set_cordoned(&config.cordoned_log_dirs());
+    logs.set_cleaner_threads(config.cleaner_threads());
+}
+
 /// Puts changes of the configuration of a node, whatever its roles are, into effect.
 pub(super) fn config_subscriber(
     id: BrokerId,
@@ -238,8 +245,7 @@ pub(super) fn config_subscriber(
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }
-        replicas.logs().reconfigure(now.log_manager());
-        replicas.logs().set_cordoned(&config.cordoned_log_dirs());
+        configure_logs(replicas.logs(), &config);
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
         }

@@ -143,7 +143,7 @@ settings! {
         "log.message.timestamp.before.max.ms": Long = "9223372036854775807", at_least(0).cluster_wide() => "How far in the past a producer's timestamp may lie.";
         "log.message.timestamp.after.max.ms": Long = "3600000", at_least(0).cluster_wide() => "How far in the future a producer's timestamp may lie.";
         "log.cleaner.enable" as log_cleaner_enable: Boolean = "true" => "Whether compacted topics are cleaned at all.";
-        "log.cleaner.threads": Int = "1", at_least(0).cluster_wide().no_counterpart("cleaning runs on one background task") => "Threads that clean compacted topics.";
+        "log.cleaner.threads": Int = "1", at_least(0).cluster_wide() => "Logs that are compacted at a time; 0 for none. They share `log.cleaner.dedupe.buffer.size` and `log.cleaner.io.max.bytes.per.second`.";
         "log.cleaner.dedupe.buffer.size" as log_cleaner_dedupe_buffer_size: Long = "134217728", cluster_wide() => "Memory for the map of keys during cleaning. The default is at most an eighth of the memory limit.",
             requires |bytes| bytes >= 1 << 20, "at least 1048576 is expected";
         "log.cleaner.io.buffer.size": Int = "524288", at_least(0).cluster_wide().no_counterpart("segments are read through the page cache") => "Memory for the cleaner's input and output.";

@@ -1,0 +1,115 @@
+//! Bringing the checkpoints of the log directories up to date with their logs.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+
+use super::{LogDir, LogManager};
+use crate::checkpoint::OffsetCheckpoint;
+use crate::errors::StorageError;
+use crate::log::Log;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
+
+/// What a checkpoint is to have of a log.
+type OffsetOf = fn(&Log) -> Option<i64>;
+
+const RECOVERY_POINT: OffsetOf = |log| Some(log.for_checkpoint(log.recovery_point()));
+const HIGH_WATERMARK: OffsetOf = |log| Some(log.for_checkpoint(log.high_watermark()));
+const LOG_START: OffsetOf = |log| (log.has_start_inside_segment()).then(|| log.log_start_offset());
+
+impl LogManager {
+    /// Writes recovery points, high watermarks and log starts.
+    ///
+    /// # Errors
+    /// When one cannot be written; the others have been tried.
+    pub fn write_checkpoints(&self) -> Result<(), StorageError> {
+        self.write_checkpoints_of(&self.logs_where(Log::take_checkpoint_due))
+    }
+
+    pub(super) fn write_checkpoints_of(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+        logs.iter().for_each(|log| log.save_last_deleted_epoch());
+        let mut result = Ok(());
+        for log_dir in &self.dirs {
+            for (checkpoint, offset_of) in [
+                (&log_dir.recovery_points, RECOVERY_POINT),
+                (&log_dir.high_watermarks, HIGH_WATERMARK),
+                (&log_dir.log_start_offsets, LOG_START),
+            ] {
+                if let Err(error) = self.write_checkpoint(log_dir, checkpoint, logs, offset_of) {
+                    log_dir.note_error(&error);
+                    result = Err(error);
+                }
+            }
+        }
+        result
+    }
+
+    /// Gives a checkpoint the offsets of `logs`. If those are all, as after a start or a retention check, it also loses
+    /// the entries of logs that are gone.
+    fn write_checkpoint(
+        &self,
+        log_dir: &LogDir,
+        checkpoint: &OffsetCheckpoint,
+        logs: &[Arc<Log>],
+        offset_of: OffsetOf,
+    ) -> Result<(), StorageError> {
+        for log in logs.iter().filter(|log| log.lies_in(log_dir)) {
+            // Read under the lock, so that what a truncation, a move or a deletion has just written is not undone.
+            let mut next_write = checkpoint.next_write();
+            let current = self.find(log.topic_partition());
+            if let Some(log) = current.filter(|log| log.lies_in(log_dir)) {
+                next_write.put(log.topic_partition(), offset_of(&log));
+            }
+        }
+        if logs.len() >= self.logs.read().len() {
+            let mut next_write = checkpoint.next_write();
+            let futures = self.futures_in(log_dir);
+            next_write.remove_if(|it| !futures.contains(it) && self.is_gone(log_dir, it));
+        }
+        checkpoint.save_all()
+    }
+
+    /// A log that could not be opened is not gone: it needs its entries when it comes back.
+    fn is_gone(&self, log_dir: &LogDir, topic_partition: &TopicPartition) -> bool {
+        let open = self.find(topic_partition);
+        if open.is_some_and(|log| log.lies_in(log_dir)) {
+            return false;
+        }
+        let dir = log_dir.path().join(topic_partition.to_string());
+        dir.symlink_metadata()
+            .is_err_and(|error| error.kind() == ErrorKind::NotFound)
+    }
+
+    /// After logs were opened: without any recovery points, a start takes a gap that a power cut left for an old one.
+    pub(super) fn write_missing_recovery_points(&self) {
+        let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
+        for log_dir in &self.dirs {
+            let checkpoint = &log_dir.recovery_points;
+            if !checkpoint.exists()
+                && let Err(error) =
+                    self.write_checkpoint(log_dir, checkpoint, &logs, RECOVERY_POINT)
+            {
+                tracing::warn!(%error, "cannot write the first recovery points");
+                log_dir.note_error(&error);
+            }
+        }
+    }
+
+    /// After `logs` were opened: a high watermark beyond the end of a log that lost its tail would, after another
+    /// crash, commit whatever gets those offsets next.
+    pub(super) fn lower_high_watermark_checkpoints(&self, logs: &[Arc<Log>]) {
+        for log_dir in &self.dirs {
+            let checkpoint = &log_dir.high_watermarks;
+            if logs
+                .iter()
+                .any(|log| checkpoint.get(log.topic_partition()) > Some(log.log_end_offset()))
+                && let Err(error) = self.write_checkpoint(log_dir, checkpoint, logs, HIGH_WATERMARK)
+            {
+                tracing::error!(%error, "cannot write the high watermark checkpoint, removing it");
+                log_dir.note_error(&error);
+                if let Err(error) = checkpoint.clear() {
+                    tracing::error!(%error, "the high watermark checkpoint stays too high until it is next written");
+                }
+            }
+        }
+    }
+}

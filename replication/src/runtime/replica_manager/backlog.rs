@@ -39,6 +39,11 @@ impl Backlog {
     }
 }
 
+/// How many of `logs` are deleted at a time.
+fn deletion_step(logs: usize) -> usize {
+    MIN_DELETION_STEP.max(logs / MAX_DELETION_STEPS)
+}
+
 pub(super) fn is_over(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| clock::now() >= deadline)
 }
@@ -89,11 +94,15 @@ impl ReplicaManager {
         self.delete_logs(&logs, now_ms, deadline);
     }
 
-    /// Deletes the log that an earlier replica of this name has left, if that still waits.
+    /// Deletes the log that an earlier replica of this name has left, if that still waits. The logs behind it, whose
+    /// successors come next, go in the same step.
     pub(super) fn delete_predecessor(&self, log: &TopicPartition, now_ms: i64) {
-        let is_waiting = self.backlog.borrow().deletions.contains(log);
-        if is_waiting {
-            self.delete_logs(std::slice::from_ref(log), now_ms, None);
+        let backlog = self.backlog.borrow();
+        if backlog.deletions.contains(log) {
+            let step = deletion_step(backlog.deletions.len());
+            let logs = Vec::from_iter(backlog.deletions.range(log..).take(step).cloned());
+            drop(backlog);
+            self.delete_logs(&logs, now_ms, None);
         }
     }
 
@@ -105,7 +114,7 @@ impl ReplicaManager {
         deadline: Option<Instant>,
     ) {
         let step = match deadline {
-            Some(_) => MIN_DELETION_STEP.max(logs.len() / MAX_DELETION_STEPS),
+            Some(_) => deletion_step(logs.len()),
             None => logs.len(),
         };
         while !logs.is_empty() {

@@ -50,7 +50,7 @@ impl ReplicaManager {
             return Vec::new();
         };
         let image = Arc::clone(&self.context.image());
-        let hosted = self.hosted.read();
+        let hosted = self.hosted.load();
         let mut wanted = Vec::new();
         for topic in hosted.by_id.values() {
             let Some(described) = image.topic_by_id(topic.id) else {
@@ -237,11 +237,7 @@ impl ReplicaManager {
 
     /// Takes notice of disks that were full and have space again. To be called from time to time.
     pub fn look_for_space(&self) {
-        let waiting: Vec<_> = {
-            let mut partitions = self.partitions();
-            partitions.retain(|partition| partition.is_out_of_space());
-            partitions
-        };
+        let waiting = self.partitions_where(Partition::is_out_of_space);
         if waiting.is_empty() {
             return;
         }
@@ -313,7 +309,7 @@ impl ReplicaManager {
     fn retire(&self, topic_partition: &TopicPartition) {
         let _changes = self.changes.lock();
         let partition = {
-            let hosted = self.hosted.read();
+            let hosted = self.hosted.load();
             let topic = hosted.by_name.get(&topic_partition.topic);
             topic.and_then(|topic| topic.hosted(topic_partition.partition))
         };

@@ -48,7 +48,7 @@ impl ReplicaManager {
     }
 
     fn unreported(&self, topic_id: TopicId, index: i32) -> Option<TopicPartition> {
-        let replica = self.hosted.read().by_id.get(&topic_id)?.hosted(index)?;
+        let replica = self.hosted.load().by_id.get(&topic_id)?.hosted(index)?;
         replica.log().failure()?;
         let image = Arc::clone(&self.context.image());
         let partition = image.topic_by_id(topic_id)?.partition(index)?;

@@ -1,18 +1,20 @@
 //! What a broker hosts, by the name and by the id of the topics.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use highwater_storage::TopicId;
+use rpds::HashTrieMapSync;
 
 use crate::runtime::error::PartitionError;
 use crate::runtime::partition::Partition;
 
-/// All topics of which this broker has heard.
-#[derive(Debug, Default)]
+/// All topics of which this broker has heard. A change makes a copy, which shares all other topics, so that a look-up
+/// takes no lock.
+#[derive(Debug, Clone, Default)]
 pub(super) struct Hosted {
-    pub(super) by_name: HashMap<Arc<str>, Arc<HostedTopic>>,
-    pub(super) by_id: HashMap<TopicId, Arc<HostedTopic>>,
+    pub(super) by_name: HashTrieMapSync<Arc<str>, Arc<HostedTopic>>,
+    pub(super) by_id: HashTrieMapSync<TopicId, Arc<HostedTopic>>,
 }
 
 /// The replicas of one topic, by partition number.
@@ -38,19 +40,21 @@ pub(super) enum Replica {
 }
 
 impl Hosted {
-    pub(super) fn insert(&mut self, topic: HostedTopic) {
-        let topic = Arc::new(topic);
-        let name = Arc::clone(&topic.name);
-        self.by_name.insert(name, Arc::clone(&topic));
-        self.by_id.insert(topic.id, topic);
+    pub(super) fn with(&self, topic: &Arc<HostedTopic>) -> Self {
+        Self {
+            by_name: (self.by_name).insert(Arc::clone(&topic.name), Arc::clone(topic)),
+            by_id: self.by_id.insert(topic.id, Arc::clone(topic)),
+        }
     }
 
-    /// Takes a topic off; its name may be another topic's by now.
-    pub(super) fn remove(&mut self, name: &str, id: TopicId) -> Option<Arc<HostedTopic>> {
-        if self.by_name.get(name).is_some_and(|named| named.id == id) {
-            self.by_name.remove(name);
+    /// The name of the topic may be another one's by now.
+    pub(super) fn without(&self, name: &str, id: TopicId) -> Self {
+        let mut rest = self.clone();
+        if rest.by_name.get(name).is_some_and(|named| named.id == id) {
+            rest.by_name.remove_mut(name);
         }
-        self.by_id.remove(&id)
+        rest.by_id.remove_mut(&id);
+        rest
     }
 
     pub(super) fn offline_count(&self) -> usize {

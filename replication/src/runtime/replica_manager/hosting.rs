@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use highwater_storage::{StorageError, TopicId, TopicPartition};
 use tokio::time::Instant;
@@ -21,7 +22,8 @@ impl ReplicaManager {
         self.leaderless.on_deleted(topic.id);
         self.backlog
             .send_if_modified(|backlog| backlog.roles.remove(&topic.name).is_some());
-        let gone = self.hosted.write().remove(&topic.name, topic.id);
+        let before = self.hosted.rcu(|all| all.without(&topic.name, topic.id));
+        let gone = before.by_id.get(&topic.id);
         let replicas = (0..).zip(gone.iter().flat_map(|gone| &gone.replicas));
         replicas
             .filter_map(|(index, replica)| self.give_up(topic, index, replica))
@@ -58,42 +60,52 @@ impl ReplicaManager {
         now_ms: i64,
         deadline: Option<Instant>,
     ) {
-        let known = self.hosted.read().by_id.get(&topic.id).cloned();
-        let mut hosted = known.map_or_else(
-            || HostedTopic {
+        let known = self.hosted.load().by_id.get(&topic.id).cloned();
+        // The replicas are copied only if one of them comes or goes, and not for each new leader or ISR.
+        let mut hosted = known.unwrap_or_else(|| {
+            Arc::new(HostedTopic {
                 name: Arc::clone(&topic.name),
                 id: topic.id,
                 replicas: Vec::new(),
-            },
-            |known| HostedTopic::clone(&known),
-        );
-        hosted
-            .replicas
-            .resize(topic.partitions.len(), Replica::Elsewhere);
+            })
+        });
+        if hosted.replicas.len() != topic.partitions.len() {
+            let replicas = &mut Arc::make_mut(&mut hosted).replicas;
+            replicas.resize(topic.partitions.len(), Replica::Elsewhere);
+        }
         let settings = self.topic_settings(image, &topic.name);
         // A coordinator needs its partition as soon as the metadata make this broker the leader.
         let may_wait = !is_internal(&topic.name);
-        let mut is_place_unknown = false;
+        let (mut is_place_unknown, mut has_offline) = (false, false);
         let (mut given_up, mut later) = (Vec::new(), BTreeSet::new());
         for index in partitions {
-            let at = usize::try_from(*index).ok();
-            let slot = at.and_then(|at| hosted.replicas.get_mut(at));
-            let (Some(partition), Some(slot)) = (topic.partition(*index), slot) else {
+            let (Some(partition), Ok(at)) = (topic.partition(*index), usize::try_from(*index))
+            else {
                 continue;
             };
+            let mut slot = hosted.replicas[at].clone();
             if !partition.replicas.contains(&self.local_broker()) {
-                let gone = std::mem::replace(slot, Replica::Elsewhere);
+                let gone = std::mem::replace(&mut slot, Replica::Elsewhere);
                 given_up.extend(self.give_up(topic, *index, &gone));
             } else if may_wait && !matches!(slot, Replica::Online(_)) && is_over(deadline) {
                 later.insert(*index);
             } else {
-                is_place_unknown |= !self.is_place_known(partition, slot);
+                is_place_unknown |= !self.is_place_known(partition, &slot);
                 let leadership = Leadership::from(&**partition);
-                self.take_role(topic, *index, slot, leadership, &settings, now_ms);
+                self.take_role(topic, *index, &mut slot, leadership, &settings, now_ms);
+            }
+            let is_same = matches!(
+                (&hosted.replicas[at], &slot),
+                (Replica::Online(_), Replica::Online(_)) | (Replica::Elsewhere, Replica::Elsewhere)
+            );
+            has_offline |= matches!(slot, Replica::Offline { .. });
+            if !is_same {
+                Arc::make_mut(&mut hosted).replicas[at] = slot;
             }
         }
         self.delete_logs(&given_up, now_ms, deadline);
-        self.hosted.write().insert(hosted);
+        self.hosted.rcu(|all| all.with(&hosted));
+        self.may_reopen.fetch_or(has_offline, Ordering::SeqCst);
         let done = partitions.difference(&later).copied();
         self.leaderless.on_hosted(self.local_broker(), topic, done);
         self.backlog.send_modify(|backlog| {

@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use arc_swap::ArcSwap;
 use highwater_storage::types::PartitionEpoch;
 use highwater_storage::{BrokerId, LeaderEpoch, Log, LogManager, TopicId, TopicPartition};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::hosted::Hosted;
@@ -61,11 +62,11 @@ impl Leaderless {
     /// A log that exists but cannot be opened is left out, so that the controller waits for it as for a dead broker.
     pub(super) fn next_reports(
         &self,
-        hosted: &RwLock<Hosted>,
+        hosted: &ArcSwap<Hosted>,
         logs: &LogManager,
     ) -> Vec<LogEndReport> {
         let report = |((topic_id, partition), partition_epoch)| {
-            let topic = hosted.read().by_id.get(&topic_id).cloned()?;
+            let topic = hosted.load().by_id.get(&topic_id).cloned()?;
             let end = topic
                 .hosted(partition)
                 .map(|replica| log_end(replica.log()));

@@ -32,7 +32,7 @@ impl ReplicaManager {
         for second in duplicates {
             self.settle(image, &second);
         }
-        let mut deleted = Vec::new();
+        let (mut deleted, mut strays) = (Vec::new(), Vec::new());
         for log in self.logs.logs() {
             let topic_partition = log.topic_partition();
             if self.belongs_here(image, &log) {
@@ -48,9 +48,10 @@ impl ReplicaManager {
             } else {
                 tracing::error!(%topic_partition, "the metadata assigns no such partition to this broker, setting its log aside");
             }
-            if let Err(error) = self.logs.set_aside(topic_partition, now_ms) {
-                tracing::error!(%topic_partition, %error, "cannot set the log aside");
-            }
+            strays.push(topic_partition.clone());
+        }
+        for (topic_partition, error) in self.logs.set_aside_all(&strays, now_ms) {
+            tracing::error!(%topic_partition, %error, "cannot set the log aside");
         }
         self.delete_logs(&deleted, now_ms, None);
         self.logs.resume_moves();

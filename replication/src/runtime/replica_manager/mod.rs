@@ -13,13 +13,14 @@ mod replicating;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
 use highwater_storage::{BrokerId, LogManager, TopicId};
-use parking_lot::{Mutex, MutexGuard, RwLock};
+use parking_lot::{Mutex, MutexGuard};
 pub use peers::Peers;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -49,7 +50,9 @@ pub struct ReplicaManager {
     context: Arc<ReplicaContext>,
     logs: Arc<LogManager>,
     log_defaults: ArcSwap<LogDefaults>,
-    hosted: RwLock<Hosted>,
+    hosted: ArcSwap<Hosted>,
+    /// A replica has been found offline since they were last tried again.
+    may_reopen: AtomicBool,
     /// Held while what is hosted changes; no request takes it.
     changes: Mutex<()>,
     backlog: watch::Sender<Backlog>,
@@ -77,7 +80,8 @@ impl ReplicaManager {
             context: Arc::new(ReplicaContext::new(local_broker)),
             logs,
             log_defaults: ArcSwap::from_pointee(log_defaults),
-            hosted: RwLock::default(),
+            hosted: ArcSwap::default(),
+            may_reopen: AtomicBool::new(false),
             changes: Mutex::new(()),
             backlog: watch::Sender::default(),
             backlog_due: Notify::new(),
@@ -129,7 +133,7 @@ impl ReplicaManager {
         }
         self.clean_up_moves();
         if !delta.changed_brokers.is_empty() {
-            for partition in self.partitions() {
+            for partition in self.partitions_where(Partition::leads_followers) {
                 partition.on_brokers_changed();
             }
         }
@@ -141,7 +145,10 @@ impl ReplicaManager {
     /// Tries once more to open the partitions that lacked space, descriptors or memory, as the metadata has them
     /// that was followed last. Changes of the metadata go on meanwhile.
     pub fn reopen_offline(&self, now_ms: i64) {
-        let topics = Vec::from_iter(self.hosted.read().by_id.values().cloned());
+        if !self.may_reopen.swap(false, Ordering::SeqCst) {
+            return;
+        }
+        let topics = Vec::from_iter(self.hosted.load().by_id.values().cloned());
         for topic in topics.iter().filter(|it| !it.waiting_to_open().is_empty()) {
             let changes = self.changes.lock();
             let image = self.context.image();
@@ -160,7 +167,7 @@ impl ReplicaManager {
     pub fn set_log_defaults(&self, image: &ClusterImage, log_defaults: LogDefaults) {
         let _changes = self.changes.lock();
         self.log_defaults.store(Arc::new(log_defaults));
-        let names: Vec<Arc<str>> = self.hosted.read().by_name.keys().cloned().collect();
+        let names: Vec<Arc<str>> = self.hosted.load().by_name.keys().cloned().collect();
         for name in names {
             self.reconfigure(image, &name);
         }
@@ -172,7 +179,7 @@ impl ReplicaManager {
     }
 
     fn reconfigure(&self, image: &ClusterImage, topic: &str) {
-        let Some(hosted) = self.hosted.read().by_name.get(topic).cloned() else {
+        let Some(hosted) = self.hosted.load().by_name.get(topic).cloned() else {
             return;
         };
         let settings = self.topic_settings(image, topic);
@@ -235,7 +242,7 @@ impl ReplicaManager {
     /// # Errors
     /// [`PartitionError::NotHosted`] or [`PartitionError::Offline`].
     pub fn partition(&self, topic: &str, partition: i32) -> Result<Arc<Partition>, PartitionError> {
-        let hosted = self.hosted.read();
+        let hosted = self.hosted.load();
         hosted
             .by_name
             .get(topic)
@@ -252,7 +259,7 @@ impl ReplicaManager {
         id: TopicId,
         partition: i32,
     ) -> Result<Arc<Partition>, PartitionError> {
-        let hosted = self.hosted.read();
+        let hosted = self.hosted.load();
         hosted
             .by_id
             .get(&id)
@@ -262,17 +269,18 @@ impl ReplicaManager {
 
     /// Every partition that is online here.
     pub fn partitions(&self) -> Vec<Arc<Partition>> {
-        let hosted = self.hosted.read();
-        hosted
-            .by_name
-            .values()
-            .flat_map(|topic| topic.online().cloned())
-            .collect()
+        self.partitions_where(|_| true)
+    }
+
+    fn partitions_where(&self, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
+        let hosted = self.hosted.load();
+        let online = hosted.by_name.values().flat_map(|topic| topic.online());
+        online.filter(|it| is_wanted(it)).cloned().collect()
     }
 
     /// How many of this broker's partitions are offline.
     pub fn offline_count(&self) -> usize {
-        self.hosted.read().offline_count()
+        self.hosted.load().offline_count()
     }
 
     /// Wakes every parked request, so that it looks again: the broker stops.

@@ -330,6 +330,25 @@ impl Partition {
         self: &Arc<Self>,
         before_offset: i64,
     ) -> Result<DeletedRecords, PartitionError> {
+        let target = self.begin_deleting_records(before_offset)?;
+        let _call = self.log().begin_call();
+        self.log().increment_log_start_offset(target)?;
+        let low_watermark = self.low_watermark()?;
+        let wait =
+            (low_watermark < target).then(|| LowWatermarkWait::new(Arc::clone(self), target));
+        Ok(DeletedRecords {
+            low_watermark,
+            wait,
+        })
+    }
+
+    /// Begins [`delete_records`](Self::delete_records), and returns the offset with which to call that. Deletions that
+    /// are all begun first share one write of the checkpoint.
+    ///
+    /// # Errors
+    /// As there.
+    #[doc(hidden)]
+    pub fn begin_deleting_records(&self, before_offset: i64) -> Result<i64, PartitionError> {
         self.check_leader(None)?;
         let log = self.log();
         if !log.config().cleanup_policy.delete {
@@ -345,14 +364,8 @@ impl Partition {
             return Err(self.out_of_range(before_offset));
         }
         let _call = log.begin_call();
-        log.increment_log_start_offset(target)?;
-        let low_watermark = self.low_watermark()?;
-        let wait =
-            (low_watermark < target).then(|| LowWatermarkWait::new(Arc::clone(self), target));
-        Ok(DeletedRecords {
-            low_watermark,
-            wait,
-        })
+        log.begin_incrementing_log_start_offset(target)?;
+        Ok(target)
     }
 
     fn out_of_range(&self, offset: i64) -> PartitionError {

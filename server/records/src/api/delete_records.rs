@@ -9,7 +9,7 @@ use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::low_watermark_wait::LowWatermarkWait;
-use highwater_replication::runtime::read::DeletedRecords;
+use highwater_replication::runtime::partition::Partition;
 use highwater_wire::{CloseReason, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_records_response::{
@@ -51,16 +51,25 @@ fn delete_all(
     ctx: &RequestContext,
     request: DeleteRecordsRequest,
 ) -> (DeleteRecordsResponse, Vec<(EntryIndex, LowWatermarkWait)>) {
+    // All are begun before any is finished, so that they share one write of the checkpoint.
+    let mut begun = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
+        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
+        begun.push(Vec::from_iter(topic.partitions.iter().map(|asked| {
+            allowed.and_then(|()| begin(part, &topic.name, asked.partition_index, asked.offset))
+        })));
+    }
     let mut waits = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    for (topic_entry, topic) in request.topics.into_iter().enumerate() {
+    for (topic_entry, (topic, begun)) in request.topics.into_iter().zip(begun).enumerate() {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
-        for (partition_entry, asked) in topic.partitions.iter().enumerate() {
+        for (partition_entry, (asked, begun)) in topic.partitions.iter().zip(begun).enumerate() {
             let answer =
                 DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
-            let deleted = allowed
-                .and_then(|()| delete(part, &topic.name, asked.partition_index, asked.offset));
+            let deleted = begun.and_then(|(partition, offset)| {
+                let deleted = partition.delete_records(offset);
+                deleted.map_err(|error| error.error_code())
+            });
             partitions.push(match deleted {
                 Ok(deleted) => {
                     let entry_index = EntryIndex {
@@ -112,17 +121,17 @@ async fn answer_when_done(
     ctx.encode(&response)
 }
 
-fn delete(
+/// Returns the partition, and the offset before which its records go.
+fn begin(
     part: &RecordsPart,
     topic: &str,
     index: i32,
     offset: i64,
-) -> Result<DeletedRecords, ResponseError> {
+) -> Result<(Arc<Partition>, i64), ResponseError> {
     if topic_name::is_internal(topic) {
         return Err(ResponseError::InvalidTopicException);
     }
     let partition = partitions::by_name(part, topic, index)?;
-    partition
-        .delete_records(offset)
-        .map_err(|error| error.error_code())
+    let begun = partition.begin_deleting_records(offset);
+    Ok((partition, begun.map_err(|error| error.error_code())?))
 }

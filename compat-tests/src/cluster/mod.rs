@@ -4,6 +4,7 @@
 //! between them, their links can be cut and slowed. All waiting is for conditions ([`Cluster::wait_for_partition`]).
 
 mod disk;
+mod distance;
 mod each_cluster;
 mod hand_made;
 mod hand_made_leader;
@@ -101,7 +102,7 @@ impl Cluster {
             .prefix(&format!("compat-{kind}-cluster-"))
             .tempdir()?;
         let shape = options.shape;
-        let mut network = options.network.then(Network::new);
+        let mut network = options.network.then(|| Network::new(options.round_trip));
         let mut listeners = BTreeMap::new();
         for id in shape.nodes() {
             listeners.insert(id, Self::listeners(options, id, network.as_mut())?);

@@ -7,7 +7,7 @@
 //! that has died meanwhile had sent does not arrive any more: a dead machine repeats nothing.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::distance::Delayed;
 use super::socket_owner::owner_of;
 
 /// What one direction between two nodes does to the bytes on it.
@@ -44,6 +45,8 @@ struct State {
 struct Shared {
     state: Mutex<State>,
     changed: Condvar,
+    /// Between any two nodes, whatever their links add.
+    round_trip: Duration,
 }
 
 impl Shared {
@@ -52,6 +55,15 @@ impl Shared {
         self.state
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    /// A broker reaches the controller in its own process at once.
+    fn round_trip(&self, (from, to): Direction) -> Duration {
+        if from == to {
+            Duration::ZERO
+        } else {
+            self.round_trip
+        }
     }
 
     fn deaths_of(&self, node: i32) -> u32 {
@@ -88,9 +100,12 @@ pub struct Network {
 }
 
 impl Network {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(round_trip: Duration) -> Self {
         Self {
-            shared: Arc::default(),
+            shared: Arc::new(Shared {
+                round_trip,
+                ..Shared::default()
+            }),
             listeners: Vec::new(),
         }
     }
@@ -190,6 +205,8 @@ fn connect(incoming: TcpStream, node: i32, target: u16, shared: &Arc<Shared>) {
     {
         return;
     }
+    // TCP's handshake takes a round trip.
+    thread::sleep(shared.round_trip((source, node)));
     let Ok(outgoing) = TcpStream::connect(("127.0.0.1", target)) else {
         return;
     };
@@ -227,11 +244,25 @@ impl Pipe {
         (!(waited && died)).then_some(link)
     }
 
+    /// What `from` sends, after the time that it takes to cover the distance.
+    fn arriving(&self, from: &TcpStream) -> io::Result<Box<dyn Read>> {
+        let from = from.try_clone()?;
+        let one_way = self.shared.round_trip(self.direction) / 2;
+        if one_way.is_zero() {
+            Ok(Box::new(from))
+        } else {
+            Ok(Box::new(Delayed::new(from, one_way)))
+        }
+    }
+
     /// Passes bytes on as the link allows, up to the end of either stream.
-    fn pass(&self, mut from: TcpStream, mut to: TcpStream) {
+    fn pass(&self, from: TcpStream, mut to: TcpStream) {
+        let Ok(mut arriving) = self.arriving(&from) else {
+            return;
+        };
         let mut piece = vec![0; 16 << 10];
         loop {
-            let read = from.read(&mut piece).unwrap_or(0);
+            let read = arriving.read(&mut piece).unwrap_or(0);
             let Some(link) = self.wait_until_whole() else {
                 break;
             };
@@ -266,11 +297,11 @@ mod tests {
                 let mut stream = stream.unwrap();
                 thread::spawn(move || {
                     let mut reader = stream.try_clone().unwrap();
-                    std::io::copy(&mut reader, &mut stream).ok();
+                    io::copy(&mut reader, &mut stream).ok();
                 });
             }
         });
-        let mut network = Network::new();
+        let mut network = Network::new(Duration::ZERO);
         network.set_process(1, Some(std::process::id()));
         let proxy = network.add_proxy(2, port).unwrap();
         let client = TcpStream::connect(("127.0.0.1", proxy)).unwrap();

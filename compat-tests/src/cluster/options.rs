@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::time::Duration;
 
 use crate::apache_kafka::JvmStart;
 use crate::broker::BrokerKind;
@@ -64,6 +65,7 @@ pub struct ClusterOptions {
     pub(super) kinds: BTreeMap<i32, BrokerKind>,
     pub(super) features: BTreeMap<String, i16>,
     pub(super) network: bool,
+    pub(super) round_trip: Duration,
     pub(super) access: Option<Access>,
     pub(super) clocks: bool,
     pub(super) disk_mib: Option<u32>,
@@ -109,6 +111,7 @@ impl ClusterOptions {
             kinds: BTreeMap::new(),
             features: BTreeMap::new(),
             network: false,
+            round_trip: Duration::ZERO,
             access: None,
             clocks: false,
             disk_mib: None,
@@ -197,6 +200,13 @@ impl ClusterOptions {
     pub fn with_network(mut self) -> Self {
         self.network = true;
         self
+    }
+
+    /// Puts a [`super::Network`] between the nodes on which a round trip takes so long, at any rate of bytes.
+    #[must_use]
+    pub fn with_distance(mut self, round_trip: Duration) -> Self {
+        self.round_trip = round_trip;
+        self.with_network()
     }
 
     /// Gives the nodes the listeners `CLIENT`, `BROKER` and `CONTROLLER`, whose protocols and keys the caller sets. The

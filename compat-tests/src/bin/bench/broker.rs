@@ -24,7 +24,7 @@ use crate::product::Product;
 /// Heap of Apache Kafka, which its own start script also takes.
 const KAFKA_HEAP_MIB: u32 = 1024;
 /// How long brokers may take for anything but a load.
-const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The topic setting that has each batch synced before it is acknowledged.
 pub(crate) const SYNC_EACH_BATCH: (&str, &str) = ("flush.messages", "1");
@@ -42,6 +42,19 @@ pub(crate) enum Setup {
     SharedCluster,
     /// Three for the rounds of this workload, with the usual timeouts.
     OwnCluster,
+    /// Three new ones in each round.
+    FreshCluster,
+    /// As the last, with this time for a round trip between any two.
+    DistantCluster(Duration),
+}
+
+impl Setup {
+    pub(crate) fn is_for_one_round(self) -> bool {
+        matches!(
+            self,
+            Self::Fresh | Self::FreshCluster | Self::DistantCluster(_)
+        )
+    }
 }
 
 /// An idle JVM goes on compiling and collecting, so it is stopped while it is not its turn.
@@ -138,8 +151,17 @@ impl Bench {
                 let broker = Broker::start(kind, options)?;
                 (vec![broker.address()], Nodes::One(Box::new(broker)))
             }
-            (Some(kind), Setup::SharedCluster | Setup::OwnCluster) => {
-                let options = ClusterOptions::new().for_measurement(KAFKA_HEAP_MIB);
+            (
+                Some(kind),
+                Setup::SharedCluster
+                | Setup::OwnCluster
+                | Setup::FreshCluster
+                | Setup::DistantCluster(_),
+            ) => {
+                let mut options = ClusterOptions::new().for_measurement(KAFKA_HEAP_MIB);
+                if let Setup::DistantCluster(round_trip) = setup {
+                    options = options.with_distance(round_trip);
+                }
                 let options = properties.fold(options, |all, (key, value)| all.set(key, value));
                 let cluster = Cluster::start(kind, &options)?;
                 let addresses: Result<_> = (1..=3).map(|id| cluster.address(id)).collect();
@@ -318,12 +340,7 @@ impl Bench {
         let request = CreateTopicsRequest::default()
             .with_topics(vec![creatable])
             .with_timeout_ms(60_000);
-        for created in Connection::open(self.addresses[0])?
-            .call(7, &request)?
-            .topics
-        {
-            ensure!(created.error_code == 0, "create: {created:?}");
-        }
+        create(&mut Connection::open(self.addresses[0])?, &request)?;
         self.count_records(std::slice::from_ref(&topic))?;
         Ok(topic)
     }
@@ -383,6 +400,14 @@ impl Bench {
             .take()
             .map_or(Ok(()), |topic| self.delete_topics(&[topic]))
     }
+}
+
+/// Creates the topics of a request, without waiting until they are served.
+pub(crate) fn create(connection: &mut Connection, request: &CreateTopicsRequest) -> Result<()> {
+    for created in connection.call(7, request)?.topics {
+        ensure!(created.error_code == 0, "create: {created:?}");
+    }
+    Ok(())
 }
 
 /// Looks less often as time passes, so that it is late by 1 ms or 2 % at most.

@@ -1,8 +1,12 @@
 //! The workloads by name, and their goals.
 
+use std::time::Duration;
+
 use anyhow::Result;
 
-use crate::broker::Setup::{Fresh, OwnCluster, Shared, SharedCluster, SharedTls};
+use crate::broker::Setup::{
+    DistantCluster, Fresh, FreshCluster, OwnCluster, Shared, SharedCluster, SharedTls,
+};
 use crate::broker::{Bench, Setup};
 use crate::goal::Base::{self, Floor, Kafka, Unit};
 use crate::goal::{Goal, at_least, at_most};
@@ -12,7 +16,8 @@ use crate::settings::Settings;
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::transactions::{self, TransactionLoad};
 use crate::workloads::{
-    clusters, fetch, idle, many_clients, open_loop, perf_tools, produce, restarts, share, size,
+    clusters, distance, fetch, growth, idle, many_clients, open_loop, perf_tools, produce,
+    restarts, share, size,
 };
 
 const SMALL: ProduceLoad = ProduceLoad::new(1 << 10, 4, 8);
@@ -106,6 +111,8 @@ pub(crate) fn all() -> Vec<Workload> {
         share_groups(SharedCluster),
         recoveries(),
         sizes(),
+        growth(),
+        distances(),
         without_goals(),
     ];
     parts.into_iter().flatten().collect()
@@ -399,6 +406,58 @@ fn sizes() -> Vec<Workload> {
     all.map(|workload| workload.rounds(2).seconds(0.5)).into()
 }
 
+/// Cost follows the work and not the number of partitions, and brokers get equal shares of them.
+fn growth() -> Vec<Workload> {
+    const NARROW: &str = "session-1000-partitions";
+    const FEW: &str = "delete-records-200";
+    let idle = |name, count, write_factor, idle_percent| {
+        let alone = Base::Figure("CPU of a write alone");
+        with(name, FreshCluster, growth::idle_partitions, count)
+            .seconds(8.0)
+            .goal(at_most("CPU of a write beside them", write_factor, alone))
+            .goal(at_most("idle CPU of all brokers", idle_percent, Unit))
+    };
+    let session = |name, count| with(name, Fresh, growth::wide_session, count);
+    let delete = |name, count| with(name, Fresh, growth::delete_records, count);
+    let like_narrow = at_most("CPU of a record", 1.5, Base::Workload(NARROW));
+    let all = [
+        idle("cluster-idle-2000", 2000, 1.3, 1.0),
+        idle("cluster-idle-20000", 20_000, 1.5, 3.0),
+        session(NARROW, 1000),
+        session("session-10000-partitions", 10_000).goal(like_narrow),
+        delete(FEW, 200),
+        // One checkpoint for a request makes it about 10 times, one for each partition 100 times.
+        delete("delete-records-2000", 2000).goal(at_most("written", 15.0, Base::Workload(FEW))),
+        workload("cluster-placement", FreshCluster, growth::placement)
+            .goal(at_most("spread", 1.0, Unit)),
+    ];
+    all.map(|workload| workload.rounds(1)).into()
+}
+
+/// Named by the round trip between two brokers.
+fn distances() -> Vec<Workload> {
+    let [near, far] = [2, 50].map(Duration::from_millis);
+    let bystander = |name, round_trip| {
+        let setup = DistantCluster(round_trip);
+        with(name, setup, distance::beside_new_topics, round_trip).goal(at_most(
+            "added to p99",
+            3.0,
+            Unit,
+        ))
+    };
+    let all = [
+        bystander("distance-2ms-bystander", near),
+        bystander("distance-50ms-bystander", far),
+        workload(
+            "distance-50ms-catch-up",
+            DistantCluster(far),
+            distance::catch_up,
+        )
+        .goal(at_least("throughput", 1.0, Kafka)),
+    ];
+    all.map(|workload| workload.rounds(1)).into()
+}
+
 fn without_goals() -> Vec<Workload> {
     vec![
         workload("ready-empty", Fresh, idle::ready_empty).seconds(3.0),
@@ -411,11 +470,5 @@ fn without_goals() -> Vec<Workload> {
         workload("memory-steady", Fresh, produce::memory_steady).rounds(1),
         workload("cluster-fail-over", OwnCluster, clusters::fail_over).rounds(5),
         workload("cluster-catch-up", OwnCluster, clusters::catch_up).rounds(2),
-        workload(
-            "cluster-1000-partitions",
-            OwnCluster,
-            clusters::many_partitions,
-        )
-        .rounds(1),
     ]
 }

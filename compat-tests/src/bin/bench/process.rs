@@ -18,6 +18,8 @@ pub(crate) struct Used {
     pub(crate) most_memory_mib: f64,
     /// What was not in the page cache.
     pub(crate) disk_read_bytes: f64,
+    /// What was passed to `write` and its relatives, whether or not it has reached a disk.
+    pub(crate) write_call_bytes: f64,
     /// Of the whole machine: writeback belongs to no process.
     pub(crate) disk_written_bytes: f64,
 }
@@ -35,6 +37,7 @@ impl Used {
             all.memory_mib += memory_mib;
             all.most_memory_mib = all.most_memory_mib.max(memory_mib);
             all.disk_read_bytes += field(&format!("/proc/{pid}/io"), "read_bytes:")? as f64;
+            all.write_call_bytes += field(&format!("/proc/{pid}/io"), "wchar:")? as f64;
         }
         Ok(all)
     }
@@ -46,6 +49,7 @@ impl Used {
             memory_mib: self.memory_mib,
             most_memory_mib: self.most_memory_mib,
             disk_read_bytes: self.disk_read_bytes - before.disk_read_bytes,
+            write_call_bytes: self.write_call_bytes - before.write_call_bytes,
             disk_written_bytes: self.disk_written_bytes - before.disk_written_bytes,
         }
     }

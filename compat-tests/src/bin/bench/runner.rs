@@ -83,7 +83,7 @@ impl Runner {
         let outcome = result
             .inspect_err(|_| eprintln!("{}", bench.ends_of_logs()))
             .context(product)?;
-        if setup != Setup::Fresh {
+        if !setup.is_for_one_round() {
             bench.pause()?;
             self.shared.insert(product, bench);
         }

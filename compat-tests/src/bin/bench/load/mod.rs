@@ -7,6 +7,7 @@ pub(crate) mod member;
 pub(crate) mod paced;
 pub(crate) mod produce;
 mod samples;
+pub(crate) mod session;
 pub(crate) mod share;
 mod socket;
 mod tls;

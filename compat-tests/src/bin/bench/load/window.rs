@@ -113,6 +113,12 @@ impl Measured {
         )
     }
 
+    /// The brokers' CPU time for each request of the closed loops.
+    pub(crate) fn cpu_of_request(&self, name: &str) -> Figure {
+        let requests = self.samples.latencies.count() as f64;
+        figure(name, "µs", self.used.cpu_seconds / requests * 1e6)
+    }
+
     /// The most that one broker had during the window.
     pub(crate) fn memory(&self) -> Figure {
         figure("memory", "MiB", self.used.most_memory_mib)

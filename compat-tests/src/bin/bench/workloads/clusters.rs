@@ -1,14 +1,14 @@
-//! Three brokers of which one is lost or behind, and what idle replicas cost.
+//! Three brokers of which one is lost or behind.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Result;
 use compat_tests::cluster::Cluster;
 use compat_tests::raw::Batch;
 
 use crate::broker::{Bench, wait_until};
+use crate::load::Topic;
 use crate::load::produce::{self, STORED_BATCH_BYTES, fill};
-use crate::load::{Length, Topic, run_window};
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
 
@@ -60,22 +60,5 @@ pub(crate) fn catch_up(bench: &mut Bench, settings: &Settings) -> Result<Vec<Fig
     Ok(vec![
         figure("in sync after", "s", took.as_secs_f64()),
         figure("CPU of all brokers", "s", used.cpu_seconds),
-    ])
-}
-
-pub(crate) fn many_partitions(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
-    let began = Instant::now();
-    let topic = bench.create_topic(settings.scaled(1000), &[])?;
-    let created = began.elapsed();
-    let length = Length {
-        lead_in: Duration::from_secs(2),
-        ..settings.length()
-    };
-    let measured = run_window(length, Vec::new(), &bench.pids()?)?;
-    bench.delete_topics(&[topic])?;
-    Ok(vec![
-        figure("create until in sync", "s", created.as_secs_f64()),
-        measured.cpu_share("idle CPU of all brokers"),
-        figure("memory of all brokers", "MiB", measured.used.memory_mib),
     ])
 }

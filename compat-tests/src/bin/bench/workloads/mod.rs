@@ -1,8 +1,10 @@
 //! What is measured. A workload drives one product for one round; rounds and pairing are the runner's.
 
 pub(crate) mod clusters;
+pub(crate) mod distance;
 pub(crate) mod fetch;
 pub(crate) mod groups;
+pub(crate) mod growth;
 pub(crate) mod idle;
 pub(crate) mod many_clients;
 pub(crate) mod open_loop;

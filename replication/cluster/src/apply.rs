@@ -257,6 +257,9 @@ impl ClusterImage {
         self.topics.remove_mut(&id);
         self.topic_ids.remove_mut(&topic.name);
         self.partition_count -= topic.partitions.len();
+        for partition in &topic.partitions {
+            Arc::make_mut(&mut self.loads).remove(partition.staying_replicas());
+        }
         self.change_collisions(&topic.name, |same| same.retain(|name| *name != topic.name));
         let resource = ConfigResource::topic(topic.name.clone());
         if self.configs.remove_mut(&resource) {
@@ -309,11 +312,15 @@ impl ClusterImage {
             leader_epoch: LeaderEpoch(record.leader_epoch),
             partition_epoch: PartitionEpoch(record.partition_epoch),
         };
+        let partition = Arc::new(partition);
         let partition_count = topic.partitions.len();
         match usize::try_from(record.partition_id) {
-            Ok(index) if index < partition_count => topic.partitions[index] = Arc::new(partition),
+            Ok(index) if index < partition_count => {
+                let old = std::mem::replace(&mut topic.partitions[index], partition.clone());
+                Arc::make_mut(&mut self.loads).remove(old.staying_replicas());
+            }
             Ok(index) if index == partition_count => {
-                topic.partitions.push(Arc::new(partition));
+                topic.partitions.push(partition.clone());
                 self.partition_count += 1;
             }
             _ => {
@@ -325,6 +332,7 @@ impl ClusterImage {
                 });
             }
         }
+        Arc::make_mut(&mut self.loads).add(partition.staying_replicas());
         delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())
     }
@@ -348,7 +356,15 @@ impl ClusterImage {
                 partition_count,
             });
         };
+        let is_reassigned = record.replicas.is_some() || record.removing_replicas.is_some();
+        let old = is_reassigned.then(|| partition.clone());
         Arc::make_mut(partition).merge(record)?;
+        if let Some(old) = old {
+            let new = partition.clone();
+            let loads = Arc::make_mut(&mut self.loads);
+            loads.remove(old.staying_replicas());
+            loads.add(new.staying_replicas());
+        }
         delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())
     }

@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use super::create_topics::{MAX_PARTITIONS_PER_BATCH, all_fenced, manual_partition};
 use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::{ClusterImage, TopicImage};
-use super::placement::{PlacementRequest, new_partition, place, validate_manual_assignment};
+use super::placement::{
+    PlacementRequest, Placer, new_partition, place, validate_manual_assignment,
+};
 use super::records::MetadataRecord;
 use super::topic_name::SHARE_GROUP_STATE_TOPIC;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
@@ -58,16 +60,20 @@ pub fn create_partitions_within(
             results.push((topic.name.clone(), Err(error)));
         }
     }
+    let mut placer = Placer::new(image);
     for request in once {
         let result = match image.topic(&request.name) {
             None => Err(ClusterError::unknown_topic()),
-            Some(topic) => add_partitions(image, topic, request),
+            Some(topic) => add_partitions(image, &mut placer, topic, request),
         };
         let result = result.and_then(|added| match admit(added.len()) {
             true => Ok(added),
             false => Err(ClusterError::ThrottlingQuotaExceeded),
         });
-        let result = result.map(|added| records.extend(added));
+        let result = result.map(|added| {
+            placer.count(&added);
+            records.extend(added);
+        });
         check_record_count(records.len())?;
         results.push((request.name.clone(), result));
     }
@@ -76,6 +82,7 @@ pub fn create_partitions_within(
 
 fn add_partitions(
     image: &ClusterImage,
+    placer: &mut Placer,
     topic: &TopicImage,
     request: &MorePartitions,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
@@ -131,14 +138,13 @@ fn add_partitions(
         }
         None => {
             let replication_factor = replication_factor as i16;
-            let first_leader = first.replicas.first().map_or(0, |broker| broker.0 as u64);
             let request = PlacementRequest {
                 partition_count: additional,
                 replication_factor,
                 observers: &observers,
-                seed: first_leader.wrapping_add(current as u64),
+                existing: &topic.partitions,
             };
-            let placed = place(image, request)?;
+            let placed = place(image, placer, request)?;
             let placed = placed.into_iter().map(|replicas| {
                 let partition = new_partition(image, replicas, &observers);
                 partition.ok_or_else(|| all_fenced(replication_factor))

@@ -8,7 +8,9 @@ use super::configs::{ConfigOperation, ConfigRules, alter_new_resource};
 use super::error::{AdmitPartitions, ClusterError, check_record_count};
 use super::image::{ClusterImage, ConfigResource, PartitionImage, has_collision_chars};
 use super::observers::{check_first_replica, check_observers};
-use super::placement::{PlacementRequest, new_partition, place, validate_manual_assignment};
+use super::placement::{
+    PlacementRequest, Placer, new_partition, place, validate_manual_assignment,
+};
 use super::records::{MetadataRecord, TopicRecord};
 use super::topic_name;
 use super::topic_rules::{OBSERVER_REPLICAS, parse_observers};
@@ -94,13 +96,23 @@ pub fn create_topics_within(
 
     let mut records = Vec::new();
     let mut results: Vec<CreateTopicResult> = Vec::with_capacity(topics.len());
+    let mut placer = Placer::new(image);
     for topic in candidates() {
         let before = records.len();
-        let mut result = create_topic(image, topic, defaults, rules, new_id, &mut records);
+        let mut result = create_topic(
+            image,
+            topic,
+            defaults,
+            rules,
+            new_id,
+            &mut placer,
+            &mut records,
+        );
         if matches!(&result, Ok(created) if !admit(created.num_partitions as usize)) {
             records.truncate(before);
             result = Err(ClusterError::ThrottlingQuotaExceeded);
         }
+        placer.count(&records[before..]);
         results.push((topic.name.clone(), result));
         check_record_count(records.len())?;
     }
@@ -143,13 +155,14 @@ fn create_topic(
     defaults: TopicDefaults,
     rules: &dyn ConfigRules,
     new_id: &mut dyn FnMut() -> TopicId,
+    placer: &mut Placer,
     records: &mut Vec<MetadataRecord>,
 ) -> Result<CreatedTopic, ClusterError> {
     validate_new_name(image, &topic.name)?;
     let config_records = config_records(image, topic, rules)?;
     let observers = observers_of(image, topic)?;
     let partitions = match topic.assignments.is_empty() {
-        true => place_partitions(image, topic, defaults, &observers)?,
+        true => place_partitions(image, placer, topic, defaults, &observers)?,
         false => assign_partitions(image, topic, &observers)?,
     };
     let topic_id = new_id();
@@ -297,6 +310,7 @@ pub(super) fn manual_partition(
 
 fn place_partitions(
     image: &ClusterImage,
+    placer: &mut Placer,
     topic: &NewTopic,
     defaults: TopicDefaults,
     observers: &[BrokerId],
@@ -326,9 +340,9 @@ fn place_partitions(
         partition_count: num_partitions,
         replication_factor,
         observers,
-        seed: image.topic_count() as u64,
+        existing: &[],
     };
-    let assignments = place(image, request).map_err(unable)?;
+    let assignments = place(image, placer, request).map_err(unable)?;
     assignments
         .into_iter()
         .map(|replicas| {

@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::acls::Acls;
 use super::inert::InertKind;
+use super::load::Loads;
 use super::quotas::ClientQuotas;
 use super::records::{DelegationTokenRecord, Endpoint, FeatureRange, UserScramCredentialRecord};
 use super::scram::{ScramCredentials, ScramMechanism};
@@ -227,6 +228,8 @@ pub struct ClusterImage {
     pub(super) next_producer_id: i64,
     pub(super) producer_ids_record_seen: bool,
     pub(super) partition_count: usize,
+    /// Kept up with each record, so that placing a topic need not walk the partitions.
+    pub(super) loads: Arc<Loads>,
     pub(super) acls: Acls,
     pub(super) client_quotas: ClientQuotas,
     pub(super) scram_credentials: ScramCredentials,
@@ -250,6 +253,7 @@ impl ClusterImage {
             next_producer_id: 0,
             producer_ids_record_seen: false,
             partition_count: 0,
+            loads: Arc::default(),
             acls: Acls::default(),
             client_quotas: ClientQuotas::default(),
             scram_credentials: ScramCredentials::default(),

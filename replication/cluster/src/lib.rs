@@ -32,6 +32,7 @@ pub mod heartbeat;
 pub mod image;
 pub mod inert;
 pub mod liveness;
+mod load;
 pub mod log_ends;
 pub mod lone_broker;
 mod merge;
@@ -41,7 +42,6 @@ mod partition_change;
 mod placement;
 pub mod producer_ids;
 pub mod quotas;
-mod racks;
 pub mod reassign;
 mod record_struct;
 pub mod records;
@@ -53,6 +53,7 @@ pub mod risky_elections;
 pub mod scram;
 #[doc(hidden)]
 pub mod shrink_isr;
+mod spread;
 #[doc(hidden)]
 pub mod stalled_leaders;
 mod to_records;
@@ -71,6 +72,8 @@ pub use image::{
     TopicImage,
 };
 pub use partition_change::Election;
-pub use racks::spread_replicas;
 pub use records::MetadataRecord;
+pub use spread::spread_replicas;
+#[doc(hidden)]
+pub use spread::spread_topics;
 pub use topic_rules::{ReplicationDefaults, TopicRules};

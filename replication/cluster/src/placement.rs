@@ -1,5 +1,8 @@
 //! Which brokers get the replicas of new partitions.
 
+use std::sync::Arc;
+
+use fastrand::Rng;
 use highwater_types::BrokerId;
 use uuid::Uuid;
 
@@ -7,7 +10,9 @@ use super::cordon::{is_cordoned, takes_replicas};
 use super::directories::UNASSIGNED_DIRECTORY;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage};
-use super::racks::Racks;
+use super::load::Loads;
+use super::records::MetadataRecord;
+use super::spread::{Candidate, spread};
 use highwater_types::{LeaderEpoch, PartitionEpoch};
 
 /// Where new partitions of one topic go.
@@ -19,14 +24,42 @@ pub(super) struct PlacementRequest<'a> {
     pub(super) replication_factor: i16,
     /// Brokers that get a replica of each partition which only observes.
     pub(super) observers: &'a [BrokerId],
-    /// Shifts whose turn it is first, so that topics of one partition do not all lie on one broker.
-    pub(super) seed: u64,
+    /// The partitions that the topic has already.
+    pub(super) existing: &'a [Arc<PartitionImage>],
 }
 
-/// Places the replicas, one list a partition: spread over the racks, fenced brokers only when the others are too few,
-/// observers last.
+/// What the topics of one request share while they are placed.
+#[derive(Debug)]
+pub(super) struct Placer {
+    /// The image's counts, with the partitions that the request has made so far.
+    loads: Loads,
+    random: Rng,
+}
+
+impl Placer {
+    pub(super) fn new(image: &ClusterImage) -> Self {
+        Self {
+            loads: Loads::clone(&image.loads),
+            // The offset never repeats, whereas counts do when topics come and go.
+            random: Rng::with_seed(image.offset() as u64),
+        }
+    }
+
+    /// Counts the partitions that these records make.
+    pub(super) fn count(&mut self, records: &[MetadataRecord]) {
+        for record in records {
+            if let MetadataRecord::Partition(partition) = record {
+                self.loads
+                    .add(partition.replicas.iter().map(|id| BrokerId(*id)));
+            }
+        }
+    }
+}
+
+/// Places the replicas, one list a partition: by the rules of [`spread`], observers last.
 pub(super) fn place(
     image: &ClusterImage,
+    placer: &mut Placer,
     request: PlacementRequest<'_>,
 ) -> Result<Vec<Vec<BrokerId>>, ClusterError> {
     let refuse = |text: String| Err(ClusterError::InvalidReplicationFactor(text));
@@ -76,14 +109,23 @@ pub(super) fn place(
              broker(s) are registered or some brokers have all their log directories cordoned."
         ));
     }
-    let brokers = voting().map(|broker| (broker.rack.clone(), broker.id, broker.fenced));
-    let mut racks = Racks::new(brokers, request.seed);
-    let place_one = |_| {
-        let mut placed = racks.place(voters);
-        placed.extend(observers);
-        placed
-    };
-    Ok((0..request.partition_count.max(0)).map(place_one).collect())
+    let mut of_topic = Loads::default();
+    for partition in request.existing {
+        of_topic.add(partition.staying_replicas());
+    }
+    let candidates = Vec::from_iter(voting().map(|broker| Candidate {
+        id: broker.id,
+        rack: broker.rack.as_deref(),
+        is_fenced: broker.fenced,
+        topic: of_topic.of(broker.id),
+        total: placer.loads.of(broker.id),
+    }));
+    let partitions = request.partition_count.max(0) as usize;
+    let mut placed = spread(&candidates, partitions, voters, &mut placer.random);
+    for replicas in &mut placed {
+        replicas.extend(observers);
+    }
+    Ok(placed)
 }
 
 /// Refuses a manual assignment of one partition that cannot be used. `replication_factor` is what earlier partitions

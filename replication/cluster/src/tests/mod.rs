@@ -222,6 +222,11 @@ pub(super) fn without_elr(image: &ClusterImage) -> ClusterImage {
 
 /// What must hold for every partition, whatever happened (I10 and I11 of the scenarios).
 pub(super) fn assert_invariants(image: &ClusterImage) {
+    let mut loads = super::load::Loads::default();
+    for partition in image.topics().flat_map(|topic| &topic.partitions) {
+        loads.add(partition.staying_replicas());
+    }
+    assert_eq!(*image.loads, loads);
     for topic in image.topics() {
         let rules = super::TopicRules::of(image, topic, &RULES);
         for partition in &topic.partitions {

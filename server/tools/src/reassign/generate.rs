@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use anyhow::{Result, bail, ensure};
-use highwater_cluster::spread_replicas;
+use highwater_cluster::spread_topics;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, NodeInfo, TopicDescription, TopicPartition,
 };
@@ -133,7 +133,7 @@ fn propose(
             (rack, BrokerId(node.id))
         })
         .collect();
-    let mut proposal = Assignment::new();
+    let mut shapes = Vec::new();
     for topic in topics {
         let replicas = topic.partitions.first().map_or(0, |p| p.replicas.len());
         ensure!(
@@ -142,14 +142,15 @@ fn propose(
                  registered or some brokers have all their log directories cordoned.",
             brokers.len()
         );
-        let placed = spread_replicas(&brokers, topic.partitions.len(), replicas, seed);
-        for (partition, replicas) in topic.partitions.iter().zip(placed) {
-            let ids = replicas.into_iter().map(|id| id.0);
-            let key = TopicPartition::new(&topic.name, partition.partition);
-            proposal.insert(key, ids.collect());
-        }
+        shapes.push((topic.partitions.len(), replicas));
     }
-    Ok(proposal)
+    let partitions = topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|it| TopicPartition::new(&topic.name, it.partition))
+    });
+    let placed = spread_topics(&brokers, &shapes, seed).into_iter();
+    let placed = placed.map(|replicas| replicas.into_iter().map(|id| id.0).collect());
+    Ok(partitions.zip(placed).collect())
 }
 
 #[cfg(test)]
@@ -205,6 +206,19 @@ mod tests {
                 .count();
             assert_eq!(count, 4, "replicas on {id}");
         }
+    }
+
+    #[test]
+    fn topics_of_one_partition_go_to_different_brokers() {
+        let topics = Vec::from_iter((0..6).map(|index| TopicDescription {
+            name: format!("t{index}"),
+            ..topic(1, 1)
+        }));
+        let nodes = [1, 2, 3].map(|id| node(id, None));
+        let proposal = propose(&topics, &nodes, true, 7).expect("enough brokers");
+        let mut brokers = Vec::from_iter(proposal.into_values().flatten());
+        brokers.sort_unstable();
+        assert_eq!(brokers, [1, 1, 2, 2, 3, 3]);
     }
 
     #[test]

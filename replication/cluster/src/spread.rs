@@ -1,0 +1,228 @@
+//! Spreads the new partitions of a topic over brokers.
+//!
+//! In this order of importance, a partition spans as many racks as it can, avoids fenced brokers, keeps its topic even,
+//! and goes to the brokers with the fewest leaders and replicas of all topics. Ties are drawn from a seed.
+//!
+//! A draw first deals out the leaders. Each leader then takes its followers in turns, so that many brokers share its
+//! partitions when it fails. Last, replicas are exchanged one by one for as long as that makes the counts more even.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use fastrand::Rng;
+use highwater_types::BrokerId;
+
+use super::load::{Load, Loads};
+
+/// Few partitions leave few exchanges, so a small topic gets the best of up to so many draws.
+const MAX_DRAWS: usize = 8;
+/// A topic gets a further draw only while all its draws together have at most so many partitions.
+const PARTITIONS_OF_ALL_DRAWS: usize = 256;
+
+/// A broker that can take replicas.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Candidate<'a> {
+    pub(super) id: BrokerId,
+    /// Brokers without a rack are one rack.
+    pub(super) rack: Option<&'a str>,
+    pub(super) is_fenced: bool,
+    /// What it has of the topic.
+    pub(super) topic: Load,
+    /// What it has of all topics.
+    pub(super) total: Load,
+}
+
+/// The brokers of each new partition. The first, which leads, is not fenced. There must be an unfenced candidate, and
+/// as many candidates as replicas.
+pub(super) fn spread(
+    candidates: &[Candidate<'_>],
+    partitions: usize,
+    replicas: usize,
+    random: &mut Rng,
+) -> Vec<Vec<BrokerId>> {
+    let draws = match partitions {
+        0 | 1 => 1,
+        _ => (PARTITIONS_OF_ALL_DRAWS / partitions).clamp(1, MAX_DRAWS),
+    };
+    let draws = (0..draws).map(|_| {
+        let mut draw = Draw {
+            brokers: candidates.to_vec(),
+            random: random.fork(),
+        };
+        let placed = draw.place(partitions, replicas);
+        (draw.unevenness(), placed)
+    });
+    let best = draws.min_by_key(|(unevenness, _)| *unevenness);
+    let ids = |placed: Vec<usize>| placed.into_iter().map(|it| candidates[it].id).collect();
+    best.map_or_else(Vec::new, |(_, all)| all.into_iter().map(ids).collect())
+}
+
+/// One attempt. A broker is named by its index in `brokers`.
+struct Draw<'a> {
+    brokers: Vec<Candidate<'a>>,
+    random: Rng,
+}
+
+impl Draw<'_> {
+    fn place(&mut self, partitions: usize, replicas: usize) -> Vec<Vec<usize>> {
+        let mut placed = Vec::from_iter((0..partitions).map_while(|_| self.deal_leader()));
+        let mut successions = BTreeMap::new();
+        for partition in &mut placed {
+            self.deal_followers(partition, replicas, &mut successions);
+        }
+        // Each exchange lowers the counts' squares or, leaving those, raises `leaders * replicas`. So this ends.
+        let mut has_changed = true;
+        while has_changed {
+            has_changed = false;
+            for partition in &mut placed {
+                has_changed |= self.exchange_followers(partition);
+                has_changed |= self.exchange_leader(partition);
+            }
+        }
+        for partition in &mut placed {
+            partition.sort_by_key(|broker| self.brokers[*broker].is_fenced);
+        }
+        placed
+    }
+
+    /// A partition that has only its leader.
+    fn deal_leader(&mut self) -> Option<Vec<usize>> {
+        let leader = self.best(&[], |_, it| {
+            let Candidate { topic, total, .. } = it;
+            (it.is_fenced, topic.leaders, total.leaders, total.replicas)
+        })?;
+        self.count(leader, |load| load.leaders += 1);
+        self.count(leader, |load| load.replicas += 1);
+        Some(vec![leader])
+    }
+
+    /// `successions` counts, for a leader and another broker, the partitions in which that broker is next in line.
+    fn deal_followers(
+        &mut self,
+        partition: &mut Vec<usize>,
+        replicas: usize,
+        successions: &mut BTreeMap<(usize, usize), usize>,
+    ) {
+        let leader = partition[0];
+        while partition.len() < replicas {
+            let is_next = partition.len() == 1;
+            let racks = Vec::from_iter(partition.iter().map(|it| self.brokers[*it].rack));
+            let Some(follower) = self.best(partition, |index, it| {
+                let turns = successions.get(&(leader, index)).filter(|_| is_next);
+                (in_rack(&racks, it), it.is_fenced, turns.copied())
+            }) else {
+                return;
+            };
+            if is_next {
+                *successions.entry((leader, follower)).or_default() += 1;
+            }
+            self.count(follower, |load| load.replicas += 1);
+            partition.push(follower);
+        }
+    }
+
+    /// Replaces each follower for which there is a better one; returns whether there was any.
+    ///
+    /// Among equals the broker with more leaders follows. The others are due to lead, and need room for that replica.
+    fn exchange_followers(&mut self, partition: &mut Vec<usize>) -> bool {
+        let mut has_changed = false;
+        for position in 1..partition.len() {
+            let old = partition.remove(position);
+            self.count(old, |load| load.replicas -= 1);
+            let racks = Vec::from_iter(partition.iter().map(|it| self.brokers[*it].rack));
+            let new = self.best(partition, |index, it| {
+                let Candidate { topic, total, .. } = it;
+                let counts = (topic.replicas, total.replicas, Reverse(total.leaders));
+                (in_rack(&racks, it), it.is_fenced, counts, index != old)
+            });
+            let new = new.unwrap_or(old);
+            self.count(new, |load| load.replicas += 1);
+            partition.insert(position, new);
+            has_changed |= new != old;
+        }
+        has_changed
+    }
+
+    /// Lets a follower lead if that is better, by the same reasoning; returns whether it was.
+    fn exchange_leader(&mut self, partition: &mut [usize]) -> bool {
+        self.count(partition[0], |load| load.leaders -= 1);
+        let position = (0..partition.len()).min_by_key(|position| {
+            let it = &self.brokers[partition[*position]];
+            let counts = (it.topic.leaders, it.total.leaders);
+            (it.is_fenced, counts, Reverse(it.total.replicas))
+        });
+        let position = position.unwrap_or(0);
+        partition.swap(0, position);
+        self.count(partition[0], |load| load.leaders += 1);
+        position != 0
+    }
+
+    /// The broker with the lowest key that is not `taken`.
+    fn best<K: Ord>(
+        &mut self,
+        taken: &[usize],
+        key: impl Fn(usize, &Candidate<'_>) -> K,
+    ) -> Option<usize> {
+        let free = (0..self.brokers.len()).filter(|index| !taken.contains(index));
+        free.min_by_key(|index| (key(*index, &self.brokers[*index]), self.random.u32(..)))
+    }
+
+    fn count(&mut self, broker: usize, change: impl Fn(&mut Load)) {
+        change(&mut self.brokers[broker].topic);
+        change(&mut self.brokers[broker].total);
+    }
+
+    /// What the exchanges of followers lower. The leaders are equally even in every draw.
+    fn unevenness(&self) -> (usize, usize, Reverse<usize>) {
+        let sum = |of: fn(&Candidate<'_>) -> usize| self.brokers.iter().map(of).sum::<usize>();
+        (
+            sum(|it| it.topic.replicas.pow(2)),
+            sum(|it| it.total.replicas.pow(2)),
+            Reverse(sum(|it| it.total.leaders * it.total.replicas)),
+        )
+    }
+}
+
+/// How many of a partition's replicas, which are in `racks`, share the rack of `broker`.
+fn in_rack(racks: &[Option<&str>], broker: &Candidate<'_>) -> usize {
+    racks.iter().filter(|rack| **rack == broker.rack).count()
+}
+
+/// Where the replicas of a topic with so many partitions would go on these brokers (rack, id), as the controller would
+/// place them: one list a partition, spread over brokers and racks. There must be as many brokers as replicas. `seed`
+/// decides between equally good brokers.
+pub fn spread_replicas(
+    brokers: &[(Option<&str>, BrokerId)],
+    partitions: usize,
+    replicas: usize,
+    seed: u64,
+) -> Vec<Vec<BrokerId>> {
+    spread_topics(brokers, &[(partitions, replicas)], seed)
+}
+
+/// As [`spread_replicas`] for several topics (partitions, replicas), which are then even together too. The partitions
+/// of each topic follow those of the one before.
+#[doc(hidden)]
+pub fn spread_topics(
+    brokers: &[(Option<&str>, BrokerId)],
+    topics: &[(usize, usize)],
+    seed: u64,
+) -> Vec<Vec<BrokerId>> {
+    let mut random = Rng::with_seed(seed);
+    let mut loads = Loads::default();
+    let mut placed = Vec::new();
+    for &(partitions, replicas) in topics {
+        let candidates = Vec::from_iter(brokers.iter().map(|&(rack, id)| Candidate {
+            id,
+            rack,
+            is_fenced: false,
+            topic: Load::default(),
+            total: loads.of(id),
+        }));
+        for partition in spread(&candidates, partitions, replicas, &mut random) {
+            loads.add(partition.iter().copied());
+            placed.push(partition);
+        }
+    }
+    placed
+}

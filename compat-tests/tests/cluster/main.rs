@@ -25,6 +25,7 @@ mod metrics;
 mod mixed;
 mod other_systems;
 mod producers;
+mod rebalance;
 mod refusals;
 mod registration;
 mod replicas;

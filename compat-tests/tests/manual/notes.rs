@@ -12,6 +12,9 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/benchmarks.md", "bench", "measurements of many minutes, beside Apache Kafka"),
     ("docs/from-apache-kafka.md", "docker build ", "a build of minutes, which the `docker` suite makes"),
     ("docs/monitoring.md", "", "images of other makers, and measurements; the `cluster` suite runs Prometheus"),
+    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --broker 4 ", "it needs a fourth broker; the `cluster` suite drains one"),
+    ("docs/operations.md", "highwater rebalance --bootstrap-server 127.0.0.1:9092 --drain ", "the same"),
+    ("docs/operations.md", "highwater cluster-tool unregister ", "the same"),
     ("docs/test-cluster.md", "", "a build of the wheel; `python/check` makes it, and runs the page's other examples"),
     ("docs/testing.md", "", "the commands build and run the tests themselves"),
 ];

@@ -18,8 +18,8 @@ const GROUPS: [(&str, &str); 6] = [
     ),
     (
         "Administer a cluster",
-        "configs acls delegation-tokens reassign-partitions leader-election log-dirs metadata-quorum cluster-tool \
-         features broker-api-versions",
+        "configs acls delegation-tokens rebalance reassign-partitions leader-election log-dirs metadata-quorum \
+         cluster-tool features broker-api-versions",
     ),
     (
         "Work on the files of a node",

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
-use highwater_cluster_client::admin::{KafkaError, TopicPartition, by_topic, topic_name};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic, topic_name};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
@@ -148,24 +148,55 @@ fn request(election_type: ElectionType, partitions: Option<&Wanted>) -> ElectLea
         .with_timeout_ms(TIMEOUT_MS)
 }
 
+/// Has the preferred replicas lead; returns the partitions in which that failed.
+///
+/// # Errors
+/// When the controller refuses or nobody answers.
+pub(crate) async fn elect_preferred(
+    cluster: &Cluster,
+    partitions: &Wanted,
+) -> Result<Vec<(TopicPartition, KafkaError)>, KafkaError> {
+    let request = request(ElectionType::Preferred, Some(partitions));
+    let response = cluster.call_controller("electLeaders", &request).await?;
+    KafkaError::check(response.error_code, None)?;
+    Ok(Outcome::of(&response).failed)
+}
+
+/// What became of the partitions of a request.
+#[derive(Debug, Default)]
+struct Outcome {
+    elected: Vec<TopicPartition>,
+    unneeded: Vec<TopicPartition>,
+    failed: Vec<(TopicPartition, KafkaError)>,
+}
+
+impl Outcome {
+    fn of(response: &ElectLeadersResponse) -> Self {
+        let mut outcome = Self::default();
+        for topic in &response.replica_election_results {
+            for result in &topic.partition_result {
+                let partition = TopicPartition::new(topic.topic.0.as_str(), result.partition_id);
+                match KafkaError::check(result.error_code, result.error_message.as_deref()) {
+                    Ok(()) => outcome.elected.push(partition),
+                    Err(error) if error.code == NOT_NEEDED => outcome.unneeded.push(partition),
+                    Err(error) => outcome.failed.push((partition, error)),
+                }
+            }
+        }
+        outcome
+    }
+}
+
 fn print(
     election_type: ElectionType,
     response: &ElectLeadersResponse,
     out: &mut dyn Write,
 ) -> Result<()> {
-    let mut elected = Vec::new();
-    let mut unneeded = Vec::new();
-    let mut failed = Vec::new();
-    for topic in &response.replica_election_results {
-        for result in &topic.partition_result {
-            let partition = TopicPartition::new(topic.topic.0.as_str(), result.partition_id);
-            match KafkaError::check(result.error_code, result.error_message.as_deref()) {
-                Ok(()) => elected.push(partition),
-                Err(error) if error.code == NOT_NEEDED => unneeded.push(partition),
-                Err(error) => failed.push((partition, error)),
-            }
-        }
-    }
+    let Outcome {
+        elected,
+        unneeded,
+        mut failed,
+    } = Outcome::of(response);
     let election_type = election_type.name();
     if !elected.is_empty() {
         let partitions = in_javas_order(elected);

@@ -35,6 +35,7 @@ mod printable;
 mod producer_perf_test;
 mod properties;
 mod reassign;
+mod rebalance;
 pub mod releases;
 mod secrets;
 mod share_groups;

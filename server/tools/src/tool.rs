@@ -15,7 +15,7 @@ use crate::{
     acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
     consumer_groups, consumer_perf_test, delegation_tokens, delete_records, dump_log, features,
     get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
-    share_groups, streams_groups, topics, transactions,
+    rebalance, share_groups, streams_groups, topics, transactions,
 };
 
 /// Exit code of a tool that failed, and of one that was started in the wrong way, as in Kafka.
@@ -23,6 +23,9 @@ const FAILURE: u8 = 1;
 
 /// The subcommand for `kafka-cluster.sh`, because `highwater cluster` starts brokers.
 const CLUSTER_TOOL: &str = "cluster-tool";
+
+/// The one tool for which Kafka has no script.
+const REBALANCE: &str = "rebalance";
 
 /// The tools; the name of each is that of Kafka's script without `kafka-` and `.sh`.
 #[derive(Debug, Subcommand)]
@@ -46,6 +49,10 @@ pub enum Tool {
     /// Move replicas to other brokers or directories
     #[command(display_order = 107)]
     ReassignPartitions(reassign::ReassignPartitionsArguments),
+
+    /// Even out replicas, leaders and bytes over the brokers, or empty a broker
+    #[command(display_order = 107, name = REBALANCE)]
+    Rebalance(rebalance::RebalanceArguments),
 
     /// Print the directories of replicas and their sizes
     #[command(display_order = 108)]
@@ -153,6 +160,7 @@ impl Tool {
             Tool::GetOffsets(arguments) => get_offsets::run(arguments, out).await,
             Tool::LeaderElection(arguments) => leader_election::run(arguments, out).await,
             Tool::ReassignPartitions(arguments) => reassign::run(arguments, out).await,
+            Tool::Rebalance(arguments) => rebalance::run(arguments, out.0).await,
             Tool::LogDirs(arguments) => log_dirs::run(arguments, out).await,
             Tool::BrokerApiVersions(arguments) => broker_api_versions::run(arguments, out).await,
             Tool::MetadataQuorum(arguments) => metadata_quorum::run(arguments, out).await,
@@ -188,6 +196,7 @@ pub fn scripts() -> impl Iterator<Item = String> {
     let tools = Tool::augment_subcommands(clap::Command::new("tools"));
     let names: Vec<String> = tools
         .get_subcommands()
+        .filter(|tool| tool.get_name() != REBALANCE)
         .map(|tool| match tool.get_name() {
             CLUSTER_TOOL => "kafka-cluster.sh".to_owned(),
             name => format!("kafka-{name}.sh"),
@@ -206,7 +215,7 @@ pub fn named_by_program(program: &OsStr) -> Option<OsString> {
     } else {
         name
     };
-    Tool::has_subcommand(name).then(|| OsString::from(name))
+    (Tool::has_subcommand(name) && name != REBALANCE).then(|| OsString::from(name))
 }
 
 /// Makes the options of the tools take what Kafka's take: a value may begin with a dash (`--time -1`), and there is
@@ -247,6 +256,7 @@ mod tests {
             "highwater",
             "delete-records",
             "kafka-nothing.sh",
+            "kafka-rebalance.sh",
             "kafka-.sh",
             "",
         ] {

@@ -166,10 +166,10 @@ fn lines(errors: &BTreeMap<TopicPartition, KafkaError>) -> String {
 }
 
 /// New replicas by partition; without any, the reassignment of the partition is cancelled.
-type Wanted = BTreeMap<TopicPartition, Option<Vec<i32>>>;
+pub(crate) type Wanted = BTreeMap<TopicPartition, Option<Vec<i32>>>;
 
 /// Asks for new replicas; returns what is refused.
-async fn alter(
+pub(crate) async fn alter(
     cluster: &Cluster,
     wanted: &Wanted,
     may_change_factor: bool,

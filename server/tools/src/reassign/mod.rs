@@ -12,7 +12,9 @@ use std::io::Write;
 
 use anyhow::Result;
 pub(crate) use arguments::ReassignPartitionsArguments;
+pub(crate) use execute::{Wanted, alter};
 use highwater_cluster_client::admin::Cluster;
+pub(crate) use throttle::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 
 use self::arguments::{Action, check};
 use crate::error::{fail_on, reason};

@@ -11,11 +11,11 @@ use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::lists::joined;
 use crate::topics::Reassignment;
 
-const LEADER_RATE: &str = "leader.replication.throttled.rate";
-const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
+pub(crate) const LEADER_RATE: &str = "leader.replication.throttled.rate";
+pub(crate) const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 const DIRECTORY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
-const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
-const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
+pub(crate) const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
+pub(crate) const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
 /// The brokers that have a partition's records, and those that get them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,0 +1,298 @@
+//! Carries a plan out: reassignments, a few at a time and throttled, and then preferred elections.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
+use highwater_wire::messages::DescribeLogDirsRequest;
+use highwater_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use kafka_protocol::ResponseError;
+use kafka_protocol::protocol::StrBytes;
+use tokio::time::{sleep, timeout};
+
+use super::progress::Progress;
+use super::survey::{PER_REQUEST, Survey, UNKNOWN_TOPIC, replica_sizes};
+use super::throttles::Throttles;
+use super::{Move, RebalanceArguments};
+use crate::error::{Exit, in_full, warn};
+use crate::leader_election::elect_preferred;
+use crate::reassign::{Wanted, alter};
+use crate::signals::Signals;
+use crate::topics::list_reassignments;
+
+/// The first pause between two looks at the moves. It doubles, so that small partitions follow each other quickly.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// How long the progress bar waits for a broker.
+const PATIENCE_FOR_SIZES: Duration = Duration::from_secs(5);
+
+/// Returns when the cluster is as planned. After an error or a signal, the tool's running moves are cancelled and its
+/// throttles are removed.
+pub(super) async fn execute(
+    cluster: &Cluster,
+    arguments: &RebalanceArguments,
+    survey: &Survey,
+    moves: &[Move],
+    out: &mut dyn Write,
+) -> Result<()> {
+    let mut signals = Signals::listen()?;
+    let (reorders, copies): (Vec<_>, Vec<_>) = moves.iter().partition(|it| it.only_reorders());
+    let mut run = Run {
+        cluster,
+        inherited: &survey.leftovers.partitions,
+        throttles: Throttles::new(cluster, arguments.throttle, &survey.leftovers),
+        progress: Progress::new(&copies, out),
+        running: Vec::new(),
+    };
+    let copied = run
+        .copy(&copies, arguments.max_moving.get(), &mut signals)
+        .await;
+    let ended = run.progress.end();
+    if let Err(error) = copied {
+        tokio::select! {
+            stopped = run.stop() => warn(&match stopped {
+                Ok(()) => "Stopped: the running moves are cancelled and the throttles removed. Run the command again to go on.".to_owned(),
+                Err(error) => format!("Moves or throttles may be left; the next run takes them over. {}", in_full(&error)),
+            }),
+            _ = signals.next() => warn("Moves or throttles may be left; the next run takes them over."),
+        }
+        return Err(error);
+    }
+    ended?;
+    tokio::select! {
+        finished = finish(cluster, &arguments.drain, survey, moves, &reorders) => finished?,
+        code = signals.next() => bail!(Exit(code)),
+    }
+    if !moves.is_empty() || !survey.wrongly_led.is_empty() {
+        writeln!(out, "Done.")?;
+    }
+    Ok(())
+}
+
+/// The moves that copy records.
+struct Run<'a> {
+    cluster: &'a Cluster,
+    /// The partitions that an earlier run was moving.
+    inherited: &'a BTreeSet<TopicPartition>,
+    throttles: Throttles<'a>,
+    progress: Progress<'a>,
+    running: Vec<&'a Move>,
+}
+
+impl<'a> Run<'a> {
+    /// Only the waiting gives way to a signal, so that no change can reach the cluster after the clean-up.
+    async fn copy(
+        &mut self,
+        moves: &[&'a Move],
+        at_once: usize,
+        signals: &mut Signals,
+    ) -> Result<()> {
+        let mut waiting = moves.iter().copied().peekable();
+        loop {
+            let mut next = Vec::new();
+            while let Some(one) =
+                waiting.next_if(|it| it.under_way.is_some() || self.running.len() < at_once)
+            {
+                self.running.push(one);
+                next.extend((!one.is_started()).then_some(one));
+            }
+            self.throttles.cover(&self.own()).await?;
+            if self.running.is_empty() {
+                return Ok(());
+            }
+            start(self.cluster, &next).await?;
+            tokio::select! {
+                biased;
+                code = signals.next() => bail!(Exit(code)),
+                waited = self.until_one_ends() => waited?,
+            }
+        }
+    }
+
+    /// The running moves without those of somebody else, which are only waited for.
+    fn own(&self) -> Vec<&'a Move> {
+        let is_own = |it: &&Move| !it.is_started() || self.inherited.contains(&it.name);
+        self.running.iter().copied().filter(is_own).collect()
+    }
+
+    async fn until_one_ends(&mut self) -> Result<()> {
+        let cluster = self.cluster;
+        let names = Vec::from_iter(self.running.iter().map(|it| it.name.clone()));
+        let mut pause = SHORTEST_PAUSE;
+        loop {
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(pause * 2);
+            // A change of the controller must not end a run of hours.
+            let list = async || list_reassignments(cluster, Some(&names)).await;
+            let under_way = cluster.retry("listPartitionReassignments", list).await?;
+            for ended in self
+                .running
+                .extract_if(.., |it| !under_way.contains_key(&it.name))
+            {
+                self.progress.count(ended);
+            }
+            let (copied, silent) = copied_so_far(cluster, &self.running).await;
+            self.progress.show(copied, &silent)?;
+            if self.running.len() < names.len() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Cancels the tool's moves, which would otherwise go on without a throttle, and removes the throttles.
+    async fn stop(&mut self) -> Result<()> {
+        let wanted = Wanted::from_iter(self.own().iter().map(|it| (it.name.clone(), None)));
+        let ended = ResponseError::NoReassignmentInProgress.code();
+        reassign(self.cluster, &wanted, true, &[UNKNOWN_TOPIC, ended]).await?;
+        self.throttles.cover(&[]).await
+    }
+}
+
+async fn start(cluster: &Cluster, moves: &[&Move]) -> Result<()> {
+    let wanted = moves
+        .iter()
+        .map(|it| (it.name.clone(), Some(it.to.clone())));
+    // The controller then refuses a move whose partition has got another replication factor since the plan was made.
+    let drops_observer = |it: &&Move| it.to.len() < it.under_way.as_ref().unwrap_or(&it.from).len();
+    let may_change_factor = moves.iter().any(drops_observer);
+    reassign(
+        cluster,
+        &wanted.collect(),
+        may_change_factor,
+        &[UNKNOWN_TOPIC],
+    )
+    .await
+}
+
+/// Asks for new replicas. Only the `harmless` error codes pass.
+async fn reassign(
+    cluster: &Cluster,
+    wanted: &Wanted,
+    may_change_factor: bool,
+    harmless: &[i16],
+) -> Result<()> {
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let attempt = async || match alter(cluster, wanted, may_change_factor).await {
+        // Older brokers cannot be asked to keep the replication factor.
+        Err(error) if error.is_unsupported() => alter(cluster, wanted, true).await,
+        answer => answer,
+    };
+    let refused = cluster
+        .retry("alterPartitionReassignments", attempt)
+        .await?;
+    match refused
+        .iter()
+        .find(|(_, error)| !harmless.contains(&error.code))
+    {
+        Some((partition, error)) => bail!("Cannot reassign {partition}: {}", error.message),
+        None => Ok(()),
+    }
+}
+
+/// How many bytes the new replicas of these moves have, and the brokers that did not say.
+async fn copied_so_far(cluster: &Cluster, moves: &[&Move]) -> (u64, Vec<i32>) {
+    let mut by_broker: BTreeMap<i32, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
+    for one in moves {
+        for broker in one.added() {
+            by_broker
+                .entry(broker)
+                .or_default()
+                .insert(&one.name, one.bytes);
+        }
+    }
+    let (mut copied, mut silent) = (0, Vec::new());
+    for (broker, planned) in by_broker {
+        let topics = by_topic(planned.keys().copied()).into_iter();
+        let topics = topics.map(|(topic, partitions)| DescribableLogDirTopic {
+            topic: StrBytes::from_string(topic.to_owned()),
+            partitions,
+        });
+        let request = DescribeLogDirsRequest {
+            topics: Some(topics.collect()),
+        };
+        let Ok(Ok(dirs)) = timeout(PATIENCE_FOR_SIZES, cluster.try_node(broker, &request)).await
+        else {
+            silent.push(broker);
+            continue;
+        };
+        for (name, bytes) in replica_sizes(&dirs) {
+            copied += planned.get(&name).map_or(0, |planned| bytes.min(*planned));
+        }
+    }
+    (copied, silent)
+}
+
+/// Gives the partitions their preferred leaders, and checks the outcome.
+async fn finish(
+    cluster: &Cluster,
+    drain: &[i32],
+    survey: &Survey,
+    moves: &[Move],
+    reorders: &[&Move],
+) -> Result<()> {
+    for some in reorders.chunks(PER_REQUEST) {
+        start(cluster, some).await?;
+    }
+    let moved = moves.iter().map(|it| &it.name);
+    let to_elect = Vec::from_iter(BTreeSet::from_iter(moved.chain(&survey.wrongly_led)));
+    for some in to_elect.chunks(PER_REQUEST) {
+        let partitions = some.iter().copied().cloned().collect();
+        for (partition, error) in elect_preferred(cluster, &partitions).await? {
+            if error.code != UNKNOWN_TOPIC {
+                warn(&format!(
+                    "{partition} keeps its leader for now: {}",
+                    error.message
+                ));
+            }
+        }
+    }
+    let replicas = until_shown(cluster, moves).await?;
+    for id in drain {
+        let left = replicas.values().filter(|it| it.contains(id)).count();
+        ensure!(
+            left == 0,
+            "Broker {id} has got {left} replica(s) meanwhile. Cordon it, and run the command again."
+        );
+    }
+    Ok(())
+}
+
+/// Waits until the metadata shows the moves, and returns the replicas of all partitions.
+async fn until_shown(
+    cluster: &Cluster,
+    moves: &[Move],
+) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
+    let look = async || {
+        let mut replicas = BTreeMap::new();
+        for topic in cluster.metadata(None).await?.topics {
+            let name = topic.name.unwrap_or_default();
+            for partition in topic.partitions {
+                let ids = Vec::from_iter(partition.replica_nodes.iter().map(|id| id.0));
+                replicas.insert(
+                    TopicPartition::new(name.0.as_str(), partition.partition_index),
+                    ids,
+                );
+            }
+        }
+        let differs = |it: &&Move| replicas.get(&it.name).is_some_and(|ids| *ids != it.to);
+        match moves.iter().find(differs) {
+            None => Ok(replicas),
+            Some(one) => {
+                let text = format!(
+                    "{} is not where the plan put it; somebody may have changed it",
+                    one.name
+                );
+                // Retriable, since a broker learns of a change after the controller.
+                Err(KafkaError::new(
+                    ResponseError::RequestTimedOut.code(),
+                    Some(&text),
+                ))
+            }
+        }
+    };
+    Ok(cluster.retry("metadata", look).await?)
+}

@@ -1,0 +1,154 @@
+//! `rebalance`: evens out the replicas, leaders and bytes of the brokers, and empties those that are to leave.
+//!
+//! Apache Kafka has no such script. The tool keeps no state of its own: what an interrupted run has left, the next one
+//! finds in the cluster.
+
+mod execute;
+mod plan;
+mod print;
+mod progress;
+mod survey;
+mod throttles;
+
+use std::io::Write;
+use std::num::NonZeroUsize;
+
+use anyhow::Result;
+use clap::Args;
+use highwater_cluster_client::admin::TopicPartition;
+
+use self::survey::Survey;
+use crate::cluster_options::ClusterOptions;
+use crate::printable::Printable;
+
+/// Options of the tool.
+#[derive(Debug, Args)]
+pub struct RebalanceArguments {
+    #[command(flatten)]
+    cluster: ClusterOptions,
+
+    /// Move all replicas off these brokers
+    #[arg(long, value_name = "ID,...", value_delimiter = ',')]
+    drain: Vec<i32>,
+
+    /// Carry the plan out; without this it is only printed
+    #[arg(long)]
+    execute: bool,
+
+    /// With --execute: maximum bytes per second that a broker sends, and receives, for the moves
+    #[arg(long, value_name = "BYTES", default_value_t = 50 << 20, requires = "execute",
+          value_parser = clap::value_parser!(i64).range(1..))]
+    throttle: i64,
+
+    /// With --execute: how many partitions move at a time
+    #[arg(long, value_name = "COUNT", default_value = "5", requires = "execute")]
+    max_moving: NonZeroUsize,
+}
+
+/// A partition that gets other replicas, or another order of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Move {
+    name: TopicPartition,
+    /// The replicas that have its records.
+    from: Vec<i32>,
+    to: Vec<i32>,
+    /// The size of one replica.
+    bytes: u64,
+    /// Where a reassignment is taking it already.
+    under_way: Option<Vec<i32>>,
+}
+
+impl Move {
+    /// The brokers that copy the partition.
+    fn added(&self) -> impl Iterator<Item = i32> {
+        self.to.iter().copied().filter(|id| !self.from.contains(id))
+    }
+
+    fn bytes_to_copy(&self) -> u64 {
+        self.bytes * self.added().count() as u64
+    }
+
+    /// Whether only the order changes, which the controller does at once.
+    fn only_reorders(&self) -> bool {
+        self.under_way.is_none() && self.from.iter().all(|id| self.to.contains(id))
+    }
+
+    fn is_started(&self) -> bool {
+        self.under_way.as_ref() == Some(&self.to)
+    }
+}
+
+/// Runs the tool. The progress bar needs the output with its control characters.
+pub(super) async fn run(arguments: RebalanceArguments, raw: &mut dyn Write) -> Result<()> {
+    let cluster = arguments.cluster.cluster()?;
+    let survey = survey::survey(&cluster, &arguments.drain).await?;
+    let targets = plan::plan(&survey.brokers, &survey.partitions)?;
+    let moves = moves(&survey, &targets);
+    let printed = print::plan(
+        &survey,
+        &targets,
+        &moves,
+        arguments.execute,
+        &mut Printable(raw),
+    );
+    if !arguments.execute {
+        return Ok(printed?);
+    }
+    printed
+        .and_then(|()| raw.flush())
+        .map_err(progress::unwritable)?;
+    execute::execute(&cluster, &arguments, &survey, &moves, raw).await
+}
+
+/// The moves that lead to the targets, those that are under way first.
+fn moves(survey: &Survey, targets: &[Vec<i32>]) -> Vec<Move> {
+    let mut moves = Vec::new();
+    for (partition, target) in survey.partitions.iter().zip(targets) {
+        let mut from = partition.replicas.clone();
+        let reassignment = survey.under_way.get(&partition.name);
+        if let Some(reassignment) = reassignment {
+            from.clone_from(&reassignment.replicas);
+            from.retain(|id| !reassignment.adding.contains(id));
+        }
+        if reassignment.is_some() || from != *target {
+            moves.push(Move {
+                name: partition.name.clone(),
+                from,
+                to: target.clone(),
+                bytes: partition.bytes,
+                under_way: reassignment.map(|_| partition.replicas.clone()),
+            });
+        }
+    }
+    moves.sort_by_key(|it| it.under_way.is_none());
+    moves
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options;
+
+    fn parse(line: &str) -> Result<RebalanceArguments> {
+        options::parse(&format!("--bootstrap-server h:1 {line}"))
+    }
+
+    #[test]
+    fn several_brokers_can_be_drained() {
+        let arguments = parse("--drain 4,5 --drain 7").expect("parses");
+        assert_eq!(arguments.drain, [4, 5, 7]);
+    }
+
+    #[test]
+    fn limits_are_positive_and_need_execute() {
+        assert!(parse("--execute --throttle 1 --max-moving 1").is_ok());
+        for line in [
+            "--throttle 1",
+            "--max-moving 1",
+            "--execute --throttle 0",
+            "--execute --max-moving 0",
+        ] {
+            assert!(parse(line).is_err(), "{line}");
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Where the replicas are while a plan is being made, and which steps are allowed.
+//!
+//! Brokers and partitions are named by their indexes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use fastrand::Rng;
+
+use super::{Broker, BrokerState, Partition};
+
+/// What a broker can pass on to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// A replica, with the preferred leadership if it has that.
+    Replica,
+    /// The preferred leadership alone, to another replica.
+    Leader,
+}
+
+impl Role {
+    /// Those of a partition's voters that have the role.
+    pub(super) fn among(self, voters: &[usize]) -> &[usize] {
+        match self {
+            Role::Replica => voters,
+            Role::Leader => &voters[..voters.len().min(1)],
+        }
+    }
+}
+
+/// What a broker has.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub(super) replicas: i64,
+    pub(super) leaders: i64,
+    pub(super) bytes: i64,
+}
+
+impl Totals {
+    pub(super) fn of(self, role: Role) -> i64 {
+        match role {
+            Role::Replica => self.replicas,
+            Role::Leader => self.leaders,
+        }
+    }
+}
+
+/// A partition and its place.
+#[derive(Debug)]
+pub(super) struct Placed<'a> {
+    pub(super) found: &'a Partition,
+    /// The index of `found` among the partitions that were given.
+    position: usize,
+    topic: usize,
+    /// The replicas that are no observers, the preferred leader first.
+    pub(super) voters: Vec<usize>,
+    /// The voters before the plan.
+    original: Vec<usize>,
+    /// The replicas that observe, without those on drained brokers.
+    observers: Vec<usize>,
+    /// Whether it must stay as it is.
+    pub(super) is_fixed: bool,
+}
+
+/// All partitions and their places.
+#[derive(Debug)]
+pub(super) struct Layout<'a> {
+    pub(super) brokers: &'a [Broker],
+    /// For each broker, the first broker of its rack.
+    racks: Vec<usize>,
+    /// Shuffled, so that neighbours are a fair sample.
+    pub(super) partitions: Vec<Placed<'a>>,
+    /// For each broker, the partitions of which it is a voter.
+    pub(super) held: Vec<BTreeSet<usize>>,
+    /// By broker.
+    pub(super) totals: Vec<Totals>,
+    /// By topic, then by broker.
+    topic_totals: Vec<Vec<Totals>>,
+    /// Its seed is fixed, so that the plan that was printed is the one that is carried out.
+    pub(super) random: Rng,
+}
+
+impl<'a> Layout<'a> {
+    /// The cluster as it is.
+    ///
+    /// # Errors
+    /// When a replica is on none of `brokers`.
+    pub(super) fn new(brokers: &'a [Broker], partitions: &'a [Partition]) -> Result<Self> {
+        let indexes = BTreeMap::from_iter(brokers.iter().map(|it| it.id).zip(0..));
+        let mut topics = BTreeMap::new();
+        let mut all = Vec::with_capacity(partitions.len());
+        for (position, found) in partitions.iter().enumerate() {
+            let (mut voters, mut observers) = (Vec::new(), Vec::new());
+            let mut is_fixed = found.is_offline;
+            for id in &found.replicas {
+                let broker: usize = *indexes.get(id).with_context(|| {
+                    format!("Broker {id} has replicas but is not running. Start it, or give --drain {id}.")
+                })?;
+                is_fixed |= brokers[broker].state == BrokerState::Cordoned;
+                if !found.observers.contains(id) {
+                    voters.push(broker);
+                } else if brokers[broker].state != BrokerState::Drained {
+                    observers.push(broker);
+                }
+            }
+            let next_topic = topics.len();
+            all.push(Placed {
+                found,
+                position,
+                topic: *topics.entry(&found.name.topic).or_insert(next_topic),
+                original: voters.clone(),
+                voters,
+                observers,
+                is_fixed,
+            });
+        }
+        let mut random = Rng::with_seed(0);
+        random.shuffle(&mut all);
+        let first_of_rack = |of: &Broker| brokers.iter().position(|it| it.rack == of.rack);
+        let mut layout = Layout {
+            brokers,
+            racks: brokers.iter().filter_map(first_of_rack).collect(),
+            partitions: all,
+            held: vec![BTreeSet::new(); brokers.len()],
+            totals: vec![Totals::default(); brokers.len()],
+            topic_totals: vec![vec![Totals::default(); brokers.len()]; topics.len()],
+            random,
+        };
+        for partition in 0..partitions.len() {
+            layout.count(partition, 1);
+            for voter in &layout.partitions[partition].voters {
+                layout.held[*voter].insert(partition);
+            }
+        }
+        Ok(layout)
+    }
+
+    /// The brokers that are evened out.
+    pub(super) fn open(&self) -> impl Iterator<Item = usize> + Clone + use<'a> {
+        let brokers = self.brokers;
+        (0..brokers.len()).filter(move |broker| brokers[*broker].state == BrokerState::Open)
+    }
+
+    /// The size of one replica.
+    pub(super) fn bytes(&self, partition: usize) -> i64 {
+        self.partitions[partition].found.bytes as i64
+    }
+
+    /// What a broker has of the partition's topic.
+    pub(super) fn of_topic(&self, partition: usize, broker: usize) -> Totals {
+        self.topic_totals[self.partitions[partition].topic][broker]
+    }
+
+    pub(super) fn leads(&self, broker: usize, partition: usize) -> bool {
+        self.partitions[partition].voters.first() == Some(&broker)
+    }
+
+    /// Whether the broker could become another voter of the partition.
+    pub(super) fn may_take(&self, partition: usize, broker: usize) -> bool {
+        let placed = &self.partitions[partition];
+        let id = self.brokers[broker].id;
+        !placed.voters.contains(&broker) && !placed.found.observers.contains(&id)
+    }
+
+    /// How many voters other than `leaving` are in the rack of `broker`.
+    pub(super) fn rack_mates(&self, partition: usize, leaving: usize, broker: usize) -> usize {
+        let voters = self.partitions[partition].voters.iter();
+        let is_mate =
+            |voter: &&usize| **voter != leaving && self.racks[**voter] == self.racks[broker];
+        voters.filter(is_mate).count()
+    }
+
+    /// How many moves the plan gains if `from` passes its role on to the open broker `to`: 1 for a new move, 0 for
+    /// another destination of a move, -1 for a move that is taken back. `None` if it may not.
+    pub(super) fn price(&self, role: Role, partition: usize, from: usize, to: usize) -> Option<i8> {
+        let placed = &self.partitions[partition];
+        let is_allowed = match role {
+            Role::Leader => self.leads(from, partition) && placed.voters[1..].contains(&to),
+            Role::Replica => {
+                self.may_take(partition, to)
+                    && self.rack_mates(partition, from, to)
+                        <= self.rack_mates(partition, from, from)
+            }
+        };
+        let is_new = |broker| i8::from(!role.among(&placed.original).contains(&broker));
+        (is_allowed && !placed.is_fixed).then(|| is_new(to) - is_new(from))
+    }
+
+    /// Has `from` pass its role on. Passing it back restores the layout.
+    pub(super) fn pass(&mut self, role: Role, partition: usize, from: usize, to: usize) {
+        self.count(partition, -1);
+        for voter in &mut self.partitions[partition].voters {
+            if *voter == from {
+                *voter = to;
+            } else if *voter == to {
+                *voter = from;
+            }
+        }
+        if role == Role::Replica {
+            self.held[from].remove(&partition);
+            self.held[to].insert(partition);
+        }
+        self.count(partition, 1);
+    }
+
+    /// Adds the partition to its brokers' totals so many times.
+    fn count(&mut self, partition: usize, times: i64) {
+        let bytes = self.bytes(partition);
+        let placed = &self.partitions[partition];
+        for (position, &broker) in placed.voters.iter().chain(&placed.observers).enumerate() {
+            let of_topic = &mut self.topic_totals[placed.topic][broker];
+            for totals in [&mut self.totals[broker], of_topic] {
+                totals.replicas += times;
+                totals.leaders += times * i64::from(position == 0);
+                totals.bytes += times * bytes;
+            }
+        }
+    }
+
+    /// The replicas of each partition, in the order in which the partitions were given.
+    pub(super) fn targets(&self) -> Vec<Vec<i32>> {
+        let mut targets = vec![Vec::new(); self.partitions.len()];
+        for placed in &self.partitions {
+            let replicas = placed.voters.iter().chain(&placed.observers);
+            let replicas = Vec::from_iter(replicas.map(|broker| self.brokers[*broker].id));
+            let found = &placed.found.replicas;
+            // Another order of the followers is not worth a request.
+            let is_same = placed.voters.first() == placed.original.first()
+                && found.iter().all(|id| replicas.contains(id));
+            targets[placed.position] = if is_same { found.clone() } else { replicas };
+        }
+        targets
+    }
+}

@@ -1,0 +1,117 @@
+//! Where the replicas of a cluster should be. Pure: the same cluster gives the same plan.
+//!
+//! Drained brokers are emptied first. Then replicas, leaders and bytes are evened out, in this order of importance,
+//! until no step improves any of them. Whether a step is allowed and is an improvement depends only on where the
+//! replicas are at that moment, so a cluster that has followed a plan gets an empty one.
+
+mod counts;
+mod exchanges;
+mod layout;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+
+use anyhow::{Context as _, Result, ensure};
+use highwater_cluster_client::admin::TopicPartition;
+
+use self::layout::{Layout, Role};
+
+/// What a plan may do with a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BrokerState {
+    /// It gets its share.
+    Open,
+    /// The controller refuses every list of replicas that names it, so its partitions stay as they are.
+    Cordoned,
+    /// It gives up all replicas.
+    Drained,
+}
+
+/// A broker that runs, or that is drained.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Broker {
+    pub(super) id: i32,
+    /// Brokers without a rack are one rack.
+    pub(super) rack: Option<String>,
+    pub(super) state: BrokerState,
+}
+
+/// A partition as the plan finds it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Partition {
+    pub(super) name: TopicPartition,
+    /// Its brokers, the preferred leader first.
+    pub(super) replicas: Vec<i32>,
+    /// The brokers on which a replica of its topic only observes. Such a replica neither comes nor moves.
+    pub(super) observers: Vec<i32>,
+    /// The size of one replica.
+    pub(super) bytes: u64,
+    /// Whether it lacks a leader or a replica, so that a reassignment would not end.
+    pub(super) is_offline: bool,
+}
+
+/// The replicas that each of the partitions should have, in their order.
+///
+/// # Errors
+/// When a replica is on none of `brokers`, or cannot leave a drained one.
+pub(super) fn plan(brokers: &[Broker], partitions: &[Partition]) -> Result<Vec<Vec<i32>>> {
+    let mut layout = Layout::new(brokers, partitions)?;
+    drain(&mut layout)?;
+    loop {
+        let mut has_changed = counts::even_out(&mut layout, Role::Replica);
+        has_changed |= counts::even_out(&mut layout, Role::Leader);
+        // Exchanges cost further moves, so they come only when the counts can get no better without them.
+        if !(has_changed
+            || exchanges::even_out_leaders(&mut layout)
+            || exchanges::even_out_bytes(&mut layout))
+        {
+            return Ok(layout.targets());
+        }
+    }
+}
+
+/// Moves every replica off the drained brokers, the largest first.
+fn drain(layout: &mut Layout<'_>) -> Result<()> {
+    let mut partitions = Vec::from_iter(0..layout.partitions.len());
+    partitions.sort_by_key(|partition| Reverse(layout.bytes(*partition)));
+    let brokers = layout.brokers.iter().enumerate();
+    for (from, broker) in brokers.filter(|(_, broker)| broker.state == BrokerState::Drained) {
+        for &partition in &partitions {
+            let placed = &layout.partitions[partition];
+            let Partition { name, replicas, .. } = placed.found;
+            if !replicas.contains(&broker.id) {
+                continue;
+            }
+            let refusal = format!("Cannot drain broker {}: {name}", broker.id);
+            ensure!(
+                !placed.found.is_offline,
+                "{refusal} has no leader, or a replica that is offline."
+            );
+            ensure!(
+                !placed.is_fixed,
+                "{refusal} is also on a cordoned broker. Drain that one too, or lift its cordon."
+            );
+            if !placed.voters.contains(&from) {
+                continue;
+            }
+            let free = layout.open().filter(|to| layout.may_take(partition, *to));
+            let to = free.min_by_key(|&to| {
+                (
+                    layout.rack_mates(partition, from, to),
+                    layout.of_topic(partition, to).replicas,
+                    layout.totals[to].replicas,
+                    layout.totals[to].bytes,
+                )
+            });
+            let to = to.with_context(|| {
+                let count = replicas.len();
+                format!(
+                    "{refusal} has {count} replica(s), and too few brokers would be left for them."
+                )
+            })?;
+            layout.pass(Role::Replica, partition, from, to);
+        }
+    }
+    Ok(())
+}

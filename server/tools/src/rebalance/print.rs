@@ -1,0 +1,136 @@
+//! The plan as a person reads it.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+
+use super::Move;
+use super::plan::{Broker, BrokerState};
+use super::survey::Survey;
+use crate::lists::joined;
+use crate::table::Table;
+
+/// What a broker has.
+#[derive(Debug, Clone, Copy, Default)]
+struct Share {
+    replicas: u64,
+    leaders: u64,
+    bytes: u64,
+}
+
+/// Prints the moves, what each broker has before and after them, and a summary.
+pub(super) fn plan(
+    survey: &Survey,
+    targets: &[Vec<i32>],
+    moves: &[Move],
+    is_executed: bool,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    if !moves.is_empty() {
+        let mut table = Table::new(moves);
+        table.column("PARTITION", |it| &it.name);
+        table.column("FROM", |it| joined(&it.from));
+        table.column("TO", |it| joined(&it.to));
+        table.column("COPIES", |it| match it {
+            _ if it.only_reorders() => "nothing".to_owned(),
+            _ if it.is_started() => format!("{} (under way)", size(it.bytes_to_copy())),
+            _ => size(it.bytes_to_copy()),
+        });
+        print_table(&table, out)?;
+    }
+    brokers(survey, targets, out)?;
+    let is_cordoned = |broker: &&Broker| broker.state == BrokerState::Cordoned;
+    for Broker { id, .. } in survey.brokers.iter().filter(is_cordoned) {
+        writeln!(
+            out,
+            "Broker {id} is cordoned: it gets nothing, and its partitions stay as they are."
+        )?;
+    }
+    let offline = survey.partitions.iter().filter(|it| it.is_offline).count();
+    if offline > 0 {
+        writeln!(
+            out,
+            "{offline} partition(s) lack a leader or a replica, and stay as they are."
+        )?;
+    }
+    let tasks = tasks(survey, moves);
+    if tasks.is_empty() {
+        return writeln!(out, "Nothing to do.");
+    }
+    writeln!(out, "Plan: {}.", tasks.join("; "))?;
+    if !is_executed {
+        writeln!(out, "Add --execute to carry it out.")?;
+    }
+    Ok(())
+}
+
+fn tasks(survey: &Survey, moves: &[Move]) -> Vec<String> {
+    let mut tasks = Vec::new();
+    let copies = moves.iter().filter(|it| !it.only_reorders()).count();
+    if copies > 0 {
+        let replicas: usize = moves.iter().map(|it| it.added().count()).sum();
+        let bytes = size(moves.iter().map(Move::bytes_to_copy).sum());
+        tasks.push(format!(
+            "move {replicas} replica(s) of {copies} partition(s), {bytes}"
+        ));
+    }
+    let mut elections = survey.wrongly_led.clone();
+    let newly_led = moves.iter().filter(|it| it.from.first() != it.to.first());
+    elections.extend(newly_led.map(|it| it.name.clone()));
+    if !elections.is_empty() {
+        tasks.push(format!("change {} leader(s)", elections.len()));
+    }
+    if !survey.leftovers.topics.is_empty() {
+        tasks.push("remove the throttles of an earlier run".to_owned());
+    }
+    tasks
+}
+
+fn brokers(survey: &Survey, targets: &[Vec<i32>], out: &mut dyn Write) -> io::Result<()> {
+    let mut shares: BTreeMap<i32, [Share; 2]> = BTreeMap::new();
+    for (partition, target) in survey.partitions.iter().zip(targets) {
+        for (when, replicas) in [&partition.replicas, target].into_iter().enumerate() {
+            for (position, id) in replicas.iter().enumerate() {
+                let share = &mut shares.entry(*id).or_default()[when];
+                share.replicas += 1;
+                share.leaders += u64::from(position == 0);
+                share.bytes += partition.bytes;
+            }
+        }
+    }
+    let change = |broker: &Broker, text: fn(Share) -> String| match shares
+        .get(&broker.id)
+        .copied()
+        .unwrap_or_default()
+        .map(text)
+    {
+        [before, after] if before == after => before,
+        [before, after] => format!("{before} -> {after}"),
+    };
+    let mut table = Table::new(&survey.brokers);
+    table.column("BROKER", |it| it.id);
+    table.column("RACK", |it| it.rack.as_deref().unwrap_or("-"));
+    table.column("REPLICAS", |it| {
+        change(it, |share| share.replicas.to_string())
+    });
+    table.column("LEADERS", |it| {
+        change(it, |share| share.leaders.to_string())
+    });
+    table.column("SIZE", |it| change(it, |share| size(share.bytes)));
+    print_table(&table, out)
+}
+
+fn print_table<Row>(table: &Table<'_, Row>, out: &mut dyn Write) -> io::Result<()> {
+    for line in table.text("", "\n").lines() {
+        writeln!(out, "{}", line.trim_end())?;
+    }
+    writeln!(out)
+}
+
+/// Bytes in the largest unit that leaves at least one.
+pub(super) fn size(bytes: u64) -> String {
+    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    match units.into_iter().find(|(_, bits)| bytes >> bits > 0) {
+        Some((unit, bits)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
+        None => format!("{bytes} B"),
+    }
+}

@@ -1,0 +1,177 @@
+//! What the cluster says of its brokers and partitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, ensure};
+use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
+use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType, TopicPartition};
+use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
+use kafka_protocol::protocol::StrBytes;
+
+use super::plan::{Broker, BrokerState, Partition};
+use super::throttles::Leftovers;
+use crate::reassign::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
+use crate::topics::{Reassignment, list_reassignments};
+
+/// How many topics or partitions one request names.
+pub(super) const PER_REQUEST: usize = 1000;
+/// The code for a topic that has been deleted meanwhile.
+pub(super) const UNKNOWN_TOPIC: i16 = ResponseError::UnknownTopicOrPartition.code();
+
+/// Settings by topic, then by key.
+pub(super) type TopicSettings = BTreeMap<String, BTreeMap<String, String>>;
+
+/// The cluster as it will be once the reassignments under way have ended.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// In the order of their ids.
+    pub(super) brokers: Vec<Broker>,
+    /// In the order of their names.
+    pub(super) partitions: Vec<Partition>,
+    pub(super) under_way: BTreeMap<TopicPartition, Reassignment>,
+    /// The partitions that another replica leads than the preferred one.
+    pub(super) wrongly_led: BTreeSet<TopicPartition>,
+    pub(super) leftovers: Leftovers,
+}
+
+/// Asks for all that a plan needs. The brokers of `drain` need not be running.
+pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
+    let mut survey = Survey {
+        under_way: list_reassignments(cluster, None).await?,
+        ..Survey::default()
+    };
+    let metadata = cluster.metadata(None).await?;
+    let mut sizes = BTreeMap::new();
+    for node in &metadata.brokers {
+        let id = node.node_id.0;
+        let request = DescribeLogDirsRequest { topics: None };
+        let dirs = cluster.call_node("describeLogDirs", id, &request).await?;
+        KafkaError::check(dirs.error_code, None)?;
+        for (partition, bytes) in replica_sizes(&dirs) {
+            let largest: &mut u64 = sizes.entry(partition).or_default();
+            *largest = bytes.max(*largest);
+        }
+        let is_open = dirs.results.iter().any(|dir| !dir.is_cordoned);
+        survey.brokers.push(Broker {
+            id,
+            rack: node.rack.as_ref().map(ToString::to_string),
+            state: if is_open {
+                BrokerState::Open
+            } else {
+                BrokerState::Cordoned
+            },
+        });
+    }
+    let topics = metadata.topics.iter().filter_map(|it| it.name.as_ref());
+    let topics = Vec::from_iter(topics.map(|name| name.0.as_str()));
+    let settings = topic_settings(cluster, &topics).await?;
+    survey.leftovers = Leftovers::of(&settings);
+    survey.add_partitions(&metadata, &sizes, &settings, drain);
+    for id in drain {
+        survey.mark_drained(*id)?;
+    }
+    survey.brokers.sort_by_key(|broker| broker.id);
+    survey.partitions.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(survey)
+}
+
+impl Survey {
+    fn add_partitions(
+        &mut self,
+        metadata: &MetadataResponse,
+        sizes: &BTreeMap<TopicPartition, u64>,
+        settings: &TopicSettings,
+        drain: &[i32],
+    ) {
+        for topic in &metadata.topics {
+            let topic_name = topic.name.as_ref().map_or("", |name| name.0.as_str());
+            let observers = settings
+                .get(topic_name)
+                .and_then(|it| it.get(OBSERVER_REPLICAS));
+            let observers = parse_observers(observers.map_or("", String::as_str));
+            for found in &topic.partitions {
+                let name = TopicPartition::new(topic_name, found.partition_index);
+                let mut replicas = Vec::from_iter(found.replica_nodes.iter().map(|id| id.0));
+                if let Some(reassignment) = self.under_way.get(&name) {
+                    replicas.clone_from(&reassignment.replicas);
+                    replicas.retain(|id| !reassignment.removing.contains(id));
+                }
+                let leader = found.leader_id.0;
+                if leader >= 0 && replicas.first() != Some(&leader) {
+                    self.wrongly_led.insert(name.clone());
+                }
+                let mut offline = found.offline_replicas.iter().map(|id| id.0);
+                let stays = |id| replicas.contains(&id) && !drain.contains(&id);
+                self.partitions.push(Partition {
+                    is_offline: leader < 0 || offline.any(stays),
+                    bytes: sizes.get(&name).copied().unwrap_or(0),
+                    observers: observers.iter().map(|id| id.0).collect(),
+                    replicas,
+                    name,
+                });
+            }
+        }
+    }
+
+    fn mark_drained(&mut self, id: i32) -> Result<()> {
+        let state = BrokerState::Drained;
+        if let Some(broker) = self.brokers.iter_mut().find(|broker| broker.id == id) {
+            broker.state = state;
+            return Ok(());
+        }
+        let replicas = self.partitions.iter().map(|it| &it.replicas);
+        let mut replicas = replicas.chain(self.under_way.values().map(|it| &it.replicas));
+        ensure!(
+            replicas.any(|replicas| replicas.contains(&id)),
+            "Cannot drain broker {id}: it is not running and has no replicas."
+        );
+        self.brokers.push(Broker {
+            id,
+            rack: None,
+            state,
+        });
+        Ok(())
+    }
+}
+
+/// The size of each replica of a broker, without the copies that move between its directories.
+pub(super) fn replica_sizes(
+    dirs: &DescribeLogDirsResponse,
+) -> impl Iterator<Item = (TopicPartition, u64)> {
+    let topics = dirs.results.iter().flat_map(|dir| &dir.topics);
+    topics.flat_map(|topic| {
+        let replicas = topic.partitions.iter().filter(|it| !it.is_future_key);
+        replicas.map(|replica| {
+            let name = TopicPartition::new(topic.name.as_str(), replica.partition_index);
+            (name, replica.partition_size.max(0) as u64)
+        })
+    })
+}
+
+/// The observers and the throttled replicas of those topics that still exist.
+pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result<TopicSettings> {
+    let keys = [OBSERVER_REPLICAS, LEADER_REPLICAS, FOLLOWER_REPLICAS];
+    let resource = |topic: &&str| {
+        DescribeConfigsResource::default()
+            .with_resource_type(ResourceType::Topic as i8)
+            .with_resource_name(StrBytes::from_string((*topic).to_owned()))
+            .with_configuration_keys(Some(keys.map(StrBytes::from_static_str).into()))
+    };
+    let mut settings = TopicSettings::new();
+    for some in topics.chunks(PER_REQUEST) {
+        let resources = some.iter().map(resource).collect();
+        let request = DescribeConfigsRequest::default().with_resources(resources);
+        let results = cluster.call_any("describeConfigs", &request).await?.results;
+        for result in results.iter().filter(|it| it.error_code != UNKNOWN_TOPIC) {
+            KafkaError::check(result.error_code, result.error_message.as_deref())?;
+            let configs = result.configs.iter();
+            let values = configs
+                .filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string())));
+            settings.insert(result.resource_name.to_string(), values.collect());
+        }
+    }
+    Ok(settings)
+}

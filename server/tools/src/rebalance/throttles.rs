@@ -1,0 +1,271 @@
+//! The throttles of a rebalance, which it must tell from anybody else's even after it was killed.
+//!
+//! A topic's list of throttled replicas therefore carries that knowledge, in entries for a partition that no topic has:
+//!
+//! ```text
+//! 3:1,3:2,2147483647:1,2147483647:2,2147483647:2147483647,7:1
+//! ```
+//!
+//! What stands before the last of those is the tool's own: the replicas that it throttles, and the brokers whose rate
+//! it has set. A rate is noted there before it is set, and removed before the note is.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Result;
+use highwater_cluster_client::admin::{Cluster, ConfigChanges, ResourceType, TopicPartition};
+
+use super::Move;
+use super::survey::{TopicSettings, UNKNOWN_TOPIC, topic_settings};
+use crate::error::warn;
+use crate::reassign::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
+
+/// The partition of an entry that notes a broker's rate.
+const NOTE: i32 = i32::MAX;
+/// The last of the tool's own entries.
+const END: &str = "2147483647:2147483647";
+/// The sources of a setting that was made at run time, for one broker or for all.
+const DYNAMIC_SOURCES: [i8; 2] = [2, 3];
+
+/// One of the two ends at which replication is throttled.
+struct Side {
+    rate: &'static str,
+    list: &'static str,
+    brokers: fn(&Move) -> Vec<i32>,
+}
+
+const SIDES: [Side; 2] = [
+    Side {
+        rate: LEADER_RATE,
+        list: LEADER_REPLICAS,
+        brokers: |it| it.from.clone(),
+    },
+    Side {
+        rate: FOLLOWER_RATE,
+        list: FOLLOWER_REPLICAS,
+        brokers: |it| it.added().collect(),
+    },
+];
+
+/// The throttles of this tool that are in the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Leftovers {
+    pub(super) topics: BTreeSet<String>,
+    /// The partitions that an earlier run was moving.
+    pub(super) partitions: BTreeSet<TopicPartition>,
+    /// Brokers and the keys of their rates.
+    rates: BTreeSet<(i32, &'static str)>,
+}
+
+impl Leftovers {
+    pub(super) fn of(settings: &TopicSettings) -> Self {
+        let mut found = Self::default();
+        for (topic, values) in settings {
+            for side in &SIDES {
+                let Some((own, _)) = values.get(side.list).and_then(|it| it.split_once(END)) else {
+                    continue;
+                };
+                found.topics.insert(topic.clone());
+                for (partition, broker) in entries(own).filter_map(pair) {
+                    match partition {
+                        NOTE => found.rates.insert((broker, side.rate)),
+                        _ => found
+                            .partitions
+                            .insert(TopicPartition::new(topic, partition)),
+                    };
+                }
+            }
+        }
+        found
+    }
+}
+
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|it| !it.is_empty())
+}
+
+fn pair(entry: &str) -> Option<(i32, i32)> {
+    let (partition, broker) = entry.split_once(':')?;
+    Some((partition.parse().ok()?, broker.parse().ok()?))
+}
+
+/// The list with `own` in place of the tool's earlier entries; `None` if nothing is left.
+fn rewritten(list: &str, own: &[(i32, i32)]) -> Option<String> {
+    let others = list.split_once(END).map_or(list, |(_, others)| others);
+    let others = Vec::from_iter(entries(others));
+    let mut all = Vec::new();
+    // A star throttles every replica already, and allows nothing beside it.
+    if !own.is_empty() && others != ["*"] {
+        let own = own
+            .iter()
+            .map(|(partition, id)| format!("{partition}:{id}"));
+        all.extend(own.filter(|entry| !others.contains(&entry.as_str())));
+        all.push(END.to_owned());
+    }
+    all.extend(others.into_iter().map(str::to_owned));
+    (!all.is_empty()).then(|| all.join(","))
+}
+
+/// The throttles of one run.
+pub(super) struct Throttles<'a> {
+    cluster: &'a Cluster,
+    bytes_per_second: i64,
+    /// The topics whose lists may have entries of the tool.
+    topics: BTreeSet<String>,
+    /// The rates that the tool may have set.
+    rates: BTreeSet<(i32, &'static str)>,
+    are_rates_set: bool,
+}
+
+impl<'a> Throttles<'a> {
+    /// Takes over what earlier runs have left.
+    pub(super) fn new(cluster: &'a Cluster, bytes_per_second: i64, left: &Leftovers) -> Self {
+        Throttles {
+            cluster,
+            bytes_per_second,
+            topics: left.topics.clone(),
+            rates: left.rates.clone(),
+            are_rates_set: false,
+        }
+    }
+
+    /// Throttles these moves and no others; without any, removes all of the tool's throttles.
+    ///
+    /// Partitions that are not moving stay out of the lists, since what they replicate would count against the rate.
+    pub(super) async fn cover(&mut self, moves: &[&Move]) -> Result<()> {
+        if moves.is_empty() {
+            self.write_rates(None).await?;
+            self.rates.clear();
+            self.are_rates_set = false;
+        } else if !self.are_rates_set {
+            self.claim_rates().await?;
+        }
+        self.write_lists(moves).await?;
+        if !moves.is_empty() && !self.are_rates_set {
+            self.write_rates(Some(self.bytes_per_second)).await?;
+            self.are_rates_set = true;
+        }
+        Ok(())
+    }
+
+    /// Takes the rates that nobody else has set.
+    async fn claim_rates(&mut self) -> Result<()> {
+        for node in self.cluster.nodes().await? {
+            let (id, name) = (node.id, node.id.to_string());
+            let configs = self
+                .cluster
+                .describe_configs(ResourceType::Broker, &[&name], false)
+                .await?;
+            for Side { rate, .. } in SIDES {
+                let mut configs = configs.iter().flatten();
+                if !configs
+                    .any(|it| *it.name == *rate && DYNAMIC_SOURCES.contains(&it.config_source))
+                {
+                    self.rates.insert((id, rate));
+                } else if !self.rates.contains(&(id, rate)) {
+                    warn(&format!(
+                        "Broker {id} keeps its {rate}, which applies in place of --throttle."
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_rates(&self, value: Option<i64>) -> Result<()> {
+        if self.rates.is_empty() {
+            return Ok(());
+        }
+        let nodes = self.cluster.nodes().await?;
+        let mut changes: BTreeMap<String, ConfigChanges> = BTreeMap::new();
+        for (id, key) in &self.rates {
+            if nodes.iter().any(|node| node.id == *id) {
+                let change = ((*key).to_owned(), value.map(|it| it.to_string()));
+                changes.entry(id.to_string()).or_default().push(change);
+            } else if value.is_none() {
+                warn(&format!(
+                    "Broker {id} is not running, so its {key} stays. Delete it if the broker returns."
+                ));
+            }
+        }
+        let changes = Vec::from_iter(changes);
+        Ok(self
+            .cluster
+            .alter_configs(ResourceType::Broker, &changes)
+            .await?)
+    }
+
+    async fn write_lists(&mut self, moves: &[&Move]) -> Result<()> {
+        let moving = BTreeSet::from_iter(moves.iter().map(|it| it.name.topic.clone()));
+        self.topics.extend(moving.iter().cloned());
+        let topics = Vec::from_iter(self.topics.iter().map(String::as_str));
+        let mut changes = Vec::new();
+        for (topic, values) in topic_settings(self.cluster, &topics).await? {
+            let lists = SIDES.iter().map(|side| {
+                let list = values.get(side.list).map_or("", String::as_str);
+                let own = self.own_entries(side, &topic, moves);
+                (side.list.to_owned(), rewritten(list, &own))
+            });
+            let lists: ConfigChanges = lists.collect();
+            changes.push((topic, lists));
+        }
+        match self
+            .cluster
+            .alter_configs(ResourceType::Topic, &changes)
+            .await
+        {
+            Err(error) if error.code == UNKNOWN_TOPIC => {}
+            altered => altered?,
+        }
+        self.topics = moving;
+        Ok(())
+    }
+
+    fn own_entries(&self, side: &Side, topic: &str, moves: &[&Move]) -> Vec<(i32, i32)> {
+        let mut own = Vec::new();
+        for one in moves.iter().filter(|it| it.name.topic == topic) {
+            own.extend(
+                (side.brokers)(one)
+                    .into_iter()
+                    .map(|id| (one.name.partition, id)),
+            );
+        }
+        if moves.iter().any(|it| it.name.topic == topic) {
+            let rates = self.rates.iter().filter(|(_, key)| *key == side.rate);
+            own.extend(rates.map(|(id, _)| (NOTE, *id)));
+        }
+        own
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_as_it_was_once_the_own_entries_are_gone() {
+        for before in ["", "*", "7:1", "3:1,7:1"] {
+            let first = rewritten(before, &[(3, 1), (NOTE, 1)]).expect("a list");
+            let second = rewritten(&first, &[(4, 2), (NOTE, 1)]).expect("a list");
+            assert_eq!(rewritten(&second, &[]).unwrap_or_default(), before);
+        }
+        assert_eq!(rewritten("*", &[(3, 1)]).as_deref(), Some("*"));
+    }
+
+    #[test]
+    fn a_later_run_finds_only_what_an_earlier_one_has_set() {
+        let list = rewritten("7:1", &[(3, 1), (NOTE, 2)]).expect("a list");
+        let topic = |name: &str, list: &str| {
+            (
+                name.to_owned(),
+                [(LEADER_REPLICAS.to_owned(), list.to_owned())].into(),
+            )
+        };
+        let expected = Leftovers {
+            topics: ["ours".to_owned()].into(),
+            partitions: [TopicPartition::new("ours", 3)].into(),
+            rates: [(2, LEADER_RATE)].into(),
+        };
+        let settings = [topic("ours", &list), topic("theirs", "0:1")].into();
+        assert_eq!(Leftovers::of(&settings), expected);
+    }
+}

@@ -167,7 +167,11 @@ impl Connection {
                 return Ok(Poll::Ready(End::Broken));
             }
             self.handle_frames(cx);
-            // After it, so that a handler that has just begun is polled: nothing else would.
+            // A follower sends a request behind its parked fetch when one of its partitions cannot wait for that.
+            if self.ctx.session.is_follower() && self.is_behind_parked() {
+                self.hurry(cx);
+            }
+            // After the frames, so that a handler that has just begun is polled: nothing else would.
             let is_heavy = self.queue.request_bytes() >= MAX_IN_FLIGHT_BYTES && self.uses_pools();
             let answered = aside_if(is_heavy, || {
                 self.poll_running(cx);

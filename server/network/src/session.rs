@@ -155,8 +155,9 @@ impl Session {
         self.is_hurried.store(is_hurried, Relaxed);
     }
 
-    /// Waits for `future`, for a parked request that may be answered at any time. `None` when the client has gone, or
-    /// the broker needs the request's memory. A consumer would then ask again at once, so its connection rests a little.
+    /// Waits for `future`, for a parked request that may be answered at any time. `None` when the client has gone, a
+    /// follower has sent another request behind it, or the broker needs the request's memory. A consumer would then ask
+    /// again at once, so its connection rests a little.
     #[doc(hidden)]
     pub async fn long_poll<F: Future>(&self, future: F) -> Option<F::Output> {
         const REST_MS: u32 = 100;

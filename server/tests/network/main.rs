@@ -54,6 +54,8 @@ enum Ask {
     Grind,
     /// Parked until the client closes its side.
     AwaitClose,
+    /// As `LongPoll`, without weight and from a follower.
+    FollowerPoll,
 }
 
 const LARGE_BYTES: usize = 1 << 20;
@@ -109,7 +111,8 @@ impl RequestHandler for Script {
         }
         Dispatched::Done(if is(Ask::Park) || is(Ask::Heavy) {
             Reply::Parked(Box::pin(gated))
-        } else if is(Ask::LongPoll) {
+        } else if is(Ask::LongPoll) || is(Ask::FollowerPoll) {
+            ctx.session.fetches_as_follower(is(Ask::FollowerPoll));
             let ctx = ctx.clone();
             Reply::Parked(Box::pin(async move {
                 ctx.session.long_poll(gated).await;

@@ -368,3 +368,18 @@ fn listeners_know_their_real_port_and_may_advertise_another_host() {
         "{text}"
     );
 }
+
+#[test]
+fn a_request_behind_a_followers_long_poll_ends_that_one_alone() {
+    let served = Served::start();
+    let mut client = served.connect();
+    for round in 0..2 {
+        let mut ids = client.send(&[Ask::FollowerPoll]);
+        served.wait_until("it is parked", |served| served.handled().len() > 2 * round);
+        client.stream.set_nonblocking(true).unwrap();
+        assert!(client.stream.peek(&mut [0]).is_err());
+        client.stream.set_nonblocking(false).unwrap();
+        ids.extend(client.send(&[Ask::Read]));
+        assert_eq!(client.receive_many(2), ids);
+    }
+}

@@ -295,7 +295,8 @@ impl Connection {
         }
     }
 
-    fn hurry(&mut self, cx: &mut Context<'_>) {
+    /// Ends the long polls of the connection.
+    pub(super) fn hurry(&mut self, cx: &mut Context<'_>) {
         if self.queue.in_flight() > 0 && !std::mem::replace(&mut self.holdings.is_hurried, true) {
             self.ctx.session.hurry(true);
             cx.waker().wake_by_ref();

@@ -122,7 +122,8 @@ pub enum ReplicaOffset {
 }
 
 /// One broker that leads partitions which we follow. Each fetcher has its own, with its own
-/// connection. Dropping a future does not take the request back.
+/// connection. A fetcher asks about the offsets and epochs of many partitions at once, also while a
+/// fetch is on its way. Dropping a future does not take the request back.
 pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
     /// Fetches. The leader may take `max_wait_ms` to answer.
     ///
@@ -156,8 +157,14 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
         epoch: LeaderEpoch,
     ) -> BoxFuture<'_, Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError>>;
 
-    /// Gives the connection up; the next request makes a new one. The leader answers in the order
-    /// of the requests, so this is how not to wait for one that it has parked.
+    /// Asks the leader to answer now the fetch that it has parked. The future is dropped when that
+    /// answer comes. A leader need not do so, and by default it is not asked.
+    #[doc(hidden)]
+    fn hurry(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// Gives the connection up; the next request makes a new one.
     fn disconnect(&self);
 }
 

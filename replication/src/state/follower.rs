@@ -310,6 +310,17 @@ impl FollowerState {
     }
 }
 
+/// How long a partition rests, in ms, that the leader refuses when it has been followed for `followed_ms` in its leader
+/// epoch. At first the leader is likely to be just behind with the metadata, and writes will soon wait for this follower.
+/// So the rests begin short and grow to `longest_ms`, which is `replica.fetch.backoff.ms`.
+pub(crate) fn refusal_backoff_ms(error: LeaderError, followed_ms: i64, longest_ms: i64) -> i64 {
+    const SHORTEST_MS: i64 = 5;
+    match error {
+        LeaderError::Other(_) => longest_ms,
+        _ => (followed_ms / 2).max(SHORTEST_MS).min(longest_ms),
+    }
+}
+
 /// The high watermark of a follower after an answer with records: the leader's, as far as its own
 /// log reaches. It may go down, when a new leader knows less.
 #[must_use]

@@ -1,23 +1,38 @@
-//! The partitions of one fetcher: who adds and removes them is not who fetches them.
+//! The partitions of one fetcher, and which of them have changed since its last fetch. Who adds and removes them is
+//! not who fetches them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{replace, take};
 use std::sync::Arc;
 
 use highwater_storage::LeaderEpoch;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::session::Key;
+use super::session::{Change, Key, Wanted};
+use crate::runtime::leader_endpoint::{FetchPartition, TopicIdPartition};
 use crate::runtime::partition::Partition;
 use crate::state::follower::FollowerState;
 
-/// A partition that a fetcher follows.
-#[derive(Debug, Clone)]
+/// A partition from when it is added to a fetcher until it is taken off or added again. What is done for it after that
+/// has no effect.
+#[derive(Debug)]
 pub(super) struct Followed {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
-    /// `None` until the fetcher has looked at the log.
-    pub(super) state: Option<FollowerState>,
+    /// When it was added, by the context's clock.
+    pub(super) since_ms: i64,
+    /// Notified when the partition has changed without the fetcher, and when it is taken off.
+    pub(super) woken: Arc<Notify>,
+}
+
+/// What holds for all partitions of a fetch.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Limits {
+    /// `replica.fetch.max.bytes`.
+    pub(super) max_bytes: i32,
+    /// Whether throttled partitions have to wait.
+    pub(super) is_throttle_exceeded: bool,
 }
 
 /// The partitions of one fetcher.
@@ -29,126 +44,285 @@ pub(super) struct FollowedPartitions {
 
 #[derive(Debug, Default)]
 struct Inner {
-    followed: BTreeMap<Key, Followed>,
-    /// Counts what was added.
-    additions: u64,
+    entries: BTreeMap<Key, Entry>,
+    /// The partitions that have no state yet.
+    new: BTreeSet<Key>,
+    /// The partitions of which the next fetch may have something else to say than the last one.
+    changed: BTreeSet<Key>,
+    /// The partitions that are fetched only while the throttle is not exceeded.
+    throttled: BTreeSet<Key>,
+    /// When back-offs end, in ms.
+    back_offs: BTreeSet<(i64, Key)>,
+    /// The limits of the last fetch.
+    limits: Limits,
+    /// Whether an errand has ended since the last fetch.
+    has_returned: bool,
     has_ended: bool,
 }
 
+#[derive(Debug)]
+struct Entry {
+    followed: Arc<Followed>,
+    /// `None` until the fetcher has looked at the log.
+    state: Option<FollowerState>,
+    is_on_errand: bool,
+    /// See [`Wanted::is_joining`].
+    is_joining: bool,
+}
+
 impl FollowedPartitions {
-    /// Adds a partition, or begins with it anew in another leader epoch. Gives false when the
-    /// fetcher has ended: then another one is needed.
-    pub(super) fn add(&self, partition: Arc<Partition>, leader_epoch: LeaderEpoch) -> bool {
+    /// Adds a partition, or begins with it anew. Gives false when the fetcher has ended: then another one is needed.
+    pub(super) fn add(
+        &self,
+        partition: Arc<Partition>,
+        leader_epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> bool {
         {
             let mut inner = self.inner.lock();
             if inner.has_ended {
                 return false;
             }
-            inner.additions += 1;
-            let followed = Followed {
-                leader_epoch,
-                state: None,
-                partition,
-            };
-            inner.followed.insert(key_of(&followed.partition), followed);
+            inner.insert(partition, leader_epoch, now_ms);
         }
         self.changed.notify_one();
         true
     }
 
+    /// Begins anew with all partitions, for a fetcher that has lost its session and its errands.
+    pub(super) fn begin_anew(&self, now_ms: i64) {
+        let mut inner = self.inner.lock();
+        for entry in take(&mut inner.entries).into_values() {
+            let followed = &entry.followed;
+            let partition = Arc::clone(&followed.partition);
+            inner.insert(partition, followed.leader_epoch, now_ms);
+        }
+    }
+
     /// Takes a partition off. What the leader still answers for it is dropped.
     pub(super) fn remove(&self, key: &Key) {
-        self.inner.lock().followed.remove(key);
+        self.inner.lock().remove(key);
         self.changed.notify_one();
     }
 
-    /// Takes a partition off that cannot be followed, unless it was begun anew meanwhile.
+    /// Takes a partition off that cannot be followed.
     pub(super) fn remove_stale(&self, stale: &Followed) {
-        let key = key_of(&stale.partition);
         let mut inner = self.inner.lock();
-        let current = inner.followed.get(&key);
-        if current.is_some_and(|current| is_same(current, stale)) {
-            inner.followed.remove(&key);
+        if inner.entry(stale).is_some() {
+            inner.remove(&key_of(&stale.partition));
         }
     }
 
     /// Ends the fetcher if it has nothing to do; nothing can be added then.
     pub(super) fn end_if_empty(&self) -> bool {
         let mut inner = self.inner.lock();
-        inner.has_ended |= inner.followed.is_empty();
+        inner.has_ended |= inner.entries.is_empty();
         inner.has_ended
     }
 
-    /// A partition that is followed and was looked at.
-    pub(super) fn get(&self, key: &Key) -> Option<(Arc<Partition>, FollowerState)> {
-        let inner = self.inner.lock();
-        let followed = inner.followed.get(key)?;
-        Some((Arc::clone(&followed.partition), followed.state.clone()?))
+    /// How many partitions are followed.
+    pub(super) fn count(&self) -> usize {
+        self.inner.lock().entries.len()
     }
 
-    /// The partitions that were added and not looked at yet.
-    pub(super) fn new_ones(&self) -> Vec<Followed> {
+    /// Whether the partition was neither taken off nor added again.
+    pub(super) fn has(&self, followed: &Followed) -> bool {
+        self.inner.lock().entry(followed).is_some()
+    }
+
+    /// A partition that may take an answer.
+    pub(super) fn get(&self, key: &Key) -> Option<(Arc<Followed>, FollowerState)> {
         let inner = self.inner.lock();
-        let followed = inner.followed.values();
-        followed
-            .filter(|followed| followed.state.is_none())
-            .cloned()
+        let entry = inner.entries.get(key).filter(|entry| !entry.is_on_errand)?;
+        Some((Arc::clone(&entry.followed), entry.state.clone()?))
+    }
+
+    /// The partitions that were added since the last call. Each is to be [started](Self::start) or removed.
+    pub(super) fn take_new_ones(&self) -> Vec<Arc<Followed>> {
+        let mut inner = self.inner.lock();
+        let keys = take(&mut inner.new);
+        let entries = keys.iter().filter_map(|key| inner.entries.get(key));
+        entries.map(|entry| Arc::clone(&entry.followed)).collect()
+    }
+
+    /// Gives a partition its first state.
+    pub(super) fn start(&self, followed: &Followed, state: FollowerState) {
+        let mut inner = self.inner.lock();
+        inner.change(followed, |entry| entry.state = Some(state));
+    }
+
+    /// Changes the state of a partition.
+    pub(super) fn update(&self, followed: &Followed, change: impl FnOnce(&mut FollowerState)) {
+        let mut inner = self.inner.lock();
+        let backed_off = inner.change(followed, |entry| {
+            let state = entry.state.as_mut()?;
+            change(state);
+            state.backed_off_until_ms()
+        });
+        if let Some(until_ms) = backed_off.flatten() {
+            let key = key_of(&followed.partition);
+            inner.back_offs.insert((until_ms, key));
+        }
+    }
+
+    /// Has the next fetch look at a partition's log and settings again. Gives whether it is still followed.
+    pub(super) fn on_woken(&self, followed: &Followed) -> bool {
+        let is_followed = self.inner.lock().change(followed, |_| ()).is_some();
+        self.changed.notify_one();
+        is_followed
+    }
+
+    /// Leaves a partition out of fetches until [its errand ends](Self::on_errand_ended).
+    pub(super) fn on_errand_begun(&self, followed: &Followed) {
+        let mut inner = self.inner.lock();
+        inner.change(followed, |entry| entry.is_on_errand = true);
+    }
+
+    pub(super) fn on_errand_ended(&self, followed: &Followed) {
+        {
+            let mut inner = self.inner.lock();
+            let returned = inner.change(followed, |entry| {
+                entry.is_on_errand = false;
+                entry.is_joining = true;
+            });
+            inner.has_returned |= returned.is_some();
+        }
+        self.changed.notify_one();
+    }
+
+    /// What is wanted now of the partitions that may have changed since the last call, in the order of their keys.
+    pub(super) fn take_changes(&self, limits: Limits, now_ms: i64) -> Vec<Change> {
+        let inner = &mut *self.inner.lock();
+        inner.has_returned = false;
+        inner.end_back_offs(now_ms);
+        let before = replace(&mut inner.limits, limits);
+        if before.max_bytes != limits.max_bytes {
+            inner.changed.extend(inner.entries.keys());
+        }
+        if before.is_throttle_exceeded != limits.is_throttle_exceeded {
+            inner.changed.extend(&inner.throttled);
+        }
+        let changed = take(&mut inner.changed).into_iter();
+        changed
+            .map(|key| (key, inner.wanted(key, now_ms)))
             .collect()
     }
 
-    /// Sets the state of a partition, unless it was begun anew or taken off meanwhile.
-    pub(super) fn start(&self, started: &Followed, state: FollowerState) {
-        let mut inner = self.inner.lock();
-        let current = inner.followed.get_mut(&key_of(&started.partition));
-        if let Some(current) = current.filter(|current| is_same(current, started)) {
-            current.state = Some(state);
-        }
-    }
-
-    /// Changes the state of a partition in this leader epoch; nothing in another.
-    pub(super) fn update(
-        &self,
-        key: &Key,
-        leader_epoch: LeaderEpoch,
-        change: impl FnOnce(&mut FollowerState),
-    ) {
-        let mut inner = self.inner.lock();
-        if let Some(followed) = inner.followed.get_mut(key)
-            && followed.leader_epoch == leader_epoch
-            && let Some(state) = &mut followed.state
-        {
-            change(state);
-        }
-    }
-
-    /// Looks at all partitions that have a state, in the order of their keys.
-    pub(super) fn with_started<T>(
-        &self,
-        look: impl FnOnce(&mut dyn Iterator<Item = (&Arc<Partition>, &FollowerState)>) -> T,
-    ) -> T {
+    /// From when on a partition waits to join the fetches, in ms. It may have passed.
+    pub(super) fn next_joining_ms(&self) -> Option<i64> {
         let inner = self.inner.lock();
-        let mut started = inner
-            .followed
-            .values()
-            .filter_map(|followed| Some((&followed.partition, followed.state.as_ref()?)));
-        look(&mut started)
-    }
-
-    /// How many partitions were ever added.
-    pub(super) fn additions(&self) -> u64 {
-        self.inner.lock().additions
-    }
-
-    /// Waits until more was added than `known`.
-    pub(super) async fn added_since(&self, known: u64) {
-        while self.additions() == known {
-            self.changed.notified().await;
+        if inner.has_returned || !inner.new.is_empty() {
+            return Some(0);
         }
+        inner.back_offs.first().map(|(until_ms, _)| *until_ms)
     }
 
-    /// Waits until something was added or taken off; may complete once more than needed.
+    /// Whether the throttle has kept a partition out of the last fetch.
+    pub(super) fn is_any_held_back(&self) -> bool {
+        let inner = self.inner.lock();
+        inner.limits.is_throttle_exceeded && !inner.throttled.is_empty()
+    }
+
+    /// Looks at the states of all partitions that have one.
+    pub(super) fn for_each_state(&self, look: impl FnMut(&FollowerState)) {
+        let inner = self.inner.lock();
+        let states = inner.entries.values().flat_map(|entry| &entry.state);
+        states.for_each(look);
+    }
+
+    /// Waits until a partition was added, taken off or woken, or an errand has ended; may complete once more than needed.
     pub(super) async fn changed(&self) {
         self.changed.notified().await;
+    }
+}
+
+impl Inner {
+    fn insert(&mut self, partition: Arc<Partition>, leader_epoch: LeaderEpoch, now_ms: i64) {
+        let key = key_of(&partition);
+        let entry = Entry {
+            followed: Arc::new(Followed {
+                partition,
+                leader_epoch,
+                since_ms: now_ms,
+                woken: Arc::default(),
+            }),
+            state: None,
+            is_on_errand: false,
+            is_joining: true,
+        };
+        self.remove(&key);
+        self.entries.insert(key, entry);
+        self.new.insert(key);
+    }
+
+    fn remove(&mut self, key: &Key) {
+        if let Some(entry) = self.entries.remove(key) {
+            entry.followed.woken.notify_one();
+            self.new.remove(key);
+            self.throttled.remove(key);
+            self.changed.insert(*key);
+        }
+    }
+
+    fn entry(&mut self, followed: &Followed) -> Option<&mut Entry> {
+        let entry = self.entries.get_mut(&key_of(&followed.partition))?;
+        std::ptr::eq(&*entry.followed, followed).then_some(entry)
+    }
+
+    /// Every change of an entry is made here, so that the next fetch looks at it.
+    fn change<T>(
+        &mut self,
+        followed: &Followed,
+        change: impl FnOnce(&mut Entry) -> T,
+    ) -> Option<T> {
+        let outcome = change(self.entry(followed)?);
+        self.changed.insert(key_of(&followed.partition));
+        Some(outcome)
+    }
+
+    fn end_back_offs(&mut self, now_ms: i64) {
+        while let Some(&(until_ms, key)) = self.back_offs.first()
+            && until_ms <= now_ms
+        {
+            self.back_offs.pop_first();
+            if let Some(entry) = self.entries.get_mut(&key)
+                && let Some(state) = &entry.state
+                && state.backed_off_until_ms() == Some(until_ms)
+            {
+                entry.is_joining = true;
+                self.changed.insert(key);
+            }
+        }
+    }
+
+    /// What is wanted of a partition. Whatever keeps it out of the fetch has it looked at again when it is over.
+    fn wanted(&mut self, key: Key, now_ms: i64) -> Option<Wanted> {
+        let entry = self.entries.get_mut(&key)?;
+        let (partition, state) = (&entry.followed.partition, entry.state.as_ref()?);
+        let log = partition.log();
+        let is_throttled = !state.is_in_sync() && partition.is_follower_throttled();
+        if is_throttled {
+            self.throttled.insert(key);
+        } else {
+            self.throttled.remove(&key);
+        }
+        // A fetch acknowledges all that the log has.
+        let is_flushed = !log.is_flush_owed();
+        // A flush that has failed is tried again without this.
+        if !is_flushed && partition.flush_error().is_none() {
+            partition.flush_soon();
+        }
+        let has_to_wait = entry.is_on_errand || (is_throttled && self.limits.is_throttle_exceeded);
+        (is_flushed && state.is_ready(now_ms) && !has_to_wait).then(|| Wanted {
+            partition: FetchPartition {
+                partition: topic_id_partition(partition),
+                position: state.position(),
+                log_start_offset: log.log_start_offset(),
+                high_watermark: log.high_watermark(),
+                max_bytes: self.limits.max_bytes,
+            },
+            is_joining: take(&mut entry.is_joining),
+        })
     }
 }
 
@@ -157,6 +331,10 @@ pub(super) fn key_of(partition: &Partition) -> Key {
     (partition.topic_id(), partition.topic_partition().partition)
 }
 
-fn is_same(one: &Followed, other: &Followed) -> bool {
-    one.leader_epoch == other.leader_epoch && Arc::ptr_eq(&one.partition, &other.partition)
+/// A partition as a request names it.
+pub(super) fn topic_id_partition(partition: &Partition) -> TopicIdPartition {
+    TopicIdPartition {
+        topic_id: partition.topic_id(),
+        topic_partition: partition.topic_partition().clone(),
+    }
 }

@@ -8,6 +8,7 @@
 
 mod answers;
 mod epoch_starts;
+mod errands;
 mod followed;
 mod session;
 mod task;
@@ -97,14 +98,15 @@ impl ReplicaFetcherManager {
         if fetchers.has_stopped {
             return;
         }
-        let id = (leader, self.fetcher_number(&partition));
+        let id = fetchers.least_busy(leader, self.context.settings().num_replica_fetchers);
+        let now_ms = self.context.now_ms();
         let is_taken = fetchers
             .running
             .get(&id)
-            .is_some_and(|running| running.add(Arc::clone(&partition), leader_epoch));
+            .is_some_and(|running| running.add(Arc::clone(&partition), leader_epoch, now_ms));
         if !is_taken {
             let followed = Arc::new(FollowedPartitions::default());
-            followed.add(partition, leader_epoch);
+            followed.add(partition, leader_epoch, now_ms);
             self.spawn(&mut fetchers, id, followed);
         }
         fetchers.placed.insert(key, id);
@@ -136,11 +138,9 @@ impl ReplicaFetcherManager {
             ..FetcherSummary::default()
         };
         for followed in fetchers.running.values() {
-            followed.with_started(|started| {
-                for (_, state) in started {
-                    summary.failed_partitions += usize::from(state.is_failed());
-                    summary.max_lag = summary.max_lag.max(state.lag().unwrap_or(0));
-                }
+            followed.for_each_state(|state| {
+                summary.failed_partitions += usize::from(state.is_failed());
+                summary.max_lag = summary.max_lag.max(state.lag().unwrap_or(0));
             });
         }
         summary
@@ -155,7 +155,7 @@ impl ReplicaFetcherManager {
             move || {
                 let (context, endpoint) = (Arc::clone(&context), Arc::clone(&endpoint));
                 let (followed, on_error) = (Arc::clone(&followed), Arc::clone(&on_storage_error));
-                Fetcher::new(leader, context, endpoint, followed, on_error)
+                Fetcher::run(leader, context, endpoint, followed, on_error)
             }
         };
         // Those that have ended by themselves.
@@ -163,26 +163,12 @@ impl ReplicaFetcherManager {
         fetchers.tasks.spawn_on(run(fetcher), &self.runtime);
         fetchers.running.insert(id, followed);
     }
-
-    /// Spreads the partitions of a leader over its fetchers; the same one always goes to the same.
-    fn fetcher_number(&self, partition: &Partition) -> usize {
-        let count = self.context.settings().num_replica_fetchers.max(1);
-        let topic_partition = partition.topic_partition();
-        let name = topic_partition.topic.bytes();
-        let hash = name.fold(0_u32, |hash, byte| {
-            hash.wrapping_mul(31).wrapping_add(u32::from(byte))
-        });
-        let hash = hash
-            .wrapping_mul(31)
-            .wrapping_add(topic_partition.partition.unsigned_abs());
-        hash as usize % count
-    }
 }
 
 /// Runs a fetcher to its end. One that panics is begun anew, for it may have many partitions; the panic hook has told why.
-async fn run(fetcher: impl Fn() -> Fetcher) {
+async fn run<F: Future<Output = ()>>(fetcher: impl Fn() -> F) {
     loop {
-        let mut running = Box::pin(fetcher().run());
+        let mut running = Box::pin(fetcher());
         let end = poll_fn(|cx| {
             let polled = catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx)));
             polled.map_or_else(|panic| Poll::Ready(Err(panic)), |poll| poll.map(Ok))
@@ -195,6 +181,14 @@ async fn run(fetcher: impl Fn() -> Fetcher) {
 }
 
 impl Fetchers {
+    /// Which of a leader's `count` fetchers has the fewest partitions. A choice by the partition's number would give all
+    /// of a topic to one of three fetchers in a cluster of three, where a broker leads every third partition.
+    fn least_busy(&self, leader: BrokerId, count: usize) -> FetcherId {
+        let partitions = |id: &FetcherId| self.running.get(id).map_or(0, |it| it.count());
+        let ids = (0..count).map(|number| (leader, number));
+        ids.min_by_key(partitions).unwrap_or((leader, 0))
+    }
+
     fn remove(&mut self, key: &Key) {
         if let Some(id) = self.placed.remove(key)
             && let Some(running) = self.running.get(&id)

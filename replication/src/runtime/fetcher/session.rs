@@ -1,9 +1,9 @@
 //! The follower's side of a fetch session (KIP-227): what the leader remembers, and so what need
 //! not be said again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_storage::{TopicId, TopicPartition};
+use highwater_storage::TopicId;
 
 use crate::runtime::leader_endpoint::{FetchPartition, TopicIdPartition};
 use crate::state::follower::FetchPosition;
@@ -11,31 +11,18 @@ use crate::state::follower::FetchPosition;
 /// A partition by the id of its topic.
 pub(super) type Key = (TopicId, i32);
 
+/// A partition that may have changed since the last fetch, with `None` if it is not to be fetched.
+pub(super) type Change = (Key, Option<Wanted>);
+
 /// The first epoch of a session's incremental fetches; 0 opens one.
 const FIRST_EPOCH: i32 = 1;
-/// The epoch of a fetch outside of any session.
-const NO_SESSION_EPOCH: i32 = -1;
 
 /// A partition that is to be fetched.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Wanted<'a> {
-    pub(super) topic_id: TopicId,
-    pub(super) topic_partition: &'a TopicPartition,
-    pub(super) position: FetchPosition,
-    pub(super) log_start_offset: i64,
-    pub(super) high_watermark: i64,
-    pub(super) max_bytes: i32,
-}
-
-/// What the leader was told last of a partition.
-#[derive(Debug)]
-struct Told {
-    topic_partition: TopicPartition,
-    position: FetchPosition,
-    log_start_offset: i64,
-    max_bytes: i32,
-    /// The round in which the partition was wanted last.
-    round: u64,
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Wanted {
+    pub(super) partition: FetchPartition,
+    /// It is new, or back from an errand or a back-off, and has made no use of what the leader last said of it.
+    pub(super) is_joining: bool,
 }
 
 /// What a leader remembers of us.
@@ -43,11 +30,11 @@ struct Told {
 pub(super) struct FetchSession {
     /// 0 for none.
     id: i32,
-    /// The epoch of the next fetch; 0 to open a session and -1 for a fetch without one, both closing the one of `id`.
+    /// The epoch of the next fetch; 0 opens a session and closes the one of `id`.
     next_epoch: i32,
-    told: BTreeMap<Key, Told>,
-    /// Counts the fetches.
-    round: u64,
+    wanted: BTreeMap<Key, FetchPartition>,
+    /// The partitions that the last fetch forgot only so that the next one can name them as new.
+    rejoining: BTreeSet<Key>,
 }
 
 /// The part of a fetch request that depends on the session.
@@ -58,76 +45,61 @@ pub(super) struct SessionRequest {
     /// Those that are new or changed.
     pub(super) partitions: Vec<FetchPartition>,
     pub(super) forgotten: Vec<TopicIdPartition>,
+    /// Not while a partition joins. A leader that does not know it yet would tell so only after the wait, and would not
+    /// notice its first records meanwhile.
+    pub(super) may_wait: bool,
 }
 
 impl FetchSession {
-    /// The next fetch, of all that is wanted.
-    pub(super) fn next<'a>(
-        &mut self,
-        wanted: impl IntoIterator<Item = Wanted<'a>>,
-    ) -> SessionRequest {
-        if self.next_epoch < FIRST_EPOCH {
-            self.told.clear();
-        }
-        self.round += 1;
-        let mut partitions = Vec::new();
-        for wanted in wanted {
-            if self.tell(&wanted) {
-                partitions.push(wanted.to_request());
-            }
-        }
+    /// The next fetch; `None` when nothing is wanted. Within a session it costs only what has changed.
+    pub(super) fn next(&mut self, changes: Vec<Change>) -> Option<SessionRequest> {
+        let mut named = std::mem::take(&mut self.rejoining);
+        let mut may_wait = named.is_empty();
         let mut forgotten = Vec::new();
-        let round = self.round;
-        self.told.retain(|(topic_id, _), told| {
-            if told.round != round {
-                forgotten.push(TopicIdPartition {
-                    topic_id: *topic_id,
-                    topic_partition: told.topic_partition.clone(),
-                });
+        for (key, wanted) in changes {
+            let Some(wanted) = wanted else {
+                forgotten.extend(self.wanted.remove(&key).map(|told| told.partition));
+                continue;
+            };
+            may_wait &= !wanted.is_joining;
+            match self.wanted.insert(key, wanted.partition) {
+                // The leader would not repeat a high watermark that it has told once.
+                Some(told) if wanted.is_joining => {
+                    forgotten.push(told.partition);
+                    named.remove(&key);
+                    self.rejoining.insert(key);
+                }
+                Some(told) if !is_news(&told, &self.wanted[&key]) => {}
+                _ => {
+                    named.insert(key);
+                }
             }
-            told.round == round
-        });
-        SessionRequest {
+        }
+        // A session ends with its last partition.
+        if self.wanted.len() == self.rejoining.len() {
+            self.next_epoch = 0;
+        }
+        let partitions = if self.next_epoch < FIRST_EPOCH {
+            self.rejoining.clear();
+            forgotten.clear();
+            self.wanted.values().cloned().collect()
+        } else {
+            let named = named.iter().filter_map(|key| self.wanted.get(key));
+            named.cloned().collect()
+        };
+        (!self.wanted.is_empty()).then_some(SessionRequest {
             session_id: self.id,
             session_epoch: self.next_epoch,
             partitions,
             forgotten,
-        }
-    }
-
-    /// Takes note of what is wanted of a partition, and gives whether the leader must be told. Our
-    /// high watermark is no news by itself.
-    fn tell(&mut self, wanted: &Wanted<'_>) -> bool {
-        let key = (wanted.topic_id, wanted.topic_partition.partition);
-        let round = self.round;
-        match self.told.get_mut(&key) {
-            Some(told) => {
-                let is_news = told.position != wanted.position
-                    || told.log_start_offset != wanted.log_start_offset
-                    || told.max_bytes != wanted.max_bytes;
-                told.position = wanted.position;
-                told.log_start_offset = wanted.log_start_offset;
-                told.max_bytes = wanted.max_bytes;
-                told.round = round;
-                is_news
-            }
-            None => {
-                let told = Told {
-                    topic_partition: wanted.topic_partition.clone(),
-                    position: wanted.position,
-                    log_start_offset: wanted.log_start_offset,
-                    max_bytes: wanted.max_bytes,
-                    round,
-                };
-                self.told.insert(key, told);
-                true
-            }
-        }
+            may_wait,
+        })
     }
 
     /// Where the leader was last asked to go on for a partition.
     pub(super) fn sent(&self, key: &Key) -> Option<FetchPosition> {
-        self.told.get(key).map(|told| told.position)
+        let told = self.wanted.get(key)?;
+        (!self.rejoining.contains(key)).then_some(told.position)
     }
 
     /// The leader answered, in this session; 0 when it has none for us.
@@ -156,78 +128,83 @@ impl FetchSession {
     pub(super) fn on_no_response(&mut self) {
         self.next_epoch = 0;
     }
-
-    /// The fetch was given up, which may happen again and again. The leader does not know, and would keep a session for
-    /// each that opens one: none is opened before one is answered.
-    pub(super) fn on_given_up(&mut self) {
-        self.next_epoch = NO_SESSION_EPOCH;
-    }
 }
 
-impl Wanted<'_> {
-    fn to_request(self) -> FetchPartition {
-        FetchPartition {
-            partition: TopicIdPartition {
-                topic_id: self.topic_id,
-                topic_partition: self.topic_partition.clone(),
-            },
-            position: self.position,
-            log_start_offset: self.log_start_offset,
-            high_watermark: self.high_watermark,
-            max_bytes: self.max_bytes,
-        }
-    }
+/// Whether the leader must be told. Our high watermark is no news by itself.
+fn is_news(told: &FetchPartition, wanted: &FetchPartition) -> bool {
+    told.position != wanted.position
+        || told.log_start_offset != wanted.log_start_offset
+        || told.max_bytes != wanted.max_bytes
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::LazyLock;
-
-    use highwater_storage::LeaderEpoch;
+    use highwater_storage::{LeaderEpoch, TopicPartition};
     use uuid::Uuid;
 
     use super::*;
 
-    static PARTITIONS: LazyLock<Vec<TopicPartition>> = LazyLock::new(|| {
-        (0..4)
-            .map(|number| TopicPartition::new("t", number))
-            .collect()
-    });
+    const TOPIC_ID: TopicId = TopicId(Uuid::from_u128(1));
 
-    fn partition(number: usize, fetch_offset: i64) -> Wanted<'static> {
-        Wanted {
-            topic_id: TopicId(Uuid::from_u128(1)),
-            topic_partition: &PARTITIONS[number],
+    fn changed(number: i32, change: impl FnOnce(&mut Wanted)) -> Change {
+        let partition = FetchPartition {
+            partition: TopicIdPartition {
+                topic_id: TOPIC_ID,
+                topic_partition: TopicPartition::new("t", number),
+            },
             position: FetchPosition {
-                fetch_offset,
+                fetch_offset: 5,
                 leader_epoch: LeaderEpoch(1),
                 last_fetched_epoch: None,
             },
             log_start_offset: 0,
-            high_watermark: fetch_offset,
+            high_watermark: 0,
             max_bytes: 1,
-        }
+        };
+        let mut wanted = Wanted {
+            partition,
+            is_joining: false,
+        };
+        change(&mut wanted);
+        ((TOPIC_ID, number), Some(wanted))
     }
 
-    fn summary(request: &SessionRequest) -> (i32, i32, Vec<i32>, Vec<i32>) {
+    fn at(number: i32, fetch_offset: i64) -> Change {
+        changed(number, |it| {
+            it.partition.position.fetch_offset = fetch_offset
+        })
+    }
+
+    fn joining(number: i32) -> Change {
+        changed(number, |it| it.is_joining = true)
+    }
+
+    fn left_out(number: i32) -> Change {
+        ((TOPIC_ID, number), None)
+    }
+
+    /// The session's id and epoch, the partitions that are named and forgotten, and whether the fetch may wait.
+    fn next(
+        session: &mut FetchSession,
+        changes: Vec<Change>,
+    ) -> (i32, i32, Vec<i32>, Vec<i32>, bool) {
+        let request = session.next(changes).expect("something is wanted");
         let number = |partition: &TopicIdPartition| partition.topic_partition.partition;
+        let named = request.partitions.iter();
         (
             request.session_id,
             request.session_epoch,
-            request
-                .partitions
-                .iter()
-                .map(|wanted| number(&wanted.partition))
-                .collect(),
+            named.map(|wanted| number(&wanted.partition)).collect(),
             request.forgotten.iter().map(number).collect(),
+            request.may_wait,
         )
     }
 
     /// A session 7 that knows partitions 0 to 2 at offset 5.
     fn session() -> FetchSession {
         let mut session = FetchSession::default();
-        let request = session.next((0..3).map(|number| partition(number, 5)));
-        assert_eq!(summary(&request), (0, 0, vec![0, 1, 2], vec![]));
+        let request = next(&mut session, (0..3).map(joining).collect());
+        assert_eq!(request, (0, 0, vec![0, 1, 2], vec![], false));
         session.on_response(7);
         session
     }
@@ -235,36 +212,39 @@ mod tests {
     #[test]
     fn only_news_are_told_within_a_session() {
         let mut session = session();
-        let request = session.next(vec![partition(0, 5), partition(1, 6), partition(2, 5)]);
-        assert_eq!(summary(&request), (7, 1, vec![1], vec![]));
+        let request = next(&mut session, vec![at(0, 5), at(1, 6)]);
+        assert_eq!(request, (7, 1, vec![1], vec![], true));
         session.on_response(7);
-        let request = session.next(vec![partition(0, 5), partition(2, 5), partition(3, 0)]);
-        assert_eq!(summary(&request), (7, 2, vec![3], vec![1]));
-        assert_eq!(session.told.len(), 3);
+        let request = next(&mut session, vec![left_out(1), joining(3), left_out(4)]);
+        assert_eq!(request, (7, 2, vec![3], vec![1], false));
     }
 
     #[test]
     fn a_high_watermark_alone_is_no_news_but_a_log_start_is() {
+        let moved = changed(0, |it| it.partition.high_watermark = 5);
+        let started = changed(1, |it| it.partition.log_start_offset = 1);
+        assert_eq!(next(&mut session(), vec![moved, started]).2, [1]);
+    }
+
+    #[test]
+    fn a_partition_that_joins_again_is_forgotten_first() {
         let mut session = session();
-        let moved = Wanted {
-            high_watermark: 9,
-            ..partition(0, 5)
-        };
-        let started = Wanted {
-            log_start_offset: 1,
-            ..partition(1, 5)
-        };
-        let request = session.next(vec![moved, started, partition(2, 5)]);
-        assert_eq!(summary(&request).2, [1]);
+        let request = next(&mut session, vec![joining(1)]);
+        assert_eq!(request, (7, 1, vec![], vec![1], false));
+        assert_eq!(session.sent(&(TOPIC_ID, 1)), None);
+        session.on_response(7);
+        assert_eq!(next(&mut session, vec![]), (7, 2, vec![1], vec![], false));
+        session.on_response(7);
+        assert_eq!(next(&mut session, vec![]), (7, 3, vec![], vec![], true));
     }
 
     #[test]
     fn without_a_session_everything_is_told_each_time() {
-        let mut session = FetchSession::default();
+        let mut session = session();
         for _ in 0..2 {
-            let request = session.next(vec![partition(0, 5), partition(1, 5)]);
-            assert_eq!(summary(&request), (0, 0, vec![0, 1], vec![]));
             session.on_response(0);
+            let request = next(&mut session, vec![]);
+            assert_eq!(request, (0, 0, vec![0, 1, 2], vec![], true));
         }
     }
 
@@ -272,32 +252,27 @@ mod tests {
     fn a_session_that_is_gone_is_opened_anew() {
         let mut session = session();
         session.on_session_error();
-        let request = session.next(vec![partition(0, 5)]);
-        assert_eq!(summary(&request), (0, 0, vec![0], vec![]));
+        let request = next(&mut session, vec![left_out(1)]);
+        assert_eq!(request, (0, 0, vec![0, 2], vec![], true));
     }
 
     #[test]
     fn after_a_lost_answer_the_session_is_closed_and_another_one_opened() {
         let mut session = session();
         session.on_no_response();
-        let request = session.next(vec![partition(0, 5)]);
-        assert_eq!(summary(&request), (7, 0, vec![0], vec![]));
+        let request = next(&mut session, vec![]);
+        assert_eq!(request, (7, 0, vec![0, 1, 2], vec![], true));
         session.on_response(8);
-        let request = session.next(vec![partition(0, 6)]);
-        assert_eq!(summary(&request), (8, 1, vec![0], vec![]));
+        let request = next(&mut session, vec![at(0, 6)]);
+        assert_eq!(request, (8, 1, vec![0], vec![], true));
     }
 
     #[test]
-    fn after_fetches_that_were_given_up_a_session_is_opened_once_one_is_answered() {
+    fn what_was_left_out_without_a_fetch_does_not_stay_in_the_session() {
         let mut session = session();
-        for _ in 0..2 {
-            session.on_given_up();
-            let request = session.next(vec![partition(0, 5)]);
-            assert_eq!(summary(&request), (7, -1, vec![0], vec![]));
-        }
-        session.on_response(0);
-        let request = session.next(vec![partition(0, 5)]);
-        assert_eq!(summary(&request), (0, 0, vec![0], vec![]));
+        assert_eq!(session.next((0..3).map(left_out).collect()), None);
+        let request = next(&mut session, vec![at(0, 5)]);
+        assert_eq!(request, (7, 0, vec![0], vec![], true));
     }
 
     #[test]
@@ -305,14 +280,13 @@ mod tests {
         let mut session = session();
         session.next_epoch = i32::MAX;
         session.on_response(7);
-        assert_eq!(session.next([]).session_epoch, 1);
+        assert_eq!(next(&mut session, vec![]).1, 1);
     }
 
     #[test]
     fn it_is_known_what_was_asked_for() {
         let session = session();
-        let key = (TopicId(Uuid::from_u128(1)), 1);
-        assert_eq!(session.sent(&key), Some(partition(1, 5).position));
-        assert_eq!(session.sent(&(key.0, 9)), None);
+        let sent = |number| Some(session.sent(&(TOPIC_ID, number))?.fetch_offset);
+        assert_eq!((sent(1), sent(9)), (Some(5), None));
     }
 }

@@ -1,14 +1,19 @@
 //! The loop of one fetcher: fetch, carry out the answer, fetch again.
 
+use std::future::pending;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{self, StreamExt};
 use highwater_host::{clock, task};
 use highwater_storage::{BrokerEpoch, BrokerId, StorageError};
+use tokio::sync::mpsc;
 
-use super::followed::{FollowedPartitions, key_of};
-use super::session::{FetchSession, Wanted};
+use super::followed::{Followed, FollowedPartitions, Limits};
+use super::session::FetchSession;
 use crate::log_at;
+use crate::runtime::BoxFuture;
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError,
@@ -16,10 +21,6 @@ use crate::runtime::leader_endpoint::{
 use crate::runtime::outage::Outage;
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::FollowerState;
-
-/// How long a fetch that the leader has may go on when partitions were added meanwhile. It is
-/// longer than an answer with records takes, and much shorter than the leader may park a fetch.
-const ADDITION_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Told when a partition's log cannot be written any more. May block.
 pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
@@ -35,127 +36,149 @@ pub(super) struct Fetcher {
     pub(super) context: Arc<ReplicaContext>,
     pub(super) endpoint: Arc<dyn LeaderEndpoint>,
     pub(super) followed: Arc<FollowedPartitions>,
-    pub(super) session: FetchSession,
-    pub(super) on_storage_error: StorageErrorHandler,
-    /// Fetches in a row that had no answer.
-    failures: u32,
+    on_storage_error: StorageErrorHandler,
+    /// Takes what runs beside the fetches, in the same task: for each partition its watch and at most one errand.
+    beside: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
+    /// Held by the errand that works on its log, so that a fetcher's errands take one thread.
+    pub(super) disk_turn: tokio::sync::Mutex<()>,
+}
+
+/// Fetches in a row that had no answer.
+#[derive(Default)]
+struct Failures {
+    count: u32,
     outage: Outage,
 }
 
-/// How a fetch ended.
-enum Outcome {
-    Answered(FetchResponse),
-    Failed(LeaderEndpointError),
-    /// Given up so that new partitions need not wait.
-    GivenUp,
-}
-
 impl Fetcher {
-    pub(super) fn new(
+    /// Fetches until nothing is left to be followed.
+    pub(super) async fn run(
         leader: BrokerId,
         context: Arc<ReplicaContext>,
         endpoint: Arc<dyn LeaderEndpoint>,
         followed: Arc<FollowedPartitions>,
         on_storage_error: StorageErrorHandler,
-    ) -> Self {
-        Self {
+    ) {
+        tracing::debug!(%leader, "fetcher starts");
+        followed.begin_anew(context.now_ms());
+        let (beside, mut begun) = mpsc::unbounded_channel();
+        let fetcher = Arc::new(Self {
             leader,
             context,
             endpoint,
             followed,
-            session: FetchSession::default(),
             on_storage_error,
-            failures: 0,
-            outage: Outage::default(),
+            beside,
+            disk_turn: tokio::sync::Mutex::default(),
+        });
+        let begun = stream::poll_fn(|cx| begun.poll_recv(cx));
+        tokio::select! {
+            biased;
+            () = fetcher.keep_fetching() => {}
+            () = begun.for_each_concurrent(None, std::convert::identity) => {}
         }
+        tracing::debug!(%leader, "fetcher ends");
     }
 
-    /// Fetches until nothing is left to be followed.
-    pub(super) async fn run(mut self) {
-        tracing::debug!(leader = %self.leader, "fetcher starts");
+    /// Runs `work` beside the fetches, until it or the fetcher ends.
+    pub(super) fn run_beside(&self, work: impl Future<Output = ()> + Send + 'static) {
+        // The receiver outlives all who can call this.
+        let _ = self.beside.send(Box::pin(work));
+    }
+
+    async fn keep_fetching(self: &Arc<Self>) {
+        let (mut session, mut failures) = (FetchSession::default(), Failures::default());
         loop {
             // A fetch without an epoch would count for whatever run of this broker is registered.
             let broker_epoch = self.context.wait_for_broker_epoch().await;
-            let additions = self.followed.additions();
             self.start_new_ones().await;
-            let Some(request) = self.next_request(broker_epoch) else {
+            let Some(request) = self.next_request(&mut session, broker_epoch) else {
                 if self.followed.end_if_empty() {
-                    break;
+                    return;
                 }
                 self.rest().await;
                 continue;
             };
-            match self.fetch(request, additions).await {
-                Outcome::Answered(response) => {
-                    self.failures = 0;
-                    self.outage.end();
-                    self.session.on_response(response.session_id);
-                    self.on_answers(response.partitions).await;
+            match self.fetch(request).await {
+                Ok(response) => {
+                    failures = Failures::default();
+                    session.on_response(response.session_id);
+                    self.on_answers(&session, response.partitions).await;
                 }
-                Outcome::Failed(error) => self.on_failure(error).await,
-                Outcome::GivenUp => {
-                    self.endpoint.disconnect();
-                    self.session.on_given_up();
-                }
+                Err(error) => self.on_failure(&mut session, &mut failures, error).await,
             }
         }
-        tracing::debug!(leader = %self.leader, "fetcher ends");
     }
 
     /// Finds out where new partitions go on.
     async fn start_new_ones(&self) {
-        for followed in self.followed.new_ones() {
-            let (partition, leader_epoch) = (&followed.partition, followed.leader_epoch);
-            let started = blocking(partition, move |partition| {
-                partition.start_following(leader_epoch)
-            });
-            match started.await {
-                Ok(state) => self.followed.start(&followed, state),
-                Err(FollowError::Stale) => self.followed.remove_stale(&followed),
-                Err(error) => {
-                    self.followed.remove_stale(&followed);
-                    self.fail(partition, error);
-                }
+        let new_ones = self.followed.take_new_ones();
+        if new_ones.is_empty() {
+            return;
+        }
+        let started = task::spawn_blocking(move || {
+            let start = |new: Arc<Followed>| {
+                let started = catching(|| new.partition.start_following(new.leader_epoch));
+                (new, started)
+            };
+            new_ones.into_iter().map(start).collect::<Vec<_>>()
+        });
+        // The work is cancelled only when the runtime ends.
+        for (followed, started) in started.await.unwrap_or_default() {
+            self.on_started(followed, started);
+        }
+    }
+
+    fn on_started(&self, followed: Arc<Followed>, started: Result<FollowerState, FollowError>) {
+        match started {
+            Ok(state) => {
+                self.followed.start(&followed, state);
+                self.watch(followed);
+            }
+            Err(FollowError::Stale) => self.followed.remove_stale(&followed),
+            Err(error) => {
+                self.followed.remove_stale(&followed);
+                self.fail(&followed, error);
             }
         }
     }
 
+    /// Has a partition looked at again after each flush, and whenever it [wakes all](Partition::wake_all) because its
+    /// settings have changed or retention has moved its log start.
+    fn watch(&self, followed: Arc<Followed>) {
+        let watch = &followed.partition.flush_watch;
+        let registration = watch.register(i64::MIN, Arc::clone(&followed.woken));
+        let all = Arc::clone(&self.followed);
+        self.run_beside(async move {
+            let _registration = registration;
+            followed.woken.notified().await;
+            while all.on_woken(&followed) {
+                followed.woken.notified().await;
+            }
+        });
+    }
+
     /// A fetch of everything that is ready; `None` when nothing is.
-    fn next_request(&mut self, broker_epoch: BrokerEpoch) -> Option<FetchRequest> {
+    fn next_request(
+        &self,
+        session: &mut FetchSession,
+        broker_epoch: BrokerEpoch,
+    ) -> Option<FetchRequest> {
         let now_ms = self.context.now_ms();
         let settings = self.context.settings();
-        let session = &mut self.session;
-        let is_exceeded = self.context.follower_throttle().is_exceeded(now_ms);
-        let has_to_wait = |partition: &Partition, state: &FollowerState| {
-            is_exceeded && !state.is_in_sync() && partition.is_follower_throttled()
+        let limits = Limits {
+            max_bytes: settings.replica_fetch_max_bytes,
+            is_throttle_exceeded: self.context.follower_throttle().is_exceeded(now_ms),
         };
-        let mut is_any = false;
-        let next = self.followed.with_started(|started| {
-            let ready = started.filter(|(partition, state)| {
-                // A fetch acknowledges all that the log has.
-                let is_flushed = !partition.log().is_flush_owed();
-                if !is_flushed {
-                    partition.flush_soon();
-                }
-                is_flushed && state.is_ready(now_ms) && !has_to_wait(partition, state)
-            });
-            session.next(ready.map(|(partition, state)| {
-                is_any = true;
-                Wanted {
-                    topic_id: partition.topic_id(),
-                    topic_partition: partition.topic_partition(),
-                    position: state.position(),
-                    log_start_offset: partition.log().log_start_offset(),
-                    high_watermark: partition.log().high_watermark(),
-                    max_bytes: settings.replica_fetch_max_bytes,
-                }
-            }))
-        });
-        // Without any, a session would stay that has nothing to say; the next fetch ends it.
-        is_any.then(|| FetchRequest {
+        let next = session.next(self.followed.take_changes(limits, now_ms))?;
+        Some(FetchRequest {
             replica: self.context.local_broker(),
             broker_epoch,
-            max_wait_ms: settings.replica_fetch_wait_max_ms,
+            max_wait_ms: if next.may_wait {
+                settings.replica_fetch_wait_max_ms
+            } else {
+                0
+            },
             min_bytes: settings.replica_fetch_min_bytes,
             max_bytes: settings.replica_fetch_response_max_bytes,
             session_id: next.session_id,
@@ -165,77 +188,85 @@ impl Fetcher {
         })
     }
 
-    /// Fetches. The leader may park the fetch; new partitions do not wait for that.
-    async fn fetch(&self, request: FetchRequest, additions: u64) -> Outcome {
-        let mut fetch = self.endpoint.fetch(request);
-        let answer = tokio::select! {
-            biased;
-            answer = &mut fetch => answer,
-            () = self.followed.added_since(additions) => {
-                match tokio::time::timeout(ADDITION_TIMEOUT, &mut fetch).await {
-                    Ok(answer) => answer,
-                    Err(_) => return Outcome::GivenUp,
-                }
-            }
+    /// Fetches. The leader may park the fetch, and is asked to answer it once a partition waits for the next one.
+    async fn fetch(&self, request: FetchRequest) -> Result<FetchResponse, LeaderEndpointError> {
+        let may_be_parked = request.max_wait_ms > 0;
+        let hurry = async {
+            self.until_one_is_joining().await;
+            self.endpoint.hurry().await;
+            pending().await
         };
-        match answer {
-            Ok(response) => Outcome::Answered(response),
-            Err(error) => Outcome::Failed(error),
+        tokio::select! {
+            biased;
+            answer = self.endpoint.fetch(request) => answer,
+            never = hurry, if may_be_parked => never,
         }
     }
 
-    async fn on_failure(&mut self, error: LeaderEndpointError) {
-        self.failures = self.failures.saturating_add(1);
+    async fn until_one_is_joining(&self) {
+        loop {
+            match self.followed.next_joining_ms() {
+                Some(at_ms) if at_ms <= self.context.now_ms() => return,
+                at_ms => self.until_changed(at_ms).await,
+            }
+        }
+    }
+
+    async fn on_failure(
+        &self,
+        session: &mut FetchSession,
+        failures: &mut Failures,
+        error: LeaderEndpointError,
+    ) {
+        failures.count = failures.count.saturating_add(1);
         match &error {
             LeaderEndpointError::Session(reason) => {
-                self.session.on_session_error();
+                session.on_session_error();
                 tracing::info!(leader = %self.leader, reason, "fetching without the session");
-                if self.failures == 1 {
+                if failures.count == 1 {
                     return;
                 }
             }
             error => {
-                self.session.on_no_response();
-                let level = self.outage.on_failure(clock::now());
-                log_at!(level, leader = %self.leader, %error, failures = self.failures, "a fetch has no answer");
+                session.on_no_response();
+                let level = failures.outage.on_failure(clock::now());
+                log_at!(level, leader = %self.leader, %error, failures = failures.count, "a fetch has no answer");
             }
         }
         let longest = self.context.settings().replica_fetch_backoff_ms.max(0);
         let longest = Duration::from_millis(longest.unsigned_abs());
-        let doubled = FIRST_BACKOFF.saturating_mul(1 << (self.failures - 1).min(16));
+        let doubled = FIRST_BACKOFF.saturating_mul(1 << (failures.count - 1).min(16));
         tokio::time::sleep(doubled.min(longest)).await;
     }
 
-    /// Waits until a partition is ready again, is added or is taken off.
+    /// Waits until a partition may be ready again, is added or is taken off.
     async fn rest(&self) {
-        let now_ms = self.context.now_ms();
-        let next = self.followed.with_started(|started| {
-            started
-                .filter(|(_, state)| !state.is_failed())
-                .map(|(_, state)| match state.backed_off_until_ms() {
-                    Some(until_ms) if until_ms > now_ms => until_ms,
-                    // Ready, but throttled.
-                    _ => now_ms + THROTTLE_REST_MS,
-                })
-                .min()
-        });
-        let Some(next_ms) = next else {
+        let is_throttled = self.followed.is_any_held_back();
+        let throttled_ms = is_throttled.then(|| self.context.now_ms() + THROTTLE_REST_MS);
+        let ends_ms = [self.followed.next_joining_ms(), throttled_ms];
+        self.until_changed(ends_ms.into_iter().flatten().min())
+            .await;
+    }
+
+    /// Waits for a change of the partitions, at most until `latest_ms`.
+    async fn until_changed(&self, latest_ms: Option<i64>) {
+        let Some(latest_ms) = latest_ms else {
             return self.followed.changed().await;
         };
-        let wait_ms = next_ms.saturating_sub(self.context.now_ms()).max(1);
+        let wait_ms = latest_ms.saturating_sub(self.context.now_ms()).max(1);
         let wait = Duration::from_millis(wait_ms.unsigned_abs());
         // Over or changed: both are a reason to look again.
         let _ = tokio::time::timeout(wait, self.followed.changed()).await;
     }
 
     /// The partition cannot be followed in its leader epoch any more.
-    pub(super) fn fail(&self, partition: &Arc<Partition>, error: FollowError) {
-        let topic_partition = partition.topic_partition();
+    pub(super) fn fail(&self, followed: &Followed, error: FollowError) {
+        let topic_partition = followed.partition.topic_partition();
         match error {
             FollowError::Storage(error) => {
                 tracing::error!(%topic_partition, %error, "the log of a follower failed");
                 let handler = Arc::clone(&self.on_storage_error);
-                let partition = Arc::clone(partition);
+                let partition = Arc::clone(&followed.partition);
                 // It may block, and need not be waited for.
                 drop(task::spawn_blocking(move || {
                     handler(partition, error);
@@ -245,20 +276,15 @@ impl Fetcher {
                 tracing::error!(%topic_partition, %error, leader = %self.leader, "following no more in this leader epoch");
             }
         }
-        let (key, epoch) = (key_of(partition), partition.leader_epoch());
-        self.followed.update(&key, epoch, |state| state.on_failed());
+        self.followed.update(followed, FollowerState::on_failed);
     }
 }
 
-/// Does what may wait for the disk where that disturbs nobody.
-pub(super) async fn blocking<T: Send + 'static>(
-    partition: &Arc<Partition>,
-    work: impl FnOnce(&Partition) -> Result<T, FollowError> + Send + 'static,
-) -> Result<T, FollowError> {
-    let partition = Arc::clone(partition);
-    let done = task::spawn_blocking(move || work(&partition)).await;
-    done.unwrap_or_else(|error| {
-        // The panic hook has told where; the log is in an unknown state.
-        Err(FollowError::Corrupt(error.to_string()))
+/// Does work on a log. After a panic, of which the panic hook has told, that log is in an unknown state.
+fn catching<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
+        Err(FollowError::Corrupt(
+            "the work on the log panicked".to_owned(),
+        ))
     })
 }

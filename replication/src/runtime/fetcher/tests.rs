@@ -2,7 +2,7 @@
 //! wire is missing between them.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +25,7 @@ use crate::state::follower::{FetchPosition, LeaderError};
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::truncation::EpochEnd;
 
+mod crowds;
 mod diverging;
 mod fetching;
 
@@ -39,8 +40,8 @@ struct Leader {
     requests: Mutex<Vec<FetchRequest>>,
     /// Fetches that are answered so rather than from the log.
     instead: Mutex<VecDeque<Result<FetchResponse, LeaderEndpointError>>>,
-    disconnects: AtomicUsize,
-    asked: Notify,
+    /// Ends the wait of the fetch that is parked.
+    hurried: Notify,
 }
 
 impl Leader {
@@ -52,7 +53,6 @@ impl Leader {
     fn hear(&self, request: &FetchRequest) {
         self.told.lock().hear(request);
         self.requests.lock().push(request.clone());
-        self.asked.notify_one();
     }
 
     /// Reads for the follower; `None` while there is nothing to answer.
@@ -119,11 +119,11 @@ impl Leader {
                 break vec![fetched];
             }
             is_first_look = false;
-            if tokio::time::timeout_at(deadline, notify.notified())
-                .await
-                .is_err()
-            {
-                break self.idle();
+            tokio::select! {
+                biased;
+                () = notify.notified() => {}
+                () = self.hurried.notified() => break self.idle(),
+                () = tokio::time::sleep_until(deadline) => break self.idle(),
             }
         };
         Ok(FetchResponse {
@@ -204,8 +204,12 @@ impl LeaderEndpoint for Leader {
         })
     }
 
+    fn hurry(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.hurried.notify_waiters() })
+    }
+
     fn disconnect(&self) {
-        self.disconnects.fetch_add(1, Ordering::Relaxed);
+        panic!("a fetcher keeps its connection");
     }
 }
 
@@ -238,8 +242,7 @@ impl Pair {
             told: Mutex::default(),
             requests: Mutex::default(),
             instead: Mutex::default(),
-            disconnects: AtomicUsize::new(0),
-            asked: Notify::new(),
+            hurried: Notify::new(),
         });
         following.context.set_broker_epoch(BrokerEpoch(10));
         let storage_errors = Arc::new(Mutex::new(Vec::new()));

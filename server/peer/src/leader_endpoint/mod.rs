@@ -1,5 +1,6 @@
 //! Fetching from the brokers that lead our partitions, as a replica.
 
+mod questions;
 mod request;
 mod response;
 
@@ -20,6 +21,8 @@ use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
+
+use self::questions::{Answer, Question, Questions};
 
 /// Returns the latest metadata.
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
@@ -70,24 +73,38 @@ impl fmt::Debug for PeerEndpoints {
 impl LeaderEndpointFactory for PeerEndpoints {
     fn endpoint(&self, leader: BrokerId, fetcher_id: usize) -> Arc<dyn LeaderEndpoint> {
         Arc::new(PeerEndpoint {
-            leader,
             fetcher_id,
-            shared: Arc::clone(&self.shared),
-            client: Mutex::new(None),
+            link: Arc::new(Link {
+                leader,
+                shared: Arc::clone(&self.shared),
+                client: Mutex::new(None),
+            }),
+            offsets: Questions::new(),
+            epoch_ends: Questions::new(),
         })
     }
 }
 
 /// One leader's broker over the wire, for one fetcher.
+///
+/// All requests share one connection. A leader answers a follower's parked fetch when another request comes behind it, so
+/// a question does not wait for that fetch. With a leader that does not, it waits for up to `replica.fetch.wait.max.ms`.
 struct PeerEndpoint {
-    leader: BrokerId,
     fetcher_id: usize,
+    link: Arc<Link>,
+    offsets: Questions<ReplicaOffset, i64>,
+    epoch_ends: Questions<LeaderEpoch, Option<EpochEnd>>,
+}
+
+/// The connection of an endpoint.
+struct Link {
+    leader: BrokerId,
     shared: Arc<Shared>,
     /// Of the address that was last used.
     client: Mutex<Option<Arc<Client>>>,
 }
 
-impl PeerEndpoint {
+impl Link {
     /// A client for where the broker is now.
     fn client(&self) -> Result<Arc<Client>, LeaderEndpointError> {
         let unknown = || LeaderEndpointError::UnknownBroker(self.leader);
@@ -106,12 +123,36 @@ impl PeerEndpoint {
         let client = Client::new(end_point.host.clone(), end_point.port, config);
         Ok(Arc::clone(known.insert(Arc::new(client))))
     }
+
+    async fn list_offsets(
+        self: Arc<Self>,
+        questions: Vec<Question<ReplicaOffset>>,
+    ) -> Result<Vec<Answer<i64>>, LeaderEndpointError> {
+        let client = self.client()?;
+        let asked = request::list_offsets(self.shared.replica, &questions);
+        let answer = client.call(&asked).await;
+        let answer = answer.map_err(|error| disconnected(&error))?;
+        Ok(response::list_offsets(&answer, &questions))
+    }
+
+    async fn epoch_ends(
+        self: Arc<Self>,
+        questions: Vec<Question<LeaderEpoch>>,
+    ) -> Result<Vec<Answer<Option<EpochEnd>>>, LeaderEndpointError> {
+        let client = self.client()?;
+        let asked = request::epoch_ends(self.shared.replica, &questions);
+        let answer = client
+            .call_within(request::OFFSET_FOR_LEADER_EPOCH_VERSIONS, |_| asked)
+            .await;
+        let (_, answer) = answer.map_err(|error| disconnected(&error))?;
+        Ok(response::epoch_ends(&answer, &questions))
+    }
 }
 
 impl fmt::Debug for PeerEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PeerEndpoint")
-            .field("leader", &self.leader)
+            .field("leader", &self.link.leader)
             .field("fetcher_id", &self.fetcher_id)
             .finish_non_exhaustive()
     }
@@ -128,7 +169,7 @@ impl LeaderEndpoint for PeerEndpoint {
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>> {
         Box::pin(async move {
-            let client = self.client()?;
+            let client = self.link.client()?;
             let fetched = client
                 .call_within(request::FETCH_VERSIONS, |_| request::fetch(request))
                 .await;
@@ -146,19 +187,14 @@ impl LeaderEndpoint for PeerEndpoint {
         current_leader_epoch: LeaderEpoch,
         which: ReplicaOffset,
     ) -> BoxFuture<'_, Result<Result<i64, LeaderError>, LeaderEndpointError>> {
-        Box::pin(async move {
-            let client = self.client()?;
-            let asked =
-                request::list_offset(self.shared.replica, &partition, current_leader_epoch, which);
-            let answer = client.call(&asked).await;
-            response::list_offset(answer.map_err(|error| disconnected(&error))?, &partition)
-        })
-    }
-
-    fn disconnect(&self) {
-        if let Some(client) = &*self.client.lock() {
-            client.disconnect("given up by this broker");
-        }
+        let question = Question {
+            partition,
+            current_leader_epoch,
+            about: which,
+        };
+        let link = Arc::clone(&self.link);
+        let send = move |all| Arc::clone(&link).list_offsets(all);
+        Box::pin(self.offsets.ask(question, send))
     }
 
     fn end_offset_for_epoch(
@@ -167,19 +203,26 @@ impl LeaderEndpoint for PeerEndpoint {
         current_leader_epoch: LeaderEpoch,
         epoch: LeaderEpoch,
     ) -> BoxFuture<'_, Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError>> {
+        let question = Question {
+            partition,
+            current_leader_epoch,
+            about: epoch,
+        };
+        let link = Arc::clone(&self.link);
+        let send = move |all| Arc::clone(&link).epoch_ends(all);
+        Box::pin(self.epoch_ends.ask(question, send))
+    }
+
+    fn hurry(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let client = self.client()?;
-            let asked = request::end_offset_for_epoch(
-                self.shared.replica,
-                &partition,
-                current_leader_epoch,
-                epoch,
-            );
-            let answer = client
-                .call_within(request::OFFSET_FOR_LEADER_EPOCH_VERSIONS, |_| asked)
-                .await;
-            let (_, answer) = answer.map_err(|error| disconnected(&error))?;
-            response::end_offset_for_epoch(answer, &partition)
+            // Any request will do, and one about no partition costs least. If it fails, so does the fetch.
+            let _ = Arc::clone(&self.link).epoch_ends(Vec::new()).await;
         })
+    }
+
+    fn disconnect(&self) {
+        if let Some(client) = &*self.link.client.lock() {
+            client.disconnect("given up by this broker");
+        }
     }
 }

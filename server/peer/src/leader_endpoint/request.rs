@@ -1,9 +1,10 @@
 //! A replica's requests in the terms of the wire.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use highwater_replication::runtime::leader_endpoint::{
-    FetchPartition, FetchRequest, ReplicaOffset, TopicIdPartition,
+    FetchPartition, FetchRequest, ReplicaOffset,
 };
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
@@ -12,6 +13,8 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use kafka_protocol::messages::{self, ListOffsetsRequest, OffsetForLeaderEpochRequest, TopicName};
+
+use super::questions::Question;
 
 /// Fetch from the version on in which a replica sends its broker epoch (KIP-903).
 pub(super) const FETCH_VERSIONS: RangeInclusive<i16> = 15..=18;
@@ -65,46 +68,59 @@ fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition 
         .with_high_watermark(partition.high_watermark)
 }
 
-fn topic_name(partition: &TopicIdPartition) -> TopicName {
-    TopicName(partition.topic_partition.topic.to_string().into())
+/// Each topic's name with what `ask` makes of its questions, which keep their order.
+fn by_topic<Q, P>(
+    questions: &[Question<Q>],
+    ask: impl Fn(&Question<Q>) -> P,
+) -> impl Iterator<Item = (TopicName, Vec<P>)> {
+    let mut topics: BTreeMap<&str, Vec<P>> = BTreeMap::new();
+    for question in questions {
+        let topic = topics.entry(&question.partition.topic_partition.topic);
+        topic.or_default().push(ask(question));
+    }
+    let topics = topics.into_iter();
+    topics.map(|(name, partitions)| (TopicName(name.to_owned().into()), partitions))
 }
 
-pub(super) fn list_offset(
+pub(super) fn list_offsets(
     replica: BrokerId,
-    partition: &TopicIdPartition,
-    current_leader_epoch: LeaderEpoch,
-    which: ReplicaOffset,
+    questions: &[Question<ReplicaOffset>],
 ) -> ListOffsetsRequest {
-    let timestamp = match which {
-        ReplicaOffset::LogEnd => LATEST,
-        ReplicaOffset::LogStart => EARLIEST,
-    };
-    let asked = ListOffsetsPartition::default()
-        .with_partition_index(partition.topic_partition.partition)
-        .with_current_leader_epoch(current_leader_epoch.0)
-        .with_timestamp(timestamp);
-    let topic = ListOffsetsTopic::default()
-        .with_name(topic_name(partition))
-        .with_partitions(vec![asked]);
+    let topics = by_topic(questions, |question| {
+        ListOffsetsPartition::default()
+            .with_partition_index(question.partition.topic_partition.partition)
+            .with_current_leader_epoch(question.current_leader_epoch.0)
+            .with_timestamp(match question.about {
+                ReplicaOffset::LogEnd => LATEST,
+                ReplicaOffset::LogStart => EARLIEST,
+            })
+    });
+    let topics = topics.map(|(name, partitions)| {
+        ListOffsetsTopic::default()
+            .with_name(name)
+            .with_partitions(partitions)
+    });
     ListOffsetsRequest::default()
         .with_replica_id(messages::BrokerId(replica.0))
-        .with_topics(vec![topic])
+        .with_topics(topics.collect())
 }
 
-pub(super) fn end_offset_for_epoch(
+pub(super) fn epoch_ends(
     replica: BrokerId,
-    partition: &TopicIdPartition,
-    current_leader_epoch: LeaderEpoch,
-    epoch: LeaderEpoch,
+    questions: &[Question<LeaderEpoch>],
 ) -> OffsetForLeaderEpochRequest {
-    let asked = OffsetForLeaderPartition::default()
-        .with_partition(partition.topic_partition.partition)
-        .with_current_leader_epoch(current_leader_epoch.0)
-        .with_leader_epoch(epoch.0);
-    let topic = OffsetForLeaderTopic::default()
-        .with_topic(topic_name(partition))
-        .with_partitions(vec![asked]);
+    let topics = by_topic(questions, |question| {
+        OffsetForLeaderPartition::default()
+            .with_partition(question.partition.topic_partition.partition)
+            .with_current_leader_epoch(question.current_leader_epoch.0)
+            .with_leader_epoch(question.about.0)
+    });
+    let topics = topics.map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(name)
+            .with_partitions(partitions)
+    });
     OffsetForLeaderEpochRequest::default()
         .with_replica_id(messages::BrokerId(replica.0))
-        .with_topics(vec![topic])
+        .with_topics(topics.collect())
 }

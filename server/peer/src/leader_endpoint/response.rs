@@ -1,7 +1,10 @@
 //! A leader's responses in a replica's terms.
 
+use std::collections::{BTreeMap, VecDeque};
+
 use highwater_replication::runtime::leader_endpoint::{
-    FetchResponse, FetchedPartition, FetchedRecords, LeaderEndpointError, TopicIdPartition,
+    FetchResponse, FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset,
+    TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
@@ -9,6 +12,8 @@ use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{self, ListOffsetsResponse, OffsetForLeaderEpochResponse};
+
+use super::questions::{Answer, Question};
 
 /// No offset, or no epoch.
 const NONE: i64 = -1;
@@ -95,37 +100,52 @@ fn left_out(partition: &TopicIdPartition) -> LeaderEndpointError {
     ))
 }
 
-pub(super) fn list_offset(
-    response: ListOffsetsResponse,
-    partition: &TopicIdPartition,
-) -> Result<Result<i64, LeaderError>, LeaderEndpointError> {
-    let entry = response
-        .topics
-        .into_iter()
-        .filter(|topic| **topic.name == *partition.topic_partition.topic)
-        .flat_map(|topic| topic.partitions)
-        .find(|entry| entry.partition_index == partition.topic_partition.partition)
-        .ok_or_else(|| left_out(partition))?;
-    Ok(refusal(entry.error_code).map_or(Ok(entry.offset), Err))
+/// The answers to `questions`, from a response's entries with their topics and partitions. Several questions about one
+/// partition are answered in their order.
+fn answers<'a, Q, A>(
+    questions: &'a [Question<Q>],
+    entries: impl Iterator<Item = ((&'a str, i32), Result<A, LeaderError>)>,
+) -> Vec<Answer<A>> {
+    let mut by_partition: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+    for (key, answer) in entries {
+        by_partition.entry(key).or_default().push_back(answer);
+    }
+    let answers = questions.iter().map(|Question { partition, .. }| {
+        let asked = &partition.topic_partition;
+        let answers = by_partition.get_mut(&(&*asked.topic, asked.partition));
+        let answer = answers.and_then(VecDeque::pop_front);
+        answer.ok_or_else(|| left_out(partition))
+    });
+    answers.collect()
 }
 
-pub(super) fn end_offset_for_epoch(
-    response: OffsetForLeaderEpochResponse,
-    partition: &TopicIdPartition,
-) -> Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError> {
-    let entry = response
-        .topics
-        .into_iter()
-        .filter(|topic| **topic.topic == *partition.topic_partition.topic)
-        .flat_map(|topic| topic.partitions)
-        .find(|entry| entry.partition == partition.topic_partition.partition)
-        .ok_or_else(|| left_out(partition))?;
-    let is_known = entry.end_offset != NONE && i64::from(entry.leader_epoch) != NONE;
-    Ok(match refusal(entry.error_code) {
-        Some(error) => Err(error),
-        None => Ok(is_known.then_some(EpochEnd {
-            epoch: LeaderEpoch(entry.leader_epoch),
-            end_offset: entry.end_offset,
-        })),
-    })
+pub(super) fn list_offsets(
+    response: &ListOffsetsResponse,
+    questions: &[Question<ReplicaOffset>],
+) -> Vec<Answer<i64>> {
+    let entries = response.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|entry| {
+            let answer = refusal(entry.error_code).map_or(Ok(entry.offset), Err);
+            ((topic.name.as_str(), entry.partition_index), answer)
+        })
+    });
+    answers(questions, entries)
+}
+
+pub(super) fn epoch_ends(
+    response: &OffsetForLeaderEpochResponse,
+    questions: &[Question<LeaderEpoch>],
+) -> Vec<Answer<Option<EpochEnd>>> {
+    let entries = response.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|entry| {
+            let is_known = entry.end_offset != NONE && i64::from(entry.leader_epoch) != NONE;
+            let end = is_known.then_some(EpochEnd {
+                epoch: LeaderEpoch(entry.leader_epoch),
+                end_offset: entry.end_offset,
+            });
+            let answer = refusal(entry.error_code).map_or(Ok(end), Err);
+            ((topic.topic.as_str(), entry.partition), answer)
+        })
+    });
+    answers(questions, entries)
 }

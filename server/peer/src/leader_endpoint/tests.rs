@@ -348,3 +348,44 @@ async fn an_endpoint_that_was_disconnected_connects_again_when_it_is_used() {
         endpoint.disconnect();
     }
 }
+
+#[tokio::test]
+async fn questions_that_are_asked_together_share_a_request() {
+    let requests = Arc::new(SyncMutex::new(Vec::new()));
+    let leader = leader({
+        let requests = Arc::clone(&requests);
+        move |received| {
+            let asked = received.body::<OffsetForLeaderEpochRequest>();
+            requests.lock().push(asked.topics.len());
+            let topics = asked.topics.into_iter().rev().map(|topic| {
+                let partitions = topic.partitions.iter().filter(|it| it.partition != 9);
+                let ends = partitions.map(|it| {
+                    LeaderEpochEnd::default()
+                        .with_partition(it.partition)
+                        .with_leader_epoch(it.leader_epoch)
+                        .with_end_offset(it.partition.into())
+                });
+                OffsetForLeaderTopicResult::default()
+                    .with_partitions(ends.collect())
+                    .with_topic(topic.topic)
+            });
+            received.answer(&OffsetForLeaderEpochResponse::default().with_topics(topics.collect()))
+        }
+    })
+    .await;
+    let endpoint = fixture(leader.port).endpoint;
+    let questions = [(1, 0, 5), (2, 0, 6), (1, 9, 7), (1, 0, 4), (2, 1, 3)];
+    let asked = questions.map(|(topic, number, epoch)| {
+        endpoint.end_offset_for_epoch(partition(topic, number), LeaderEpoch(8), LeaderEpoch(epoch))
+    });
+    let answers = futures_util::future::join_all(asked).await;
+    for ((_, number, epoch), answer) in questions.into_iter().zip(answers) {
+        let end = EpochEnd {
+            epoch: LeaderEpoch(epoch),
+            end_offset: number.into(),
+        };
+        assert_eq!(answer.ok(), (number != 9).then_some(Ok(Some(end))));
+    }
+    endpoint.hurry().await;
+    assert_eq!(*requests.lock(), [2, 0]);
+}

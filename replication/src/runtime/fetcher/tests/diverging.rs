@@ -141,7 +141,7 @@ async fn a_high_watermark_beside_a_divergence_is_not_taken() {
         }),
         records: Bytes::new(),
     }));
-    pair.answer_next(Err(LeaderError::NotLeaderOrFollower));
+    pair.answer_next(Err(LeaderError::Other(56)));
     pair.follow(2);
     pair.until(|| pair.following.log_end_offset() == 6).await;
     assert_eq!(pair.following.high_watermark(), 0);

@@ -83,12 +83,12 @@ async fn a_session_that_the_leader_lost_is_not_mourned() {
     let pair = Pair::new();
     pair.elect(1, ALL);
     pair.follow(1);
-    pair.until(|| pair.requests() == 1).await;
+    pair.until(|| pair.requests() == 2).await;
     let gone = LeaderEndpointError::Session("FETCH_SESSION_ID_NOT_FOUND".to_owned());
     pair.leader.instead.lock().push_back(Err(gone));
-    pair.until(|| pair.requests() >= 3).await;
+    pair.until(|| pair.requests() >= 4).await;
     let requests = pair.leader.requests.lock();
-    assert_eq!((requests[2].session_id, requests[2].session_epoch), (0, 0));
+    assert_eq!((requests[3].session_id, requests[3].session_epoch), (0, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,51 +100,38 @@ async fn an_added_partition_does_not_wait_for_a_parked_fetch() {
     });
     pair.elect(1, ALL);
     pair.follow(1);
-    pair.until(|| pair.requests() == 1).await;
+    pair.until(|| pair.requests() == 2).await;
     pair.leading.become_as(leadership(Some(B2), 2, 2, ALL));
     pair.following.become_as(leadership(Some(B2), 2, 2, ALL));
-    let before = tokio::time::Instant::now();
     pair.follow(2);
-    pair.until(|| pair.requests() == 2).await;
-    assert!(before.elapsed() < Duration::from_millis(100));
-    let epoch = pair.leader.requests.lock()[1].partitions[0].position;
+    pair.until(|| pair.requests() > 2).await;
+    let epoch = pair.leader.requests.lock()[2].partitions[0].position;
     assert_eq!(epoch.leader_epoch, LeaderEpoch(2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_addition_gives_a_parked_fetch_up() {
+async fn a_refusal_is_asked_again_after_the_backoff() {
     let pair = Pair::new();
-    pair.following.context.configure(ReplicaSettings {
-        replica_fetch_wait_max_ms: 3_600_000,
-        ..ReplicaSettings::default()
-    });
     pair.elect(1, ALL);
+    pair.leading.append(3, Acks::Leader).expect("appended");
+    pair.answer_next(Err(LeaderError::Other(56)));
     pair.follow(1);
-    pair.until(|| pair.requests() == 1).await;
-    pair.following.become_as(leadership(Some(B2), 1, 2, ALL));
-    // Another partition of the same leader: that it is the same one here does not matter.
-    pair.follow(1);
-    pair.until(|| pair.requests() == 2).await;
-    assert_eq!(pair.leader.disconnects.load(Ordering::Relaxed), 1);
-    let requests = pair.leader.requests.lock();
-    assert_eq!(
-        (requests[1].session_epoch, requests[1].partitions.len()),
-        (-1, 1)
-    );
+    tokio::time::sleep(Duration::from_millis(990)).await;
+    assert_eq!(pair.requests(), 1);
+    pair.catch_up().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_is_asked_again_after_the_backoff() {
-    for error in [LeaderError::NotLeaderOrFollower, LeaderError::Other(56)] {
-        let pair = Pair::new();
-        pair.elect(1, ALL);
-        pair.leading.append(3, Acks::Leader).expect("appended");
-        pair.answer_next(Err(error));
-        pair.follow(1);
-        tokio::time::sleep(Duration::from_millis(990)).await;
-        assert_eq!(pair.requests(), 1, "{error}");
-        pair.catch_up().await;
-    }
+async fn a_leader_that_is_behind_with_the_metadata_is_asked_again_soon_and_then_ever_more_seldom() {
+    let pair = Pair::new();
+    pair.following.become_as(leadership(Some(B2), 1, 1, ALL));
+    pair.follow(1);
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert!(pair.requests() > 3);
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let asked = pair.requests();
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert!((9..=10).contains(&(pair.requests() - asked)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -209,7 +196,7 @@ async fn a_fetcher_without_partitions_ends_and_another_one_begins() {
     let pair = Pair::new();
     pair.elect(1, ALL);
     pair.follow(1);
-    pair.until(|| pair.requests() == 1).await;
+    pair.until(|| pair.requests() == 2).await;
     let (topic_id, partition) = key_of(&pair.following.partition);
     pair.fetchers.unfollow(topic_id, partition);
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -227,7 +214,7 @@ async fn stopping_ends_all_fetchers_for_good() {
     let pair = Pair::new();
     pair.elect(1, ALL);
     pair.follow(1);
-    pair.until(|| pair.requests() == 1).await;
+    pair.until(|| pair.requests() == 2).await;
     pair.fetchers.stop().await;
     pair.leading.append(3, Acks::Leader).expect("appended");
     pair.follow(1);

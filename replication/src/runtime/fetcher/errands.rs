@@ -1,0 +1,172 @@
+//! What an answer needs that takes time: questions to the leader, and cuts of the log. The partition stays out of the
+//! fetches meanwhile, and the others go on.
+
+use std::sync::Arc;
+
+use highwater_host::task;
+use highwater_storage::LeaderEpoch;
+
+use super::answers::Answered;
+use super::followed::topic_id_partition;
+use super::task::Fetcher;
+use crate::runtime::leader_endpoint::{FetchedRecords, LeaderEndpointError, ReplicaOffset};
+use crate::runtime::partition::{FollowError, Partition};
+use crate::state::epoch_gaps::EpochGap;
+use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
+use crate::state::truncation::{EpochEnd, truncation};
+
+/// What is to be done for a partition before it is fetched again.
+pub(super) enum Errand {
+    /// Act on this answer to a fetch at the start of a hole.
+    ResolveHole(FetchedRecords),
+    /// Ask where the epochs in the gaps of these records begin, and append them.
+    AppendBehindGaps(FetchedRecords, Vec<EpochGap>),
+    /// Cut the log at this offset.
+    Truncate(i64),
+    /// Ask where the leader's log begins and ends.
+    FindOffset,
+}
+
+impl Fetcher {
+    pub(super) fn begin_errand(self: &Arc<Self>, answered: Answered, errand: Errand) {
+        self.followed.on_errand_begun(&answered.followed);
+        let this = Arc::clone(self);
+        self.run_beside(async move {
+            if let Err(error) = this.carry_out(&answered, errand).await {
+                this.on_look_up_error(&answered, &error);
+            }
+            this.followed.on_errand_ended(&answered.followed);
+        });
+    }
+
+    async fn carry_out(&self, answered: &Answered, errand: Errand) -> Result<(), LookUpError> {
+        let sent = answered.sent;
+        match errand {
+            Errand::ResolveHole(fetched) => {
+                self.change_log(answered, move |partition| {
+                    partition.on_answer_at_hole(sent, &fetched)
+                })
+                .await;
+            }
+            Errand::AppendBehindGaps(fetched, gaps) => {
+                let partition = &answered.followed.partition;
+                let starts = self.starts_in_gaps(partition, sent.leader_epoch, gaps);
+                let starts = starts.await?;
+                if self.followed.has(&answered.followed) {
+                    self.append(answered, &fetched, &starts);
+                }
+            }
+            Errand::Truncate(offset) => self.truncate(answered, offset).await,
+            Errand::FindOffset => self.find_offset(answered).await?,
+        }
+        Ok(())
+    }
+
+    /// Does what may wait for the disk where that disturbs nobody, and goes on where the log ends then.
+    async fn change_log(
+        &self,
+        answered: &Answered,
+        change: impl FnOnce(&Partition) -> Result<(), FollowError> + Send + 'static,
+    ) {
+        let _turn = self.disk_turn.lock().await;
+        let (all, followed) = (Arc::clone(&self.followed), Arc::clone(&answered.followed));
+        // A partition that was added again, even in the same leader epoch, may have acknowledged records since.
+        let changed = task::spawn_blocking(move || match all.has(&followed) {
+            true => change(&followed.partition),
+            false => Err(FollowError::Stale),
+        });
+        match changed.await {
+            Ok(Ok(())) => self.go_on_at_log_end(answered),
+            Ok(Err(error)) => self.on_follow_error(answered, error),
+            // The panic hook has told where; the log is in an unknown state.
+            Err(error) => self.on_follow_error(answered, FollowError::Corrupt(error.to_string())),
+        }
+    }
+
+    /// Cuts the log. If there is nothing to cut, the leader would answer the same again.
+    async fn truncate(&self, answered: &Answered, offset: i64) {
+        let leader_epoch = answered.sent.leader_epoch;
+        self.change_log(answered, move |partition| {
+            partition.truncate_as_follower(leader_epoch, offset)
+        })
+        .await;
+    }
+
+    /// After OFFSET_OUT_OF_RANGE: finds out where the leader's log begins and ends, and goes on
+    /// there.
+    async fn find_offset(&self, answered: &Answered) -> Result<(), LookUpError> {
+        let partition = &answered.followed.partition;
+        let leader_epoch = answered.sent.leader_epoch;
+        let log = partition.followed_log();
+        let leader_end = self.list_offset(answered, ReplicaOffset::LogEnd).await?;
+        let topic_partition = partition.topic_partition();
+        let step = answered.state.on_leader_log_end_offset(leader_end, &log);
+        let truncates = matches!(step, LogEndStep::TruncateTo(_));
+        tracing::warn!(%topic_partition, %leader_epoch, fetch_offset = answered.sent.fetch_offset, leader_end, truncates, "the leader does not have the offset");
+        if let LogEndStep::TruncateTo(offset) = step {
+            self.truncate(answered, offset).await;
+            return Ok(());
+        }
+        let leader_start = self.list_offset(answered, ReplicaOffset::LogStart).await?;
+        let step = answered
+            .state
+            .on_leader_log_start_offset(leader_start, &log);
+        match step {
+            LogStartStep::RestartAt(offset) => {
+                self.change_log(answered, move |partition| {
+                    partition.restart_as_follower(leader_epoch, offset)
+                })
+                .await;
+            }
+            LogStartStep::FindEpochEnd(epoch) => {
+                let end = self.epoch_end(partition, leader_epoch, epoch).await?;
+                let cut = truncation(end, &log);
+                self.truncate(answered, cut.offset).await;
+            }
+            LogStartStep::FetchAgain => self.back_off(answered),
+        }
+        Ok(())
+    }
+
+    async fn list_offset(
+        &self,
+        answered: &Answered,
+        which: ReplicaOffset,
+    ) -> Result<i64, LookUpError> {
+        let partition = topic_id_partition(&answered.followed.partition);
+        let leader_epoch = answered.sent.leader_epoch;
+        let asked = self.endpoint.list_offset(partition, leader_epoch, which);
+        Ok(asked.await??)
+    }
+
+    pub(super) async fn epoch_end(
+        &self,
+        partition: &Partition,
+        leader_epoch: LeaderEpoch,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<EpochEnd>, LookUpError> {
+        let partition = topic_id_partition(partition);
+        let asked = (self.endpoint).end_offset_for_epoch(partition, leader_epoch, epoch);
+        Ok(asked.await??)
+    }
+
+    fn on_look_up_error(&self, answered: &Answered, error: &LookUpError) {
+        let topic_partition = answered.followed.partition.topic_partition();
+        tracing::warn!(%topic_partition, %error, "the leader does not tell its offsets");
+        match error {
+            LookUpError::Leader(error) if answered.state.on_error(*error) == FollowerStep::Fail => {
+                self.fence(answered);
+            }
+            LookUpError::Leader(_) | LookUpError::Endpoint(_) => self.back_off(answered),
+        }
+    }
+}
+
+/// Why a leader's offsets are not known.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LookUpError {
+    #[error(transparent)]
+    Endpoint(#[from] LeaderEndpointError),
+    #[error(transparent)]
+    Leader(#[from] LeaderError),
+}

@@ -1,0 +1,293 @@
+//! Many partitions of one leader: what one of them needs costs the others nothing.
+
+use std::collections::BTreeSet;
+use std::future::pending;
+
+use highwater_storage::{LogConfig, TopicPartition};
+use tokio::sync::{mpsc, oneshot};
+
+use super::super::followed::Limits;
+use super::*;
+use crate::runtime::settings::ReplicaSettings;
+use crate::runtime::topic_settings::TopicSettings;
+use crate::state::follower::FollowerState;
+use crate::state::replication_quota::ThrottledReplicas;
+
+type Parked = (FetchRequest, oneshot::Sender<Vec<FetchedPartition>>);
+
+/// A leader whose fetches the test answers, and that answers no question.
+#[derive(Debug)]
+struct Played {
+    fetches: mpsc::UnboundedSender<Parked>,
+    hurried: Notify,
+    asked_about: Mutex<BTreeSet<i32>>,
+}
+
+impl Played {
+    fn ask<T>(&self, partition: &TopicIdPartition) -> BoxFuture<'_, T> {
+        let number = partition.topic_partition.partition;
+        self.asked_about.lock().insert(number);
+        Box::pin(async { pending().await })
+    }
+}
+
+impl LeaderEndpoint for Played {
+    fn fetch(
+        &self,
+        request: FetchRequest,
+    ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>> {
+        let (answer, answered) = oneshot::channel();
+        self.fetches.send((request, answer)).expect("the test runs");
+        Box::pin(async {
+            Ok(FetchResponse {
+                session_id: 7,
+                partitions: answered.await.expect("the test answers"),
+            })
+        })
+    }
+
+    fn list_offset(
+        &self,
+        partition: TopicIdPartition,
+        _: LeaderEpoch,
+        _: ReplicaOffset,
+    ) -> BoxFuture<'_, Result<Result<i64, LeaderError>, LeaderEndpointError>> {
+        self.ask(&partition)
+    }
+
+    fn end_offset_for_epoch(
+        &self,
+        partition: TopicIdPartition,
+        _: LeaderEpoch,
+        _: LeaderEpoch,
+    ) -> BoxFuture<'_, Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError>> {
+        self.ask(&partition)
+    }
+
+    fn hurry(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.hurried.notify_one() })
+    }
+
+    fn disconnect(&self) {
+        panic!("a fetcher keeps its connection");
+    }
+}
+
+impl LeaderEndpointFactory for Arc<Played> {
+    fn endpoint(&self, _: BrokerId, _: usize) -> Arc<dyn LeaderEndpoint> {
+        Arc::clone(self) as Arc<dyn LeaderEndpoint>
+    }
+}
+
+/// Broker 1 with ten partitions that broker 2 leads in epoch 1.
+struct Crowd {
+    fetchers: ReplicaFetcherManager,
+    leader: Arc<Played>,
+    fetches: mpsc::UnboundedReceiver<Parked>,
+    parked: Option<oneshot::Sender<Vec<FetchedPartition>>>,
+    partitions: Vec<Arc<Partition>>,
+    fixture: Fixture,
+}
+
+/// What a fetch of session 7 names and forgets.
+type Said = (Vec<i32>, Vec<i32>);
+
+impl Crowd {
+    fn new() -> Self {
+        let fixture = Fixture::on(B1, 1);
+        fixture.context.set_broker_epoch(BrokerEpoch(10));
+        let topic_id = fixture.partition.topic_id();
+        let partition = |number| {
+            let (name, config) = (TopicPartition::new("t", number), LogConfig::default());
+            let settings = TopicSettings::from(config.clone());
+            let log = (fixture.logs).get_or_create(&name, Some(topic_id), config, NOW_MS);
+            let (context, log) = (Arc::clone(&fixture.context), log.expect("made"));
+            let partition = Arc::new(Partition::new(name, topic_id, context, log, &settings));
+            let role = partition.become_as(leadership(Some(B2), 1, 1, ALL));
+            role.expect("a role");
+            partition
+        };
+        let (sender, fetches) = mpsc::unbounded_channel();
+        let leader = Arc::new(Played {
+            fetches: sender,
+            hurried: Notify::new(),
+            asked_about: Mutex::default(),
+        });
+        Self {
+            fetchers: ReplicaFetcherManager::new(
+                Arc::clone(&fixture.context),
+                Arc::new(Arc::clone(&leader)),
+                Arc::new(|_, _| {}),
+                Handle::current(),
+            ),
+            leader,
+            fetches,
+            parked: None,
+            partitions: (0..10).map(partition).collect(),
+            fixture,
+        }
+    }
+
+    /// Partitions 0 to 3 are in the session, and a fetch is parked.
+    async fn in_session() -> Self {
+        let mut crowd = Self::new();
+        (0..4).for_each(|number| crowd.follow(number));
+        assert_eq!(crowd.next_fetch().await.partitions.len(), 4);
+        assert_eq!(crowd.answer([]).await, (vec![], vec![]));
+        crowd
+    }
+
+    fn follow(&self, number: usize) {
+        let partition = Arc::clone(&self.partitions[number]);
+        self.fetchers.follow(partition, B2, LeaderEpoch(1));
+    }
+
+    async fn next_fetch(&mut self) -> FetchRequest {
+        let (request, answer) = soon(self.fetches.recv()).await.expect("the leader lives");
+        self.parked = Some(answer);
+        request
+    }
+
+    /// Answers the parked fetch once the fetcher is idle, and waits for the next one.
+    async fn answer<const N: usize>(
+        &mut self,
+        answers: [(i32, Result<FetchedRecords, LeaderError>); N],
+    ) -> Said {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        let answers = answers.map(|(partition, answer)| FetchedPartition {
+            topic_id: self.fixture.partition.topic_id(),
+            partition,
+            answer,
+        });
+        let parked = self.parked.take().expect("a fetch");
+        parked.send(answers.into()).expect("the fetcher waits");
+        let request = self.next_fetch().await;
+        assert!(request.session_id == 7 && request.session_epoch > 0);
+        let number = |partition: &TopicIdPartition| partition.topic_partition.partition;
+        let named = request.partitions.iter().map(|it| number(&it.partition));
+        (
+            named.collect(),
+            request.forgotten.iter().map(number).collect(),
+        )
+    }
+}
+
+/// Fails where the test would hang. The clock is paused, so it runs out only when nothing else can happen.
+async fn soon<T>(future: impl Future<Output = T>) -> T {
+    let outcome = tokio::time::timeout(Duration::from_secs(3_600), future).await;
+    outcome.expect("it does not happen")
+}
+
+fn records(records: Bytes) -> FetchedRecords {
+    FetchedRecords {
+        high_watermark: 3,
+        log_start_offset: 0,
+        diverging_epoch: None,
+        records,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_added_partition_hurries_the_parked_fetch_and_joins_its_session() {
+    let mut crowd = Crowd::in_session().await;
+    crowd.follow(4);
+    soon(crowd.leader.hurried.notified()).await;
+    assert_eq!(crowd.answer([]).await, (vec![4], vec![]));
+    let (topic_id, number) = key_of(&crowd.partitions[1]);
+    crowd.fetchers.unfollow(topic_id, number);
+    assert_eq!(crowd.answer([]).await, (vec![], vec![1]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_backoff_hurries_the_parked_fetch() {
+    let mut crowd = Crowd::in_session().await;
+    let refused = (2, Err(LeaderError::UnknownTopicId));
+    assert_eq!(crowd.answer([refused]).await, (vec![], vec![2]));
+    soon(crowd.leader.hurried.notified()).await;
+    assert_eq!(crowd.answer([]).await, (vec![2], vec![]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn questions_are_asked_together_and_hold_up_no_other_partition() {
+    let mut crowd = Crowd::in_session().await;
+    let said = crowd.answer([
+        (0, Err(LeaderError::OffsetOutOfRange)),
+        (1, Err(LeaderError::OffsetOutOfRange)),
+        (2, Ok(records(batch(2, 1, 1)))),
+        (3, Ok(records(batch(0, 1, 1)))),
+    ]);
+    assert_eq!(said.await, (vec![3], vec![0, 1, 2]));
+    let said = crowd.answer([(3, Ok(records(batch(1, 1, 1))))]);
+    assert_eq!(said.await, (vec![3], vec![]));
+    assert_eq!(*crowd.leader.asked_about.lock(), [0, 1, 2].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_start_that_moves_without_the_fetcher_is_told() {
+    let mut crowd = Crowd::in_session().await;
+    crowd.answer([(1, Ok(records(batch(0, 1, 3))))]).await;
+    let partition = &crowd.partitions[1];
+    let moved = partition.log().increment_log_start_offset(2);
+    assert_eq!(moved.expect("below the high watermark"), 2);
+    partition.wake_all();
+    assert_eq!(crowd.answer([]).await, (vec![1], vec![]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_looks_only_at_the_partitions_that_have_changed() {
+    let crowd = Crowd::new();
+    let throttled = TopicSettings {
+        follower_throttled: ThrottledReplicas::All,
+        ..TopicSettings::from(LogConfig::default())
+    };
+    crowd.partitions[9].set_topic_settings(throttled);
+    let all = FollowedPartitions::default();
+    for partition in &crowd.partitions {
+        all.add(Arc::clone(partition), LeaderEpoch(1), 0);
+    }
+    let followed = all.take_new_ones();
+    for new in &followed {
+        let state = new.partition.start_following(LeaderEpoch(1));
+        all.start(new, state.expect("it follows"));
+    }
+    let looked_at = |now_ms, is_throttle_exceeded| -> Vec<_> {
+        let limits = Limits {
+            max_bytes: 1,
+            is_throttle_exceeded,
+        };
+        let changes = all.take_changes(limits, now_ms).into_iter();
+        changes.map(|(key, it)| (key.1, it.is_some())).collect()
+    };
+    assert_eq!(looked_at(0, false).len(), 10);
+    all.update(&followed[1], |state| state.on_appended(3, None, 3));
+    all.update(&followed[2], |state| state.on_back_off(50));
+    all.update(&followed[3], FollowerState::on_failed);
+    assert_eq!(
+        looked_at(1, true),
+        [(1, true), (2, false), (3, false), (9, false)]
+    );
+    assert_eq!(looked_at(49, true), []);
+    assert_eq!(looked_at(50, false), [(2, true), (9, true)]);
+    assert_eq!(looked_at(51, false), []);
+    assert!(all.take_new_ones().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_fetcher_gets_its_share_of_a_leaders_partitions() {
+    let mut crowd = Crowd::new();
+    crowd.fixture.context.configure(ReplicaSettings {
+        num_replica_fetchers: 3,
+        ..ReplicaSettings::default()
+    });
+    // What one of three brokers leads.
+    for number in [0, 3, 6, 9] {
+        crowd.follow(number);
+    }
+    let mut fetches = Vec::new();
+    for _ in 0..3 {
+        fetches.push(soon(crowd.fetches.recv()).await.expect("the leader lives"));
+    }
+    let mut shares = Vec::from_iter(fetches.iter().map(|(it, _)| it.partitions.len()));
+    shares.sort_unstable();
+    assert_eq!(shares, [1, 1, 2]);
+}

@@ -11,7 +11,7 @@ use super::followed::Followed;
 use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
-use crate::runtime::partition::FollowError;
+use crate::runtime::partition::{FollowError, FollowerAppend, Partition};
 use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
     FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
@@ -105,11 +105,12 @@ impl Fetcher {
                 if log.hole.is_some() {
                     return Some(Errand::ResolveHole(fetched));
                 }
-                let gaps = epoch_gaps(answered.sent, &fetched.records);
-                if !gaps.is_empty() {
-                    return Some(Errand::AppendBehindGaps(fetched, gaps));
+                let (partition, sent) = (&answered.followed.partition, answered.sent);
+                let gaps = epoch_gaps(sent, &fetched.records);
+                if !gaps.is_empty() || partition.has_to_restart_for(sent.leader_epoch, &fetched) {
+                    return Some(Errand::Append(fetched, gaps));
                 }
-                self.append(answered, &fetched, &[]);
+                self.on_appended(answered, &fetched, append(partition, sent, &fetched, &[]));
             }
             FollowerStep::Truncate(cut) => return Some(Errand::Truncate(cut.offset)),
             FollowerStep::FindOffset => return Some(Errand::FindOffset),
@@ -119,20 +120,12 @@ impl Fetcher {
         None
     }
 
-    pub(super) fn append(
+    pub(super) fn on_appended(
         &self,
         answered: &Answered,
         fetched: &FetchedRecords,
-        starts_in_gaps: &[(LeaderEpoch, i64)],
+        appended: Result<FollowerAppend, FollowError>,
     ) {
-        let appended = answered.followed.partition.append_fetched(
-            answered.sent,
-            &fetched.records,
-            starts_in_gaps,
-            fetched.high_watermark,
-            fetched.log_start_offset,
-            clock::now_ms(),
-        );
         match appended {
             Ok(appended) => {
                 self.update(answered, |state| {
@@ -222,4 +215,21 @@ impl Fetcher {
     fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }
+}
+
+/// Appends the records of an answer to a fetch at `sent`.
+pub(super) fn append(
+    partition: &Partition,
+    sent: FetchPosition,
+    fetched: &FetchedRecords,
+    starts_in_gaps: &[(LeaderEpoch, i64)],
+) -> Result<FollowerAppend, FollowError> {
+    partition.append_fetched(
+        sent,
+        &fetched.records,
+        starts_in_gaps,
+        fetched.high_watermark,
+        fetched.log_start_offset,
+        clock::now_ms(),
+    )
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_host::task;
 use highwater_storage::LeaderEpoch;
 
-use super::answers::Answered;
+use super::answers::{Answered, append};
 use super::followed::topic_id_partition;
 use super::task::Fetcher;
 use crate::runtime::leader_endpoint::{FetchedRecords, LeaderEndpointError, ReplicaOffset};
@@ -19,8 +19,8 @@ use crate::state::truncation::{EpochEnd, truncation};
 pub(super) enum Errand {
     /// Act on this answer to a fetch at the start of a hole.
     ResolveHole(FetchedRecords),
-    /// Ask where the epochs in the gaps of these records begin, and append them.
-    AppendBehindGaps(FetchedRecords, Vec<EpochGap>),
+    /// Ask where the epochs in the gaps of these records begin, and append them to a log that may have to begin anew.
+    Append(FetchedRecords, Vec<EpochGap>),
     /// Cut the log at this offset.
     Truncate(i64),
     /// Ask where the leader's log begins and ends.
@@ -48,13 +48,14 @@ impl Fetcher {
                 })
                 .await;
             }
-            Errand::AppendBehindGaps(fetched, gaps) => {
+            Errand::Append(fetched, gaps) => {
                 let partition = &answered.followed.partition;
                 let starts = self.starts_in_gaps(partition, sent.leader_epoch, gaps);
-                let starts = starts.await?;
-                if self.followed.has(&answered.followed) {
-                    self.append(answered, &fetched, &starts);
-                }
+                let (starts, records) = (starts.await?, fetched.clone());
+                let appended = self.on_disk(answered, move |partition| {
+                    append(partition, sent, &records, &starts)
+                });
+                self.on_appended(answered, &fetched, appended.await);
             }
             Errand::Truncate(offset) => self.truncate(answered, offset).await,
             Errand::FindOffset => self.find_offset(answered).await?,
@@ -62,24 +63,32 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Does what may wait for the disk where that disturbs nobody, and goes on where the log ends then.
+    /// Does what may wait for the disk where that disturbs nobody.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        answered: &Answered,
+        work: impl FnOnce(&Partition) -> Result<T, FollowError> + Send + 'static,
+    ) -> Result<T, FollowError> {
+        let _turn = self.disk_turn.lock().await;
+        let (all, followed) = (Arc::clone(&self.followed), Arc::clone(&answered.followed));
+        // A partition that was added again, even in the same leader epoch, may have acknowledged records since.
+        let done = task::spawn_blocking(move || match all.has(&followed) {
+            true => work(&followed.partition),
+            false => Err(FollowError::Stale),
+        });
+        // The panic hook has told where; the log is in an unknown state.
+        (done.await).unwrap_or_else(|error| Err(FollowError::Corrupt(error.to_string())))
+    }
+
+    /// Changes the log, and goes on where it ends then.
     async fn change_log(
         &self,
         answered: &Answered,
         change: impl FnOnce(&Partition) -> Result<(), FollowError> + Send + 'static,
     ) {
-        let _turn = self.disk_turn.lock().await;
-        let (all, followed) = (Arc::clone(&self.followed), Arc::clone(&answered.followed));
-        // A partition that was added again, even in the same leader epoch, may have acknowledged records since.
-        let changed = task::spawn_blocking(move || match all.has(&followed) {
-            true => change(&followed.partition),
-            false => Err(FollowError::Stale),
-        });
-        match changed.await {
-            Ok(Ok(())) => self.go_on_at_log_end(answered),
-            Ok(Err(error)) => self.on_follow_error(answered, error),
-            // The panic hook has told where; the log is in an unknown state.
-            Err(error) => self.on_follow_error(answered, FollowError::Corrupt(error.to_string())),
+        match self.on_disk(answered, change).await {
+            Ok(()) => self.go_on_at_log_end(answered),
+            Err(error) => self.on_follow_error(answered, error),
         }
     }
 

@@ -179,7 +179,9 @@ impl Partition {
             if has_unverifiable_tail(sent.leader_epoch, leader_log_start_offset, &*self.log) {
                 aside::run(|| self.log.truncate_fully_and_start_at(sent.fetch_offset))?;
             }
-            self.maybe_restart_at_batch(records, leader_log_start_offset)?;
+            if let Some(offset) = self.restart_at_batch(records, leader_log_start_offset) {
+                aside::run(|| self.log.truncate_fully_and_start_at(offset))?;
+            }
             let _call = self.log.begin_call();
             let follow_log_start = || {
                 follower_log_start_offset(leader_log_start_offset, self.offsets())
@@ -243,26 +245,29 @@ impl Partition {
 
     /// The leader's log may begin within a batch (DeleteRecords). A log that ends there, and is empty or has only
     /// offsets that the leader has deleted, begins at the batch instead, so that the batch can be appended.
-    fn maybe_restart_at_batch(
-        &self,
-        records: &Bytes,
-        leader_log_start_offset: i64,
-    ) -> Result<(), FollowError> {
+    fn restart_at_batch(&self, records: &Bytes, leader_log_start_offset: i64) -> Option<i64> {
         let LogOffsets {
             log_start_offset,
             log_end_offset,
             ..
         } = self.offsets();
         if log_start_offset.max(leader_log_start_offset) < log_end_offset {
-            return Ok(());
+            return None;
         }
-        if let Ok(first) = BatchHeader::parse(records)
-            && first.base_offset < log_end_offset
-            && first.last_offset() >= log_end_offset
-        {
-            aside::run(|| self.log.truncate_fully_and_start_at(first.base_offset))?;
-        }
-        Ok(())
+        let first = BatchHeader::parse(records).ok()?;
+        (first.base_offset < log_end_offset && first.last_offset() >= log_end_offset)
+            .then_some(first.base_offset)
+    }
+
+    /// Whether the log has to begin anew before it takes an answer's records, which waits for the disk.
+    pub(in crate::runtime) fn has_to_restart_for(
+        &self,
+        leader_epoch: LeaderEpoch,
+        answer: &FetchedRecords,
+    ) -> bool {
+        let start = answer.log_start_offset;
+        has_unverifiable_tail(leader_epoch, start, &*self.log)
+            || self.restart_at_batch(&answer.records, start).is_some()
     }
 
     /// Cuts the log as the leader's answer says, and sets aside what it cuts off. May wait for the disk.

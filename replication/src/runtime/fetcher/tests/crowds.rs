@@ -223,6 +223,21 @@ async fn questions_are_asked_together_and_hold_up_no_other_partition() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_log_that_begins_anew_holds_up_no_other_partition() {
+    let mut crowd = Crowd::in_session().await;
+    let log = Arc::clone(crowd.partitions[1].log());
+    crowd.answer([(1, Ok(records(batch(0, 1, 3))))]).await;
+    let within_a_batch = FetchedRecords {
+        log_start_offset: 3,
+        ..records(batch(2, 1, 2))
+    };
+    let said = crowd.answer([(1, Ok(within_a_batch)), (2, Ok(records(batch(0, 1, 1))))]);
+    assert_eq!(said.await, (vec![2], vec![1]));
+    assert_eq!(crowd.answer([]).await, (vec![1], vec![]));
+    assert_eq!(log.log_end_offset(), 4);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_log_start_that_moves_without_the_fetcher_is_told() {
     let mut crowd = Crowd::in_session().await;
     crowd.answer([(1, Ok(records(batch(0, 1, 3))))]).await;

@@ -133,7 +133,7 @@ pub(super) fn components(
     );
     let parts = Parts {
         share: Arc::new(share),
-        records: Arc::clone(&records),
+        records,
         groups: Arc::new(GroupsPart {
             authorizer: authorizer.clone(),
             groups: Arc::clone(&groups),
@@ -150,7 +150,6 @@ pub(super) fn components(
             groups: Arc::clone(&groups),
             producer_ids: producer_ids.clone(),
             controller: controller.clone(),
-            records,
         },
         cluster: Arc::new(ClusterPart {
             authorizer: authorizer.clone(),

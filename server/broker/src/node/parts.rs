@@ -50,7 +50,6 @@ pub(crate) struct TransactionsPart {
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) producer_ids: ProducerIdManager,
     pub(crate) controller: ControllerHandle,
-    pub(crate) records: Arc<RecordsPart>,
 }
 
 /// For the APIs that describe and change topics, configurations and the cluster.

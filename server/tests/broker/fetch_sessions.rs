@@ -198,10 +198,11 @@ fn a_forgotten_partition_leaves_the_others_in_their_order() {
 #[test]
 fn the_next_fetch_of_a_session_ends_the_wait_of_the_one_before() {
     with_idle_session(|mut scene| {
-        for wait_ms in [AN_HOUR_MS, 0] {
-            let request = scene.request(&[]).with_max_wait_ms(wait_ms);
-            scene.consumer.send(&request, 12);
-        }
-        assert_eq!([scene.receive(), scene.receive()], [[], []]);
+        let parked = scene.request(&[]).with_max_wait_ms(AN_HOUR_MS);
+        scene.consumer.send(&parked, 12);
+        // Its epoch is refused until the parked one has begun.
+        let next = scene.request(&[]);
+        while scene.other.call(&next, 12).error_code != 0 {}
+        assert_eq!(scene.receive(), []);
     });
 }

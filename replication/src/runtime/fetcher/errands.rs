@@ -95,6 +95,7 @@ impl Fetcher {
     /// Cuts the log. If there is nothing to cut, the leader would answer the same again.
     async fn truncate(&self, answered: &Answered, offset: i64) {
         let leader_epoch = answered.sent.leader_epoch;
+        let _expected = answered.followed.partition.log().expect_truncation(offset);
         self.change_log(answered, move |partition| {
             partition.truncate_as_follower(leader_epoch, offset)
         })
@@ -122,6 +123,9 @@ impl Fetcher {
             .on_leader_log_start_offset(leader_start, &log);
         match step {
             LogStartStep::RestartAt(offset) => {
+                let own = partition.log();
+                let _expected =
+                    (log.hole.is_none()).then(|| own.expect_truncation(own.log_start_offset()));
                 self.change_log(answered, move |partition| {
                     partition.restart_as_follower(leader_epoch, offset)
                 })

@@ -143,8 +143,8 @@ impl Fetcher {
         }
     }
 
-    /// Has a partition looked at again after each flush, and whenever it [wakes all](Partition::wake_all) because its
-    /// settings have changed or retention has moved its log start.
+    /// Has a partition looked at again after each flush, and whenever its settings have changed or retention has moved
+    /// its log start.
     fn watch(&self, followed: Arc<Followed>) {
         let watch = &followed.partition.flush_watch;
         let registration = watch.register(i64::MIN, Arc::clone(&followed.woken));

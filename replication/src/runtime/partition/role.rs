@@ -131,7 +131,12 @@ impl Partition {
             is_out_of_space: AtomicBool::new(false),
         };
         partition.set_throttled(settings);
-        let readers = [&partition.high_watermark_watch, &partition.log_end_watch].map(Arc::clone);
+        let readers = [
+            &partition.high_watermark_watch,
+            &partition.log_end_watch,
+            &partition.flush_watch,
+        ]
+        .map(Arc::clone);
         (partition.log).on_shortened(move || readers.iter().for_each(|watch| watch.wake_all()));
         partition
     }

@@ -12,13 +12,12 @@ const OFFSET_COMMIT: i16 = ApiKey::OffsetCommit as i16;
 const WRITE_SHARE_STATE: i16 = ApiKey::WriteShareGroupState as i16;
 
 /// Writes of one kind are appended in the order of their arrival, and each is checked against what was appended, not
-/// against what is committed. A parked fetch has no effect that a write or another fetch could miss.
+/// against what is committed. A parked fetch has no effect that a write could miss.
 pub(super) fn may_overlap(parked_api_key: i16, api_key: i16) -> bool {
     matches!(
         (parked_api_key, api_key),
         (PRODUCE | FETCH, PRODUCE)
             | (OFFSET_COMMIT | FETCH, OFFSET_COMMIT)
-            | (FETCH, FETCH)
             | (WRITE_SHARE_STATE, WRITE_SHARE_STATE)
     )
 }

@@ -158,7 +158,9 @@ fn deleted_records_and_a_deleted_topic_are_told_of_idle_partitions() {
         assert_eq!(scene.fetch(&[]), [(0, 0, 1, 1, false)]);
         scene.fall_idle();
 
-        let request = DeleteTopicsRequest::default().with_topic_names(vec![topic()]);
+        let request = DeleteTopicsRequest::default()
+            .with_topic_names(vec![topic()])
+            .with_timeout_ms(AN_HOUR_MS);
         assert_eq!(scene.other.call(&request, 5).responses[0].error_code, 0);
         let unknown = ResponseError::UnknownTopicOrPartition.code();
         let errors = Vec::from_iter(scene.fetch(&[]).iter().map(|told| told.1));

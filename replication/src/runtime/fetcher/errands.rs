@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use highwater_host::task;
 use highwater_storage::LeaderEpoch;
+use tokio::sync::watch;
 
 use super::answers::{Answered, append};
 use super::followed::topic_id_partition;
@@ -27,14 +28,53 @@ pub(super) enum Errand {
     FindOffset,
 }
 
+impl Errand {
+    /// Records are slices of their response, so they keep all of it in memory.
+    pub(super) fn keeps_response(&self) -> bool {
+        matches!(self, Self::ResolveHole(_) | Self::Append(..))
+    }
+}
+
+/// A response that errands keep. Its bytes count until the last of them has ended.
+pub(super) struct KeptResponse {
+    all: watch::Sender<usize>,
+    bytes: usize,
+}
+
+impl Drop for KeptResponse {
+    fn drop(&mut self) {
+        self.all.send_modify(|all| *all -= self.bytes);
+    }
+}
+
 impl Fetcher {
-    pub(super) fn begin_errand(self: &Arc<Self>, answered: Answered, errand: Errand) {
+    pub(super) fn keep_response(&self, bytes: usize) -> Arc<KeptResponse> {
+        let all = self.kept_bytes.clone();
+        all.send_modify(|all| *all += bytes);
+        Arc::new(KeptResponse { all, bytes })
+    }
+
+    /// Waits while errands keep more than one full response.
+    pub(super) async fn until_errands_keep_little(&self) {
+        let most = self.context.settings().replica_fetch_response_max_bytes;
+        let is_little = |bytes: &usize| *bytes <= usize::try_from(most).unwrap_or(0);
+        // The sender is the fetcher's own, so the channel stays open.
+        let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
+    }
+
+    pub(super) fn begin_errand(
+        self: &Arc<Self>,
+        answered: Answered,
+        errand: Errand,
+        kept: Option<Arc<KeptResponse>>,
+    ) {
         self.followed.on_errand_begun(&answered.followed);
         let this = Arc::clone(self);
         self.run_beside(async move {
             if let Err(error) = this.carry_out(&answered, errand).await {
                 this.on_look_up_error(&answered, &error);
             }
+            drop(kept);
             this.followed.on_errand_ended(&answered.followed);
         });
     }

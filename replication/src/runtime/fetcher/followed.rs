@@ -55,7 +55,7 @@ struct Inner {
     back_offs: BTreeSet<(i64, Key)>,
     /// The limits of the last fetch.
     limits: Limits,
-    /// Whether an errand has ended since the last fetch.
+    /// Whether an errand, or the flush after one, has ended since the last fetch.
     has_returned: bool,
     has_ended: bool,
 }
@@ -167,9 +167,15 @@ impl FollowedPartitions {
 
     /// Has the next fetch look at a partition's log and settings again. Gives whether it is still followed.
     pub(super) fn on_woken(&self, followed: &Followed) -> bool {
-        let is_followed = self.inner.lock().change(followed, |_| ()).is_some();
+        let is_joining = {
+            let mut inner = self.inner.lock();
+            let is_joining = inner.change(followed, |entry| entry.is_joining);
+            // It may have come back from an errand with a flush owed.
+            inner.has_returned |= is_joining == Some(true);
+            is_joining
+        };
         self.changed.notify_one();
-        is_followed
+        is_joining.is_some()
     }
 
     /// Leaves a partition out of fetches until [its errand ends](Self::on_errand_ended).

@@ -41,6 +41,8 @@ pub(super) struct Fetcher {
     beside: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
     /// Held by the errand that works on its log, so that a fetcher's errands take one thread.
     pub(super) disk_turn: tokio::sync::Mutex<()>,
+    /// Of the responses that errands keep.
+    pub(super) kept_bytes: tokio::sync::watch::Sender<usize>,
 }
 
 /// Fetches in a row that had no answer.
@@ -70,6 +72,7 @@ impl Fetcher {
             on_storage_error,
             beside,
             disk_turn: tokio::sync::Mutex::default(),
+            kept_bytes: tokio::sync::watch::Sender::new(0),
         });
         let begun = stream::poll_fn(|cx| begun.poll_recv(cx));
         tokio::select! {

@@ -98,7 +98,8 @@ impl Partition {
                 ended_ms: AtomicI64::new(i64::MAX),
             });
             let mut followers = self.idle_followers.lock();
-            followers.retain(|other| other.replica != replica);
+            // A session that the follower has given up may still watch, and must not displace the one in use.
+            followers.retain(|other| other.replica != replica || Arc::strong_count(other) > 1);
             followers.push(Arc::clone(&follower));
             follower
         });

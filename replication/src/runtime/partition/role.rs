@@ -39,7 +39,7 @@ pub struct Partition {
     /// Where those wait who need their records on this replica's disk.
     pub(in crate::runtime) flush_watch: Arc<OffsetWatch>,
     pub(super) flushing: Mutex<Flushing>,
-    /// At most one for each follower.
+    /// Those that sessions watch for, and the latest of each follower.
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
     /// Of the producers that wait for a role lock which is held over disk I/O, one at a time takes a thread for that.
     pub(super) turnstile: tokio::sync::Mutex<()>,

@@ -223,6 +223,33 @@ async fn questions_are_asked_together_and_hold_up_no_other_partition() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_fetcher_pauses_while_its_errands_keep_more_than_one_full_response() {
+    let mut crowd = Crowd::in_session().await;
+    let behind_a_gap = || Ok(records(batch(2, 1, 1)));
+    crowd.fixture.context.configure(ReplicaSettings {
+        replica_fetch_response_max_bytes: i32::try_from(batch(2, 1, 1).len()).expect("small"),
+        ..ReplicaSettings::default()
+    });
+    assert_eq!(crowd.answer([(0, behind_a_gap())]).await, (vec![], vec![0]));
+    let next = tokio::time::timeout(Duration::from_secs(60), crowd.answer([(1, behind_a_gap())]));
+    assert!(next.await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flush_hurries_the_parked_fetch_only_for_a_partition_that_waits_to_join() {
+    let (crowd, all) = (Crowd::new(), FollowedPartitions::default());
+    all.add(Arc::clone(&crowd.partitions[0]), LeaderEpoch(1), 0);
+    let followed = all.take_new_ones().remove(0);
+    all.on_woken(&followed);
+    assert_eq!(all.next_joining_ms(), Some(0));
+    let state = followed.partition.start_following(LeaderEpoch(1));
+    all.start(&followed, state.expect("it follows"));
+    all.take_changes(Limits::default(), 0);
+    all.on_woken(&followed);
+    assert_eq!(all.next_joining_ms(), None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_log_that_begins_anew_holds_up_no_other_partition() {
     let mut crowd = Crowd::in_session().await;
     let log = Arc::clone(crowd.partitions[1].log());

@@ -415,6 +415,8 @@ async fn a_follower_is_caught_up_as_of_the_last_fetch_that_left_out_an_idle_part
         fixture.fetch(B2, 0);
         let watch = fixture.partition.watch_idle(Some((B2, &clock)), || ());
         let watch = is_watched.then_some(watch);
+        let given_up = FetchClock::default();
+        let _of_old_session = fixture.partition.watch_idle(Some((B2, &given_up)), || ());
         tokio::time::advance(Duration::from_secs(600)).await;
         clock.set(fixture.context.now_ms());
         tokio::time::advance(Duration::from_secs(silent_s)).await;

@@ -64,6 +64,10 @@ impl Throttle {
         self.changed.notify_all();
     }
 
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.state.lock().is_stopped
+    }
+
     /// Takes note of bytes that were read or written, and waits for as long as they are too many.
     pub(crate) fn pay(&self, bytes: usize) -> Result<(), Stopped> {
         let mut state = self.state.lock();

@@ -75,7 +75,12 @@ impl LogManager {
     /// Changes how many logs are compacted at a time (`log.cleaner.threads`). Passes that are under way go on.
     #[doc(hidden)]
     pub fn set_cleaner_threads(&self, threads: usize) {
-        self.passes.running.lock().threads = threads;
+        let before = std::mem::replace(&mut self.passes.running.lock().threads, threads);
+        if threads == 0 && before != 0 {
+            tracing::warn!(
+                "log.cleaner.threads=0: no log is compacted, so __consumer_offsets grows without a bound"
+            );
+        }
         self.passes.ended.notify_all();
     }
 
@@ -160,7 +165,8 @@ impl LogManager {
 
     /// The logs at which another thread could begin, the dirtiest first.
     fn due_logs(&self, now_ms: i64) -> Vec<Arc<Log>> {
-        if !self.settings.load().cleaner_enabled || self.passes.running.lock().free_threads() == 0 {
+        let is_on = self.settings.load().cleaner_enabled && !self.cleaner_throttle.is_stopped();
+        if !is_on || self.passes.running.lock().free_threads() == 0 {
             return Vec::new();
         }
         let mut due = Vec::new();

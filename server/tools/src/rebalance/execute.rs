@@ -197,11 +197,17 @@ async fn reassign(
 async fn copied_so_far(cluster: &Cluster, moves: &[&Move]) -> (u64, Vec<i32>) {
     let mut by_broker: BTreeMap<i32, BTreeMap<&TopicPartition, u64>> = BTreeMap::new();
     for one in moves {
-        for broker in one.added() {
+        // A replica that stays copies nothing, but the move does not end without it.
+        for broker in &one.to {
+            let bytes = if one.from.contains(broker) {
+                0
+            } else {
+                one.bytes
+            };
             by_broker
-                .entry(broker)
+                .entry(*broker)
                 .or_default()
-                .insert(&one.name, one.bytes);
+                .insert(&one.name, bytes);
         }
     }
     let (mut copied, mut silent) = (0, Vec::new());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
+use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType, TopicPartition};
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
@@ -54,6 +55,9 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
             let largest: &mut u64 = sizes.entry(partition).or_default();
             *largest = bytes.max(*largest);
         }
+        if drain.contains(&id) {
+            check_all_are_shown(id, &dirs, &metadata)?;
+        }
         let is_open = dirs.results.iter().any(|dir| !dir.is_cordoned);
         survey.brokers.push(Broker {
             id,
@@ -76,6 +80,24 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
     survey.brokers.sort_by_key(|broker| broker.id);
     survey.partitions.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(survey)
+}
+
+/// The metadata leaves out the topics that the principal may not describe, and a drain would leave them behind.
+fn check_all_are_shown(
+    id: i32,
+    dirs: &DescribeLogDirsResponse,
+    metadata: &MetadataResponse,
+) -> Result<()> {
+    let shown = metadata.topics.iter().filter_map(|it| it.name.as_ref());
+    let shown = BTreeSet::from_iter(shown.map(|name| name.0.as_str()));
+    for (TopicPartition { topic, .. }, _) in replica_sizes(dirs) {
+        ensure!(
+            shown.contains(topic.as_str()) || topic == CLUSTER_METADATA_TOPIC,
+            "Cannot drain broker {id}: it has replicas of {topic}, which the metadata does not show. That needs Describe \
+             on the topic. If it has just been created or deleted, run the command again."
+        );
+    }
+    Ok(())
 }
 
 impl Survey {
@@ -174,4 +196,37 @@ pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result
         }
     }
     Ok(settings)
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_wire::messages::describe_log_dirs_response::{
+        DescribeLogDirsResult, DescribeLogDirsTopic,
+    };
+    use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+
+    use super::*;
+
+    #[test]
+    fn a_broker_with_a_topic_that_the_metadata_hides_is_not_drained() {
+        let name = StrBytes::from_static_str("secret");
+        let topic = DescribeLogDirsTopic {
+            name: name.clone(),
+            partitions: vec![Default::default()],
+        };
+        let dir = DescribeLogDirsResult {
+            topics: vec![topic],
+            ..Default::default()
+        };
+        let dirs = DescribeLogDirsResponse {
+            results: vec![dir],
+            ..Default::default()
+        };
+        let mut metadata = MetadataResponse::default();
+        let refused = check_all_are_shown(4, &dirs, &metadata).expect_err("hidden");
+        assert!(refused.to_string().contains("replicas of secret"));
+        let shown = MetadataResponseTopic::default().with_name(Some(name.into()));
+        metadata.topics.push(shown);
+        check_all_are_shown(4, &dirs, &metadata).expect("shown");
+    }
 }

@@ -39,8 +39,7 @@ impl Fetcher {
         answers: Vec<FetchedPartition>,
     ) {
         let (mut unyielded, mut flushing) = (0, Vec::new());
-        let fetched = answers.iter().flat_map(|it| &it.answer);
-        let (bytes, mut kept) = (fetched.map(|it| it.records.len()).sum(), None);
+        let mut has_begun_errand = false;
         for answer in answers {
             let key = (answer.topic_id, answer.partition);
             let Some(sent) = session.sent(&key) else {
@@ -57,9 +56,8 @@ impl Fetcher {
             unyielded += answer.answer.as_ref().map_or(0, |it| it.records.len());
             let partition = &answered.followed.partition;
             if let Some(errand) = self.on_answer(&answered, answer.answer) {
-                let keep = || Arc::clone(kept.get_or_insert_with(|| self.keep_response(bytes)));
-                let kept = errand.keeps_response().then(keep);
-                self.begin_errand(answered, errand, kept);
+                self.begin_errand(answered, errand);
+                has_begun_errand = true;
             } else if partition.log().is_flush_owed() {
                 partition.flush_soon();
                 flushing.push(Arc::clone(partition));
@@ -69,7 +67,7 @@ impl Fetcher {
                 tokio::task::yield_now().await;
             }
         }
-        if kept.take().is_some() {
+        if has_begun_errand {
             self.until_errands_keep_little().await;
         }
         if !flushing.is_empty() {

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use highwater_host::task;
 use highwater_storage::LeaderEpoch;
-use tokio::sync::watch;
 
 use super::answers::{Answered, append};
 use super::followed::topic_id_partition;
@@ -29,32 +29,18 @@ pub(super) enum Errand {
 }
 
 impl Errand {
-    /// Records are slices of their response, so they keep all of it in memory.
-    pub(super) fn keeps_response(&self) -> bool {
-        matches!(self, Self::ResolveHole(_) | Self::Append(..))
-    }
-}
-
-/// A response that errands keep. Its bytes count until the last of them has ended.
-pub(super) struct KeptResponse {
-    all: watch::Sender<usize>,
-    bytes: usize,
-}
-
-impl Drop for KeptResponse {
-    fn drop(&mut self) {
-        self.all.send_modify(|all| *all -= self.bytes);
+    /// Copies its records, which would keep their whole response in memory, and gives their size.
+    fn own_records(&mut self) -> usize {
+        let (Self::ResolveHole(fetched) | Self::Append(fetched, _)) = self else {
+            return 0;
+        };
+        fetched.records = Bytes::copy_from_slice(&fetched.records);
+        fetched.records.len()
     }
 }
 
 impl Fetcher {
-    pub(super) fn keep_response(&self, bytes: usize) -> Arc<KeptResponse> {
-        let all = self.kept_bytes.clone();
-        all.send_modify(|all| *all += bytes);
-        Arc::new(KeptResponse { all, bytes })
-    }
-
-    /// Waits while errands keep more than one full response.
+    /// Waits while errands keep more records than one response may have.
     pub(super) async fn until_errands_keep_little(&self) {
         let most = self.context.settings().replica_fetch_response_max_bytes;
         let is_little = |bytes: &usize| *bytes <= usize::try_from(most).unwrap_or(0);
@@ -62,19 +48,15 @@ impl Fetcher {
         let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
     }
 
-    pub(super) fn begin_errand(
-        self: &Arc<Self>,
-        answered: Answered,
-        errand: Errand,
-        kept: Option<Arc<KeptResponse>>,
-    ) {
+    pub(super) fn begin_errand(self: &Arc<Self>, answered: Answered, mut errand: Errand) {
         self.followed.on_errand_begun(&answered.followed);
-        let this = Arc::clone(self);
+        let (this, bytes) = (Arc::clone(self), errand.own_records());
+        self.kept_bytes.send_modify(|kept| *kept += bytes);
         self.run_beside(async move {
             if let Err(error) = this.carry_out(&answered, errand).await {
                 this.on_look_up_error(&answered, &error);
             }
-            drop(kept);
+            this.kept_bytes.send_modify(|kept| *kept -= bytes);
             this.followed.on_errand_ended(&answered.followed);
         });
     }

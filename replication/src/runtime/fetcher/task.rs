@@ -41,7 +41,7 @@ pub(super) struct Fetcher {
     beside: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
     /// Held by the errand that works on its log, so that a fetcher's errands take one thread.
     pub(super) disk_turn: tokio::sync::Mutex<()>,
-    /// Of the responses that errands keep.
+    /// Of the records that errands keep.
     pub(super) kept_bytes: tokio::sync::watch::Sender<usize>,
 }
 

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 32] = [
+    const READ_BY_HAND: [&str; 33] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -65,6 +65,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "java.security.auth.login.config",
         "listener.security.protocol.map",
         "listeners",
+        "log.cleaner.threads",
         "log.dir",
         "log.dirs",
         "max.connections.per.ip.overrides",

@@ -5,6 +5,7 @@ use std::io::{Read, Write};
 
 use highwater::api::apis;
 use highwater::network::ListenerKind;
+use highwater_storage::producer_state::producer_state_bytes;
 use highwater_wire::Api;
 
 use super::*;
@@ -77,13 +78,15 @@ fn repeat(node: &Node, api: Api, version: i16, mut maker: Maker) -> Client {
     let is_large = maker.series.elements != [1, 1];
     let mut requests = if is_large { 1 } else { 16 };
     loop {
-        let before = node.meter.in_use();
+        let (before, producers) = (node.meter.in_use(), producer_state_bytes());
         for _ in 0..requests {
             if !is_answered(&mut client, api, version, &maker.next_body()) {
                 client = node.connect();
             }
         }
-        if node.meter.in_use() < before + 64 * requests || node.meter.peak() > MEMORY {
+        let has_grown =
+            node.meter.in_use() >= before + 64 * requests || producer_state_bytes() > producers;
+        if !has_grown || node.meter.peak() > MEMORY {
             return client;
         }
         requests = (2 * requests).min(if is_large { 4 } else { 256 });
@@ -135,7 +138,8 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
             );
             let mut is_fault = kept > MAX_KEPT || peak > MEMORY;
             drop(client);
-            if kept > MEMORY / 8 || is_fault {
+            // Producers are counted at more than they take, so their budget is full before that shows.
+            if kept.max(producer_state_bytes()) > MEMORY / 8 || is_fault {
                 filled.insert(entry.name);
                 has_filled_by_lists |= index == 3 && kept > MEMORY / 5;
                 node = node.restart();

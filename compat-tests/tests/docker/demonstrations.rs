@@ -43,7 +43,7 @@ fn our_demonstrations_show_what_they_say_and_leave_nothing() {
     let _ports = docker.ports();
     on_three_brokers(docker, |project, python| {
         by_hand(project);
-        our_demonstrations(docker, python);
+        our_demonstrations(docker, project, python);
     });
 }
 
@@ -111,6 +111,15 @@ fn topics(project: &Project, service: &str, arguments: &str) -> Result<String> {
     project.compose(&command.split(' ').collect::<Vec<_>>())
 }
 
+fn until_all_are_in_sync(project: &Project) {
+    for service in ["kafka1", "kafka2"] {
+        eventually(LIMIT, "all replicas are in sync", || {
+            let listed = topics(project, service, "--describe --under-replicated-partitions");
+            listed.ok()?.trim().is_empty().then_some(())
+        });
+    }
+}
+
 /// What README.md tells one to type: a broker stops, and Kafka's tools tell what that means for the partitions.
 fn by_hand(project: &Project) {
     let topics = |service: &str, arguments: &str| topics(project, service, arguments).unwrap();
@@ -158,10 +167,7 @@ fn by_hand(project: &Project) {
     assert_eq!(unavailable.trim(), "");
 
     project.compose(&["start", "kafka1"]).unwrap();
-    eventually(LIMIT, "all replicas are in sync", || {
-        let listed = topics("kafka2", "--describe --under-replicated-partitions");
-        listed.trim().is_empty().then_some(())
-    });
+    until_all_are_in_sync(project);
 
     let elect = "exec -T kafka2 /opt/kafka/bin/kafka-leader-election.sh --bootstrap-server kafka1:19092 \
                  --election-type preferred --all-topic-partitions";
@@ -175,7 +181,7 @@ fn by_hand(project: &Project) {
 }
 
 /// Each ends with another exit code than 0 if it shows something else than it should.
-fn our_demonstrations(docker: &Docker, python: &Path) {
+fn our_demonstrations(docker: &Docker, project: &Project, python: &Path) {
     let mut command = docker.command(docker.compose_folder().join("demos/run"));
     let told = run(command.env("PYTHON", python)).unwrap();
     for expected in [
@@ -188,6 +194,9 @@ fn our_demonstrations(docker: &Docker, python: &Path) {
     ] {
         assert!(told.contains(expected), "{expected} is missing:\n{told}");
     }
+    // The last one waits only for its own topic. The healed broker's connection to the third goes on at TCP's next
+    // retransmission, seconds later.
+    until_all_are_in_sync(project);
     let mut watch = docker.command(docker.compose_folder().join("demos/run"));
     watch.args(["watch_isr", "demo.kill-leader", "1"]);
     let told = run(watch.env("PYTHON", python)).unwrap();

@@ -8,7 +8,8 @@ fn a_fetch_may_weigh_an_eighth_of_the_memory() {
     let mut client = node.connect();
     let response = client.call(&fetch("t", 0..16_000, 0), 12);
     assert_eq!(response.responses[0].partitions.len(), 16_000);
-    client.send(&fetch("t", 0..16_384, 0), 12);
+    let response = client.call(&fetch("t", 0..16_384, 0), 12);
+    assert_eq!(response.error_code, ResponseError::InvalidRequest.code());
     assert!(client.is_closed());
     let mut counts = node.broker.broker().network_metrics.refused_for_memory();
     assert!(counts.any(|count| count == ("request_too_heavy", 1)));

@@ -65,10 +65,17 @@ fn is_answered(client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool
             .is_ok()
 }
 
+/// Whether the request is answered, and is not too heavy.
+fn is_served(node: &Node, client: &mut Client, api: Api, version: i16, body: &[u8]) -> bool {
+    let metrics = &node.broker.broker().network_metrics;
+    let before = Vec::from_iter(metrics.refused_for_memory());
+    is_answered(client, api, version, body) && metrics.refused_for_memory().eq(before)
+}
+
 /// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
 fn repeat(node: &Node, api: Api, version: i16, mut maker: Maker) -> Client {
     let mut client = node.connect();
-    while !is_answered(&mut client, api, version, &maker.next_body()) {
+    while !is_served(node, &mut client, api, version, &maker.next_body()) {
         client = node.connect();
         if maker.series.elements == [1, 1] {
             return client;
@@ -80,7 +87,7 @@ fn repeat(node: &Node, api: Api, version: i16, mut maker: Maker) -> Client {
     loop {
         let (before, producers) = (node.meter.in_use(), producer_state_bytes());
         for _ in 0..requests {
-            if !is_answered(&mut client, api, version, &maker.next_body()) {
+            if !is_served(node, &mut client, api, version, &maker.next_body()) {
                 client = node.connect();
             }
         }

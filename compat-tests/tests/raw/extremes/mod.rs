@@ -11,6 +11,7 @@ mod lives;
 #[path = "../../../../server/wire/src/request_shape/schema.rs"]
 mod schema;
 mod settings;
+#[allow(dead_code, reason = "only the requests are needed here")]
 #[path = "../../../../server/wire/src/request_shape/shapes.rs"]
 mod shapes;
 mod small_batches;

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use highwater_config::Budget;
 use highwater_host::clock;
+use highwater_wire::{Api, Reply, request_shape};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -149,16 +151,7 @@ impl Connection {
         let weigh = || self.handler.weight(self.frames.front(), max_weight);
         let weight = *self.holdings.weight.get_or_insert_with(weigh);
         if weight > max_weight {
-            let detail = format!(
-                "the request would take more than {max_weight} bytes of memory, and queued.max.request.bytes raises that limit"
-            );
-            audit::short_of_memory(
-                &self.ctx,
-                api_key(self.frames.front()),
-                Shortage::Weight,
-                &detail,
-            );
-            self.closing = true;
+            self.refuse_heavy(max_weight);
             return Poll::Pending;
         }
         if self.has_to_wait(weight) {
@@ -172,6 +165,25 @@ impl Connection {
             self.working = work.take(true);
         }
         Poll::Ready(weight)
+    }
+
+    /// Answers the request in front with an error if its response has one, and closes. A client that asks again then has
+    /// to connect first, which makes it pause.
+    fn refuse_heavy(&mut self, max_weight: usize) {
+        let (frame, error) = (self.frames.front(), ResponseError::InvalidRequest);
+        self.ctx.api_key = api_key(frame);
+        let detail = format!(
+            "{} would take more than {max_weight} bytes of memory, and {} raises that limit",
+            Api::of(self.ctx.api_key).map_or("The request", Api::name),
+            Budget::REQUESTS.key
+        );
+        audit::short_of_memory(&self.ctx, self.ctx.api_key, Shortage::Weight, &detail);
+        if let Some(response) = request_shape::refusal(frame, error, &detail) {
+            self.ctx.metrics.count_request(self.ctx.api_key);
+            self.ctx.count_error(error);
+            self.enqueue(Reply::Ready(response).into(), (0, 0), None);
+        }
+        self.closing = true;
     }
 
     /// Whether the request in front, or its response, is likely to add to an account that is short.

@@ -9,6 +9,7 @@
 
 mod api;
 mod error;
+mod refusal;
 mod rewrite;
 mod schema;
 mod shapes;
@@ -23,6 +24,8 @@ use kafka_protocol::protocol::StrBytes;
 
 #[doc(hidden)]
 pub use self::api::Api;
+#[doc(hidden)]
+pub use self::refusal::refusal;
 #[doc(hidden)]
 pub use self::weight::weight;
 

@@ -1,4 +1,4 @@
-//! The types that describe the layout of a request.
+//! The types that describe the layout of a request, and of its refusal.
 
 /// The request of one API.
 pub(super) struct RequestShape {
@@ -33,6 +33,23 @@ pub(super) enum Shape {
     Struct(&'static [Field]),
     /// A byte that is negative for null, then a struct.
     Nullable(&'static [Field]),
+}
+
+/// The fields of a response, each behind the first and the last version that has it. Tagged fields are left out.
+pub(super) type RefusalShape = &'static [(i16, i16, Blank)];
+
+/// What a field has in a response that says nothing but its error.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Blank {
+    ErrorCode,
+    ErrorMessage,
+    /// A number of so many bytes.
+    Zeros(usize),
+    NoText,
+    /// An array, or bytes.
+    NoElements,
+    /// A struct.
+    Null,
 }
 
 pub(super) const fn request(

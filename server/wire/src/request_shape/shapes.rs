@@ -1,6 +1,7 @@
 // Written by generate.py from Kafka's message schemas; not edited by hand.
+use super::schema::Blank::*;
 use super::schema::Shape::*;
-use super::schema::{RequestShape, always, between, from, request, tagged};
+use super::schema::{RefusalShape, RequestShape, always, between, from, request, tagged};
 
 /// Every request that a broker or a controller may be sent, by ascending api key.
 pub(super) static SHAPES: &[RequestShape] = &[
@@ -1342,4 +1343,68 @@ pub(super) static SHAPES: &[RequestShape] = &[
         ],
     ),
     request(94, "UnregisterController", (0, 0), 0, &[always(Fixed(4))]),
+];
+
+/// The responses that have an error code for the whole request, with their api keys.
+#[rustfmt::skip]
+pub(super) static REFUSALS: &[(i16, RefusalShape)] = &[
+    (1, &[(1, i16::MAX, Zeros(4)), (7, i16::MAX, ErrorCode), (7, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements)]),
+    (3, &[(3, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (2, i16::MAX, NoText), (1, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (8, 10, Zeros(4)), (13, i16::MAX, ErrorCode)]),
+    (9, &[(3, i16::MAX, Zeros(4)), (0, 7, NoElements), (2, 7, ErrorCode), (8, i16::MAX, NoElements)]),
+    (10, &[(1, i16::MAX, Zeros(4)), (0, 3, ErrorCode), (1, 3, ErrorMessage), (0, 3, Zeros(4)), (0, 3, NoText), (0, 3, Zeros(4)), (4, i16::MAX, NoElements)]),
+    (11, &[(2, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(4)), (7, i16::MAX, NoText), (0, i16::MAX, NoText), (0, i16::MAX, NoText), (9, i16::MAX, Zeros(1)), (0, i16::MAX, NoText), (0, i16::MAX, NoElements)]),
+    (12, &[(1, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode)]),
+    (13, &[(1, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (3, i16::MAX, NoElements)]),
+    (14, &[(1, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (5, i16::MAX, NoText), (5, i16::MAX, NoText), (0, i16::MAX, NoElements)]),
+    (16, &[(1, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (17, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (18, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements), (1, i16::MAX, Zeros(4))]),
+    (22, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(2)), (6, i16::MAX, Zeros(8)), (6, i16::MAX, Zeros(2))]),
+    (24, &[(0, i16::MAX, Zeros(4)), (4, i16::MAX, ErrorCode), (4, i16::MAX, NoElements), (0, 3, NoElements)]),
+    (25, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode)]),
+    (26, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (5, i16::MAX, Zeros(8)), (5, i16::MAX, Zeros(2))]),
+    (29, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (35, &[(0, i16::MAX, Zeros(4)), (3, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (36, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements), (1, i16::MAX, Zeros(8))]),
+    (38, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoText), (0, i16::MAX, NoText), (3, i16::MAX, NoText), (3, i16::MAX, NoText), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(8)), (0, i16::MAX, NoText), (0, i16::MAX, NoElements), (0, i16::MAX, Zeros(4))]),
+    (39, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(4))]),
+    (40, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(4))]),
+    (41, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements), (0, i16::MAX, Zeros(4))]),
+    (43, &[(0, i16::MAX, Zeros(4)), (1, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (45, &[(0, i16::MAX, Zeros(4)), (1, i16::MAX, Zeros(1)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (46, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (47, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements)]),
+    (48, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (50, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (52, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (53, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (54, &[(0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (55, &[(0, i16::MAX, ErrorCode), (2, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements), (2, i16::MAX, NoElements)]),
+    (56, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (57, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, 1, NoElements)]),
+    (58, &[(0, i16::MAX, NoElements), (0, i16::MAX, ErrorCode)]),
+    (59, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (60, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (1, i16::MAX, Zeros(1)), (0, i16::MAX, NoText), (0, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (0, i16::MAX, Zeros(4))]),
+    (62, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(8))]),
+    (63, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(1)), (0, i16::MAX, Zeros(1)), (0, i16::MAX, Zeros(1))]),
+    (64, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
+    (66, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements)]),
+    (67, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(8)), (0, i16::MAX, Zeros(4))]),
+    (68, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoText), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Null)]),
+    (70, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
+    (71, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, Zeros(16)), (0, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Zeros(1)), (0, i16::MAX, NoElements)]),
+    (72, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode)]),
+    (73, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (74, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, NoElements)]),
+    (76, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoText), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Null)]),
+    (78, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (1, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements)]),
+    (79, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (2, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements)]),
+    (80, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
+    (81, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
+    (82, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode)]),
+    (88, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoText), (0, i16::MAX, Zeros(4)), (0, i16::MAX, Zeros(4)), (0, 0, Zeros(4)), (0, i16::MAX, Zeros(4)), (1, i16::MAX, Zeros(8)), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements), (0, i16::MAX, NoElements), (1, i16::MAX, Zeros(1)), (0, i16::MAX, Zeros(4)), (0, i16::MAX, NoElements)]),
+    (91, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (92, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage), (0, i16::MAX, NoElements)]),
+    (93, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
+    (94, &[(0, i16::MAX, Zeros(4)), (0, i16::MAX, ErrorCode), (0, i16::MAX, ErrorMessage)]),
 ];

@@ -7,7 +7,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::task::JoinError;
 
-/// A decoder may hold 16 MiB, and all together an eighth of the memory.
+/// A job that compresses again may hold 20 MB. What its decoder holds counts at the decoders' own gate.
 const MEMORY_PER_JOB: usize = 128 * 1024 * 1024;
 /// Of the 32 threads for blocking work, some always stay for flushes and for fetches from disk.
 const MAX_INFLATING: usize = 12;

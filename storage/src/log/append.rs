@@ -13,7 +13,8 @@ use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
-    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, inflating_cost, validate_produced,
+    BatchHeader, NO_TIMESTAMP, Turn, ValidatedBatch, ValidationRules, decoder_bytes,
+    inflating_cost, validate_produced,
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
@@ -68,7 +69,8 @@ impl Log {
     }
 
     /// The first half of [`append_transactional`](Self::append_transactional), which takes no lock. The batch's
-    /// [`inflating_cost`] is taken from `effort`; if that is too little, nothing is done and `None` is returned.
+    /// [`inflating_cost`] is taken from `effort`; if that is too little, or its decoder would have to wait for memory,
+    /// nothing is done and `None` is returned. With an effort of `usize::MAX` it waits.
     ///
     /// # Errors
     /// Those of [`validate_produced`].
@@ -81,11 +83,17 @@ impl Log {
         effort: &mut usize,
     ) -> Result<Option<ValidatedBatch>, AppendError> {
         let config = self.config.load();
-        if *effort != usize::MAX {
-            let Some(left) = effort.checked_sub(inflating_cost(records, &config)) else {
+        let mut _turn = None;
+        if *effort != usize::MAX
+            && let cost @ 1.. = inflating_cost(records, &config)
+        {
+            _turn = (cost <= *effort)
+                .then(|| Turn::take(decoder_bytes(records), false))
+                .flatten();
+            if _turn.is_none() {
                 return Ok(None);
-            };
-            *effort = left;
+            }
+            *effort -= cost;
         }
         self.validate_with(&config, records, origin, now_ms)
             .map(Some)

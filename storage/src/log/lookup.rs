@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::{Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
-use crate::record_batch::{BatchHeader, DecompressLimits, RecordStream, needs_large_decoder};
+use crate::record_batch::{BatchHeader, DecompressLimits, RecordStream, decoder_bytes};
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 use crate::segment::scan::Found;
@@ -205,12 +205,12 @@ fn first_record(
     let corrupt =
         |error: &dyn std::fmt::Display| segment.corrupt_at(batch.position, &error.to_string());
     let epoch = batch.header.partition_leader_epoch;
-    if needs_large_decoder(&batch.header, &bytes) {
+    if decoder_bytes(&bytes) > 0 {
         // So that the others do not wait for this disk.
         segment.load(batch.position, batch.end_position())?;
     }
     let mut records =
-        RecordStream::in_turn(&batch.header, &bytes, limits).map_err(|error| corrupt(&error))?;
+        RecordStream::new(&batch.header, &bytes, limits).map_err(|error| corrupt(&error))?;
     while let Some(record) = records.next_head().map_err(|error| corrupt(&error))? {
         let timestamp = record.timestamp(&batch.header);
         if is_it(timestamp, record.offset) {

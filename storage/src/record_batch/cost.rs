@@ -1,6 +1,6 @@
 //! How much work a produced batch can be, known before any of it is done.
 
-use super::codec::{Compression, CompressionCodec, size_bound};
+use super::codec::{self, Compression, CompressionCodec, size_bound};
 use super::header::{BATCH_HEADER_BYTES, BatchHeader};
 use super::validation::ValidationRules;
 use crate::log_config::LogConfig;
@@ -52,11 +52,11 @@ fn compressing(codec: CompressionCodec) -> usize {
     }
 }
 
-/// Whether reading the records of a stored batch may take the decoder more than a megabyte.
-pub(crate) fn needs_large_decoder(header: &BatchHeader, batch: &[u8]) -> bool {
-    let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
-    match header.compression() {
-        Ok(Compression::None | Compression::Gzip) | Err(_) => false,
-        Ok(codec) => size_bound(codec, payload) > 1 << 20,
-    }
+/// The bytes with which the decoder of `batch` counts at the gate; 0 if it passes at once.
+pub(crate) fn decoder_bytes(batch: &[u8]) -> usize {
+    let of = |header: BatchHeader| {
+        let payload = batch.get(BATCH_HEADER_BYTES..header.size_in_bytes())?;
+        Some(codec::decoder_bytes(header.compression().ok()?, payload))
+    };
+    BatchHeader::parse(batch).ok().and_then(of).unwrap_or(0)
 }

@@ -20,6 +20,15 @@ const WINDOW_1_MIB: u8 = 10 << 3;
 const WINDOW_128_MIB: u8 = 17 << 3;
 const RUN_BYTES: usize = 128 << 10;
 
+#[test]
+fn a_decoder_counts_with_as_much_of_its_window_as_it_can_fill() {
+    let mib = |window, bytes| decoder_bytes(&zeros(window, &[bytes])) >> 20;
+    assert_eq!(mib(WINDOW_1_MIB, 64 << 20), 0);
+    assert_eq!(mib(WINDOW_128_MIB, RUN_BYTES), 0);
+    assert_eq!(mib(WINDOW_128_MIB, 8 << 20), 8);
+    assert_eq!(mib(WINDOW_128_MIB, 256 << 20), 128);
+}
+
 /// A zstd batch of records that have the key "k" and values of so many zeros.
 fn zeros(window: u8, value_bytes: &[usize]) -> Bytes {
     let mut payload = vec![0x28, 0xb5, 0x2f, 0xfd, 0, window];

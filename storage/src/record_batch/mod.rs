@@ -33,7 +33,7 @@ mod varint;
 pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
-pub use codec::{Compression, CompressionCodec, DecompressLimits};
+pub use codec::{Compression, CompressionCodec, DecompressLimits, limit_decoders};
 pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::{EXPENSIVE_COST, inflating_cost};
 pub use error::BatchError;
@@ -49,7 +49,8 @@ pub use varint::varint_size_in_bytes;
 
 pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
 
-pub(crate) use cost::needs_large_decoder;
+pub(crate) use codec::Turn;
+pub(crate) use cost::decoder_bytes;
 pub(crate) use header::decrement_sequence;
 pub(crate) use record::RawRecord;
 pub(crate) use stream::RecordStream;

@@ -89,7 +89,7 @@ impl<'a> RecordReader<'a> {
         let whole = whole.ok_or(BatchError::Truncated { needed, available })?;
         let max_bytes = i32::MAX as usize;
         Ok(RecordReader {
-            stream: RecordStream::in_turn(&header, whole, DecompressLimits { max_bytes })?,
+            stream: RecordStream::new(&header, whole, DecompressLimits { max_bytes })?,
             plain: (header.compression()? == Compression::None).then_some(batch),
         })
     }

@@ -1,9 +1,6 @@
 //! Reading the records of a stored batch one by one, in memory that depends on neither their number nor their size.
 
-use parking_lot::{Mutex, MutexGuard};
-
 use super::codec::{Compression, DecompressLimits, Inflater};
-use super::cost::needs_large_decoder;
 use super::error::BatchError;
 use super::header::{BATCH_HEADER_BYTES, BatchHeader, TimestampType};
 use super::scan::{
@@ -13,9 +10,6 @@ use super::scan::{
 
 /// Keys and other fields are shown in pieces of this size, however they are stored; the last may be shorter.
 pub(super) const PIECE_BYTES: usize = 4 << 10;
-
-/// Held by whoever reads a stored batch with a decoder of several megabytes, since any number of readers may come at once.
-static LARGE_DECODER: Mutex<()> = Mutex::new(());
 
 /// What comes before a record's key.
 #[derive(Debug, Clone, Copy)]
@@ -53,11 +47,10 @@ pub(crate) struct RecordStream<'a> {
     pub(super) begun: usize,
     /// Where the last of them ends.
     pub(super) end: usize,
-    _turn: Option<MutexGuard<'static, ()>>,
 }
 
 impl<'a> RecordStream<'a> {
-    /// `batch` is the whole batch that has this `header`.
+    /// `batch` is the whole batch that has this `header`. One with a large window may wait for other decoders.
     pub(crate) fn new(
         header: &BatchHeader,
         batch: &'a [u8],
@@ -76,20 +69,6 @@ impl<'a> RecordStream<'a> {
             header: *header,
             begun: 0,
             end: 0,
-            _turn: None,
-        })
-    }
-
-    /// As [`new`](Self::new), for a thread that may block: a batch that needs a large decoder waits for its turn.
-    pub(crate) fn in_turn(
-        header: &BatchHeader,
-        batch: &'a [u8],
-        limits: DecompressLimits,
-    ) -> Result<Self, BatchError> {
-        let _turn = needs_large_decoder(header, batch).then(|| LARGE_DECODER.lock());
-        Ok(Self {
-            _turn,
-            ..Self::new(header, batch, limits)?
         })
     }
 

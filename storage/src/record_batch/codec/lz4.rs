@@ -55,6 +55,12 @@ struct Layout {
     has_data_after_empty_block: bool,
 }
 
+/// The size of blocks that the first frame declares.
+pub(super) fn max_block_bytes(payload: &[u8]) -> usize {
+    let descriptor = payload.get(FRAME_MAGIC.len() + 1).unwrap_or(&0);
+    1 << (8 + 2 * (descriptor >> 4 & 7))
+}
+
 /// The layout of the first frame; `None` if it is truncated.
 fn layout(payload: &[u8]) -> Option<Layout> {
     let flags = *payload.get(FRAME_MAGIC.len())?;
@@ -62,7 +68,7 @@ fn layout(payload: &[u8]) -> Option<Layout> {
     let header_bytes =
         MIN_HEADER_BYTES + optional(CONTENT_SIZE_FLAG, 8) + optional(DICTIONARY_FLAG, 4);
     let mut rest = payload.get(header_bytes..)?;
-    let max_block_bytes = 1 << (8 + 2 * (payload.get(FRAME_MAGIC.len() + 1)? >> 4 & 7));
+    let max_block_bytes = max_block_bytes(payload);
     // The decoder clears a buffer for the largest block, which is some four times as fast as filling it.
     let mut inflated_bytes: usize = max_block_bytes / 4;
     let (mut was_empty, mut has_data_after_empty_block) = (false, false);

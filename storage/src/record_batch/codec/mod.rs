@@ -1,5 +1,6 @@
 //! The codecs of a batch's records: none, gzip, snappy, lz4, zstd.
 
+mod gate;
 mod gzip;
 mod lz4;
 mod snappy;
@@ -8,6 +9,8 @@ mod zstd;
 use std::io::{self, Read};
 use std::str::FromStr;
 
+pub(crate) use self::gate::Turn;
+pub use self::gate::limit_decoders;
 use super::error::BatchError;
 
 /// How a batch's records are compressed. The value is Kafka's codec id.
@@ -137,6 +140,7 @@ pub(crate) struct Inflater<'a> {
     stream: Stream<'a>,
     left_bytes: usize,
     limits: DecompressLimits,
+    _turn: Option<Turn>,
 }
 
 enum Stream<'a> {
@@ -148,11 +152,13 @@ enum Stream<'a> {
 }
 
 impl<'a> Inflater<'a> {
+    /// Waits at the [`gate`], unless this thread has a turn.
     pub(crate) fn new(
         codec: Compression,
         payload: &'a [u8],
         limits: DecompressLimits,
     ) -> Result<Self, BatchError> {
+        let _turn = Turn::take(decoder_bytes(codec, payload), true);
         let stream = match codec {
             Compression::None => Stream::Plain(payload),
             Compression::Gzip => Stream::Gzip(Box::new(gzip::GzipReader::new(payload))),
@@ -169,6 +175,7 @@ impl<'a> Inflater<'a> {
             stream,
             left_bytes: limits.max_bytes,
             limits,
+            _turn,
         })
     }
 
@@ -215,6 +222,22 @@ pub(super) fn size_bound(codec: Compression, payload: &[u8]) -> usize {
         Compression::Lz4 => lz4::size_bound(payload),
         Compression::Zstd => zstd::size_bound(payload),
     }
+}
+
+/// About the memory that inflating takes, or 0 if the gate would not count that.
+pub(super) fn decoder_bytes(codec: Compression, payload: &[u8]) -> usize {
+    let window_bytes = match codec {
+        Compression::None | Compression::Gzip => return 0,
+        Compression::Snappy => snappy::window_bytes,
+        Compression::Lz4 => |payload: &[u8]| Ok(lz4::max_block_bytes(payload)),
+        Compression::Zstd => zstd::window_bytes,
+    };
+    // A decoder touches no more of its window than it fills.
+    let bytes = match size_bound(codec, payload) {
+        ..=gate::SMALL_BYTES => 0,
+        bound => bound.min(window_bytes(payload).unwrap_or(MAX_WINDOW_BYTES)),
+    };
+    if bytes > gate::SMALL_BYTES { bytes } else { 0 }
 }
 
 /// Checks the framing of a produced payload, where inflating accepts more than consumers do, or takes too much memory.

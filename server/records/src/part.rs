@@ -22,8 +22,6 @@ pub struct RecordsPart {
     pub fetch_sessions: FetchSessionCache,
     /// `fetch.max.bytes`.
     pub fetch_max_bytes: i32,
-    /// `producer.state.max.bytes`.
-    pub max_producer_bytes: usize,
     /// The cluster's metadata.
     pub controller: ControllerHandle,
     /// Asks coordinators about transactional batches.
@@ -40,12 +38,4 @@ pub struct RecordsPart {
     pub refusals: Refusals,
     /// Ends the wait of parked replies.
     pub stop: StopFlag,
-}
-
-impl RecordsPart {
-    /// Whether no partition may get to know another producer.
-    #[doc(hidden)]
-    pub fn is_short_of_producer_memory(&self) -> bool {
-        highwater_storage::producer_state::producer_state_bytes() > self.max_producer_bytes
-    }
 }

@@ -21,8 +21,10 @@ pub fn limit_producer_state(max_bytes: usize) {
     MAX_BYTES.store(max_bytes, Relaxed);
 }
 
-pub(super) fn is_full() -> bool {
-    producer_state_bytes() > MAX_BYTES.load(Relaxed)
+/// The limit, if the producers have exceeded it.
+#[doc(hidden)]
+pub fn exceeded_producer_limit() -> Option<usize> {
+    Some(MAX_BYTES.load(Relaxed)).filter(|limit| producer_state_bytes() > *limit)
 }
 
 /// The producers that one log adds to that count.

@@ -250,7 +250,10 @@ impl ProducerStateManager {
         if header.is_control() {
             // No marker can be refused. This one ends nothing, and the coordinator fences its producer too.
             let id = header.producer_id;
-            if super::census::is_full() && !self.has(id) && !self.verifications.has(id) {
+            if super::exceeded_producer_limit().is_some()
+                && !self.has(id)
+                && !self.verifications.has(id)
+            {
                 return None;
             }
             return match read_marker(batch) {

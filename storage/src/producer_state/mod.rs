@@ -19,7 +19,7 @@ mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
-pub use census::{limit_producer_state, producer_state_bytes};
+pub use census::{exceeded_producer_limit, limit_producer_state, producer_state_bytes};
 pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;

@@ -110,7 +110,6 @@ pub(super) fn components(
         replicas: Arc::clone(&replicas),
         fetch_sessions: fetch_sessions.clone(),
         fetch_max_bytes: current.fetch_max_bytes,
-        max_producer_bytes: budget(Budget::PRODUCERS),
         controller: controller.clone(),
         verifier: Arc::clone(&verifier),
         marker_writer,

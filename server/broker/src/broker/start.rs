@@ -238,7 +238,11 @@ impl RunningBroker {
         broker.controller.publisher().join(&image, subscribers);
         membership.serve(broker, current).await?;
         let mut background = Background::start(&broker.replicas, current);
-        background.start_forgetting_producers(broker.parts.records.max_producer_bytes);
+        let producers = broker
+            .config
+            .static_config()
+            .budget(Budget::PRODUCERS, highwater_host::process_memory());
+        background.start_forgetting_producers(producers);
         background.start_cleaner(&broker.config, broker.controller.publisher());
         self.background = Some(background);
         Ok(())

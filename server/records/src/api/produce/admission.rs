@@ -47,12 +47,12 @@ pub(super) fn admit<'a>(
     {
         return Err(ResponseError::UnsupportedCompressionType.into());
     }
-    if part.is_short_of_producer_memory()
+    if let Some(limit) = highwater_storage::producer_state::exceeded_producer_limit()
         && let Some(Sequenced { producer_id, .. }) = Sequenced::of(records)
         && partition.check_leader(None).is_ok()
         && !partition.log().knows_producer(producer_id)
     {
-        let (key, limit) = (Budget::PRODUCERS.key, part.max_producer_bytes);
+        let key = Budget::PRODUCERS.key;
         // Every client retries this one, and idle producers are being forgotten meanwhile.
         return Err(Refusal {
             message: Some(format!(

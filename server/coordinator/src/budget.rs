@@ -18,16 +18,18 @@ pub const NO_ROOM: ResponseError = ResponseError::CoordinatorNotAvailable;
 #[derive(Debug)]
 pub struct StateBudget {
     limit: usize,
+    max_weight: usize,
     used: AtomicUsize,
     has_warned: AtomicBool,
 }
 
 impl StateBudget {
-    /// A budget of `limit` bytes.
-    pub fn new(limit: usize) -> Arc<Self> {
+    /// A budget of `limit` bytes, on a broker where one request may have `max_weight`.
+    pub fn new(limit: usize, max_weight: usize) -> Arc<Self> {
         let (used, has_warned) = Default::default();
         Arc::new(StateBudget {
             limit,
+            max_weight,
             used,
             has_warned,
         })
@@ -99,6 +101,11 @@ impl Charge {
         Err(message)
     }
 
+    /// The memory that one request may take while it is worked on; `None` without a budget.
+    pub fn max_weight(&self) -> Option<usize> {
+        self.budget.as_ref().map(|budget| budget.max_weight)
+    }
+
     /// Takes note that the state has grown or shrunk by about so many bytes.
     pub fn note(&mut self, bytes: usize) {
         self.changed = self.changed.saturating_add(bytes);
@@ -161,7 +168,7 @@ mod tests {
 
     #[test]
     fn the_end_of_the_budget_is_for_those_who_are_at_work() {
-        let budget = StateBudget::new(64 * MIB);
+        let budget = StateBudget::new(64 * MIB, MIB);
         let (mut own, mut other) = (charge_of(&budget, MIB), charge_of(&budget, 39 * MIB));
         let refusal = own.admit("JoinGroup", 1, Growth::New).unwrap_err();
         assert!(
@@ -183,7 +190,7 @@ mod tests {
 
     #[test]
     fn a_shard_is_measured_after_much_has_changed_or_some_time() {
-        let budget = StateBudget::new(64 * MIB);
+        let budget = StateBudget::new(64 * MIB, MIB);
         let mut large = charge_of(&budget, 8 * MIB);
         large.note(MIB);
         assert!(!large.is_due(0) && large.is_due(2048));

@@ -66,6 +66,7 @@ socket.request.max.bytes
     both    server/tests/network/serving.rs::the_largest_request_is_served_and_one_byte_more_is_not
 weight
     both    server/tests/limits/requests.rs::a_fetch_may_weigh_an_eighth_of_the_memory
+    both    server/tests/limits/streams.rs::a_member_may_list_as_many_tasks_as_its_request_may_weigh
 elements in all its arrays
     both    server/tests/limits/requests.rs::a_request_may_have_a_million_elements_and_strings_of_32_767_bytes
 how often a response describes
@@ -113,6 +114,7 @@ offset.metadata.max.bytes
 size of one offset commit
     both    server/tests/limits/groups.rs::a_commit_may_fill_one_batch
     both    server/tests/limits/groups.rs::a_classic_group_may_fill_one_batch_and_a_join_8_mib
+    both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
 a subscription's regular expression
     both    server/wire/src/re2/tests.rs::size_and_depth_are_bounded
 group.share.max.share.sessions
@@ -120,13 +122,11 @@ group.share.max.share.sessions
 share.partition.max.record.locks
     both    server/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
     both    server/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
-a Streams topology
-    both    server/tests/limits/streams.rs::a_topology_may_reach_each_of_its_limits
 active tasks of a Streams group
-    both    server/tests/limits/streams.rs::a_group_may_have_100_000_tasks_and_its_member_may_list_them
+    both    server/tests/limits/streams.rs::the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them
 what a Streams member sends
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
-    both    server/tests/limits/streams.rs::a_group_may_have_100_000_tasks_and_its_member_may_list_them
+    both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
 requests that wait for the previous request
     refused server/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
     served  server/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch

@@ -1,7 +1,7 @@
 //! The topologies, tasks and members of Streams groups.
 
 use highwater_wire::messages::streams_group_heartbeat_request::{
-    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
+    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TopicInfo, Topology,
 };
 use highwater_wire::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
@@ -97,69 +97,79 @@ fn a_new_group_is_not_refused_for_the_assignment_of_a_deleted_one() {
 }
 
 #[test]
-fn a_topology_may_reach_each_of_its_limits() {
+fn a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes() {
     let with_id = |bytes| reading(&"0".repeat(bytes), "t");
-    // The subtopology, its source and the co-partition group are three entries.
-    let with_entries = |entries: usize| Subtopology {
-        copartition_groups: vec![CopartitionGroup {
-            source_topics: vec![0; entries - 3],
-            ..Default::default()
-        }],
-        ..reading("0", "t")
-    };
-    // The id and the two names are three bytes.
-    let with_bytes = |bytes: usize| Subtopology {
+    let with_settings = |bytes: usize| Subtopology {
         state_changelog_topics: vec![TopicInfo {
             name: text("c"),
-            topic_configs: pairs(200, bytes - 3),
+            topic_configs: pairs(400, bytes),
+            ..Default::default()
+        }],
+        copartition_groups: vec![CopartitionGroup {
+            source_topics: vec![0; 200_000],
             ..Default::default()
         }],
         ..reading("0", "t")
     };
     let node = roomy();
     let mut client = node.connect();
-    for (group, parts) in [
-        ("id", [256, 255].map(with_id)),
-        ("entries", [100_001, 100_000].map(with_entries)),
-        ("bytes", [4 * MIB + 1, 4 * MIB].map(with_bytes)),
-    ] {
-        let errors = parts.map(|part| client.call(&joining(group, vec![part]), 0).error_code);
-        assert_eq!(errors, [STREAMS_INVALID_TOPOLOGY, 0], "{group}");
-    }
+    let mut error = |group, part| client.call(&joining(group, vec![part]), 0).error_code;
+    assert_eq!(error("id", with_id(256)), STREAMS_INVALID_TOPOLOGY);
+    assert_eq!(error("id", with_id(255)), 0);
+    let too_large = ResponseError::UnknownServerError.code();
+    assert_eq!(error("above", with_settings(8 * MIB)), too_large);
+    assert_eq!(error("within", with_settings(7 * MIB)), 0);
 }
 
 #[test]
-fn a_group_may_have_100_000_tasks_and_its_member_may_list_them() {
-    let node = roomy();
-    node.create_topic("hundred", 100, &[]);
-    node.create_topic("one", 1, &[]);
+fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
+    let parts = |count| Vec::from_iter((0..count).map(|id: usize| reading(&id.to_string(), "t")));
+    let start = |memory_bytes, settings: &[_]| {
+        let node = Node::within(memory_bytes, settings).with_coordinators();
+        node.create_topic("t", 64, &[]);
+        node
+    };
+    let node = start(128 * MIB, &[]);
     let mut client = node.connect();
-    let parts = Vec::from_iter((0..1000).map(|id| reading(&id.to_string(), "hundred")));
-
-    let too_many = [&parts[..], &[reading("1000", "one")]].concat();
-    let response = client.call(&joining("above", too_many), 0);
+    let response = client.call(&joining("above", parts(513)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
-    assert!(status.status_detail.contains("100001 tasks"), "{status:?}");
+    let detail = &status.status_detail;
+    assert!(detail.contains("32832 tasks") && detail.contains("queued.max.request.bytes"));
+    assert_eq!(run(&mut client, joining("within", parts(512))).1, 32_768);
 
-    let (mut heartbeat, tasks) = run(&mut client, joining("within", parts.clone()));
-    assert_eq!(tasks, 100_000);
+    let node = start(128 * MIB, &[("queued.max.request.bytes", "33554432")]);
+    assert_eq!(run(&mut node.connect(), joining("g", parts(513))).1, 32_832);
+}
+
+#[test]
+fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
+    let node = roomy();
+    node.create_topic("t", 100, &[]);
+    let mut client = node.connect();
+    let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
+    let (mut heartbeat, tasks) = run(&mut client, joining("g", parts.clone()));
+    assert_eq!(tasks, 120_000);
     let mut owned = Vec::from_iter(parts.into_iter().map(|part| TaskIds {
         subtopology_id: part.subtopology_id,
         partitions: (0..100).collect(),
     }));
     heartbeat.active_tasks = Some(owned.clone());
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
-    owned[0].partitions.push(100);
+    owned[0].partitions.extend(100..500_000);
     heartbeat.active_tasks = Some(owned);
-    assert_eq!(client.call(&heartbeat, 0).error_code, INVALID_REQUEST);
+    let refused = client.call(&heartbeat, 0);
+    assert_eq!(refused.error_code, INVALID_REQUEST);
+    let expected = "StreamsGroupHeartbeat would take more than 268435456 bytes of memory, and \
+                    queued.max.request.bytes raises that limit";
+    assert_eq!(refused.error_message.as_deref(), Some(expected));
 }
 
 #[test]
 fn what_a_member_sends_may_reach_each_of_its_limits() {
     type Change = fn(&mut StreamsGroupHeartbeatRequest, usize);
-    let changes: [(&str, usize, Change); 5] = [
+    let changes: [(&str, usize, Change); 4] = [
         ("process", 1024, |it, bytes| {
             it.process_id = Some(letters(bytes))
         }),
@@ -172,14 +182,6 @@ fn what_a_member_sends_may_reach_each_of_its_limits() {
         }),
         ("tag-bytes", 16 * KIB, |it, bytes| {
             it.client_tags = Some(pairs(256, bytes))
-        }),
-        ("offsets", 100_000, |it, count| {
-            let offsets = (0..count as i32).map(|partition| TaskOffset {
-                subtopology_id: text("0"),
-                partition,
-                offset: 0,
-            });
-            it.task_offsets = Some(offsets.collect());
         }),
     ];
     let node = Node::with(&[]).with_coordinators();

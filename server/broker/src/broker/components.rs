@@ -94,7 +94,10 @@ pub(super) fn components(
         auto_topics.clone(),
         stop.clone(),
     ));
-    let state_budget = StateBudget::new(budget(Budget::COORDINATORS));
+    let state_budget = StateBudget::new(
+        budget(Budget::COORDINATORS),
+        current.network().max_weight(memory_bytes),
+    );
     groups.set_budget(&state_budget);
     transactions.set_budget(&state_budget);
     share_coordinator.set_budget(&state_budget);

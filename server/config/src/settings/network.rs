@@ -80,6 +80,17 @@ pub struct NetworkConfig {
     pub quota_window: Window,
 }
 
+impl NetworkConfig {
+    /// The weight of the heaviest request, in a process that may use `memory_bytes`.
+    #[doc(hidden)]
+    pub fn max_weight(&self, memory_bytes: usize) -> usize {
+        /// Such a request occupies a worker for about a second.
+        const MAX_DEFAULT: usize = 256 << 20;
+        let default = (memory_bytes / 8).min(MAX_DEFAULT);
+        default.max(self.queued_max_request_bytes.unwrap_or(0))
+    }
+}
+
 impl Default for NetworkConfig {
     /// Kafka's defaults, but with socket buffers that the operating system sizes.
     fn default() -> Self {

@@ -21,8 +21,6 @@ use highwater_wire::API_KEYS;
 pub(crate) use self::pool::{Grant, Pool, Reservation};
 
 const MIB: usize = 1024 * 1024;
-/// The heaviest request, however much memory there is: it occupies a worker for about a second.
-const MAX_WEIGHT: usize = 256 * MIB;
 /// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
 const CONNECTION_BYTES: usize = 32 * 1024;
 /// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
@@ -113,9 +111,8 @@ pub(crate) struct Memory {
 impl Memory {
     /// The shares of a process that may use `bytes`.
     pub(crate) fn new(bytes: usize, config: &NetworkConfig) -> Self {
-        let given = config.queued_max_request_bytes;
-        let queued = given.unwrap_or(Budget::REQUESTS.within(bytes));
-        let max_weight = (bytes / 8).min(MAX_WEIGHT).max(given.unwrap_or(0));
+        let queued = (config.queued_max_request_bytes).unwrap_or(Budget::REQUESTS.within(bytes));
+        let max_weight = config.max_weight(bytes);
         Memory {
             bytes,
             received: Account::new(queued / 2),

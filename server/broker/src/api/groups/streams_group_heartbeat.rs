@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use highwater_authorizer::Resource;
 use highwater_groups::state::{
-    ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, MAX_LISTED_TASKS, Refusal,
-    StreamsHeartbeat, StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks, TasksByRole,
-    TopicInfo, Topology, by_subtopology,
+    ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, Refusal, StreamsHeartbeat,
+    StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks, TasksByRole, TopicInfo, Topology,
+    by_subtopology,
 };
 use highwater_network::RequestContext;
 use highwater_wire::messages::{
@@ -86,9 +86,9 @@ fn heartbeat(
     ];
     let owned_tasks = match lists {
         [Some(active), Some(standby), Some(warmup)] => Some(TasksByRole {
-            active: tasks(active)?,
-            standby: tasks(standby)?,
-            warmup: tasks(warmup)?,
+            active: tasks(active),
+            standby: tasks(standby),
+            warmup: tasks(warmup),
         }),
         _ => None,
     };
@@ -129,26 +129,15 @@ fn invalid(message: String) -> Refusal {
     }
 }
 
-fn require_few(tasks: usize) -> Result<(), Refusal> {
-    if tasks > MAX_LISTED_TASKS {
-        return Err(invalid(format!(
-            "A list has {tasks} tasks, and a group can have at most {MAX_LISTED_TASKS}."
-        )));
-    }
-    Ok(())
-}
-
-fn tasks(list: &[sent::TaskIds]) -> Result<Tasks, Refusal> {
-    require_few(list.iter().map(|ids| ids.partitions.len()).sum())?;
+fn tasks(list: &[sent::TaskIds]) -> Tasks {
     let each = list.iter().flat_map(|ids| {
         let id = owned(&ids.subtopology_id);
         ids.partitions.iter().map(move |index| (id.clone(), *index))
     });
-    Ok(each.collect())
+    each.collect()
 }
 
 fn task_offsets(list: &[sent::TaskOffset]) -> Result<Arc<TaskOffsets>, Refusal> {
-    require_few(list.len())?;
     let mut offsets = TaskOffsets::new();
     for each in list {
         let (id, partition) = (each.subtopology_id.as_str(), each.partition);

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use highwater_replication::cluster::ClusterImage;
-
 use super::live::ReportedOffsets;
-use super::target::configure;
+use super::topics::ConfiguredTopology;
 use crate::ids::{GroupType, MemberId};
 use crate::records::consumer::Subscription;
 use crate::records::streams::{StreamThread, TasksByRole};
@@ -74,14 +72,16 @@ impl GroupShard {
             state: stored.streams_state(),
             epoch: stored.epoch(),
             assignment_epoch: stored.assignment_epoch(),
-            topology: parts.topology.as_ref().map(|sent| described(sent, image)),
+            topology: parts
+                .topology
+                .as_ref()
+                .map(|sent| described(sent, &self.configure(sent, image))),
             members: members.collect(),
         })
     }
 }
 
-fn described(topology: &Topology, image: &ClusterImage) -> Topology {
-    let configured = configure(topology, image);
+fn described(topology: &Topology, configured: &ConfiguredTopology) -> Topology {
     let complete = |topics: &mut Vec<TopicInfo>| {
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         for topic in topics.iter_mut().filter(|_| configured.problem.is_none()) {

@@ -11,7 +11,7 @@ use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
 use crate::state::{ConsumerHeartbeat, Refusal};
 use crate::topology::{TaskOffsets, Topology};
 
-/// The most entries of one list of tasks or of task offsets in a request. No group has more tasks.
+/// The most tasks of a group whose coordinator has been given no memory budget.
 pub const MAX_LISTED_TASKS: usize = 100_000;
 /// The longest process id, and the longest host of an endpoint, which every member is told.
 const MAX_NAME_BYTES: usize = 1024;

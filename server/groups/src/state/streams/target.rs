@@ -7,6 +7,7 @@ use highwater_config::streams::StreamsGroupSettings;
 use highwater_coordinator::Growth;
 use highwater_replication::cluster::ClusterImage;
 
+use super::MAX_LISTED_TASKS;
 use super::live::CheckedTopics;
 use super::sticky::{self, Candidate};
 use super::topics::{self, ConfiguredTopology};
@@ -14,6 +15,7 @@ use crate::ids::MemberId;
 use crate::records::consumer::GroupEpoch;
 use crate::records::streams::{AssignmentBasis, NO_EPOCH, StreamsFields, TasksByRole};
 use crate::records::{ConsumerRecord, Part};
+use crate::state::GroupShard;
 use crate::state::TimerKey;
 use crate::state::change::Change;
 use crate::topology::{TaskOffsets, Topology};
@@ -28,8 +30,18 @@ pub(super) enum Delay {
     Interval(i64),
 }
 
-pub(super) fn configure(topology: &Topology, image: &ClusterImage) -> ConfiguredTopology {
-    topics::configure(topology, |name| partition_count(image, name))
+impl GroupShard {
+    /// All tasks of a group are assigned in one step, which may take as much as one request.
+    pub(super) fn configure(
+        &self,
+        topology: &Topology,
+        image: &ClusterImage,
+    ) -> ConfiguredTopology {
+        // A task is in the assignor's tables and in a target.
+        let max_tasks =
+            (self.charge.max_weight()).map_or(MAX_LISTED_TASKS, |bytes| bytes / (2 * TASK_BYTES));
+        topics::configure(topology, max_tasks, |name| partition_count(image, name))
+    }
 }
 
 pub(super) fn partition_count(image: &ClusterImage, topic: &str) -> Option<i32> {
@@ -65,7 +77,7 @@ impl Change<'_> {
                 if threads.any(|thread| thread.endpoint.is_some()) {
                     self.group.live.outdate_endpoints();
                 }
-                Arc::new(configure(topology, &self.cluster.image))
+                Arc::new(self.shard.configure(topology, &self.cluster.image))
             }
         };
         let checked = CheckedTopics {

@@ -20,9 +20,6 @@ pub(super) const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
 /// The status while internal topics are missing.
 pub(super) const MISSING_INTERNAL_TOPICS: i8 = 3;
 
-/// The most active tasks of one group. A small topology can ask for billions.
-const MAX_TASKS: i64 = 100_000;
-
 /// A topology, worked out for the topics that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConfiguredTopology {
@@ -56,9 +53,11 @@ pub(super) struct TopicProblem {
 
 type Counts<'a> = BTreeMap<&'a str, i32>;
 
-/// Works out `topology`. `partitions_of` gives the number of partitions of a topic that exists.
+/// Works out `topology`. `partitions_of` gives the number of partitions of a topic that exists. A small topology can
+/// ask for billions of tasks, so more than `max_tasks` are a problem.
 pub(super) fn configure(
     topology: &Topology,
+    max_tasks: usize,
     partitions_of: impl Fn(&str) -> Option<i32>,
 ) -> ConfiguredTopology {
     let parts = in_kafkas_order(topology);
@@ -66,7 +65,7 @@ pub(super) fn configure(
     let missing = sources.filter(|name| partitions_of(name).is_none());
     let missing = BTreeSet::from_iter(missing.map(|name| &**name));
     let (status, detail) = if missing.is_empty() {
-        match configure_with_sources(&parts, &partitions_of) {
+        match configure_with_sources(&parts, max_tasks, &partitions_of) {
             Ok(configured) => return configured,
             Err(detail) => (INCORRECTLY_PARTITIONED_TOPICS, detail),
         }
@@ -91,6 +90,7 @@ pub(super) fn check_repartition_topics(topology: &Topology) -> Result<(), String
 
 fn configure_with_sources(
     parts: &[&Subtopology],
+    max_tasks: usize,
     partitions_of: &impl Fn(&str) -> Option<i32>,
 ) -> Result<ConfiguredTopology, String> {
     let mut counts = repartition_counts(parts, partitions_of)?;
@@ -118,9 +118,10 @@ fn configure_with_sources(
             internal.insert(&topic.name, (topic, tasks));
         }
     }
-    if all_tasks > MAX_TASKS {
+    if all_tasks > max_tasks as i64 {
         return Err(format!(
-            "The topology has {all_tasks} tasks, and a group can have at most {MAX_TASKS}."
+            "The topology has {all_tasks} tasks, and a group can have at most {max_tasks}. The broker's \
+             queued.max.request.bytes raises that limit."
         ));
     }
     let mut missing = Vec::new();

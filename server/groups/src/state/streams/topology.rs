@@ -7,12 +7,8 @@ use highwater_replication::cluster::topic_name;
 
 use crate::topology::{CopartitionGroup, Subtopology, TopicInfo, Topology};
 
-/// The most subtopologies, topics, settings and co-partition entries of one topology, all counted together.
-const MAX_ENTRIES: usize = 100_000;
 /// The longest id of a subtopology. Kafka Streams numbers them, and tasks are compared by them.
 pub(super) const MAX_ID_BYTES: usize = 255;
-/// The most bytes of all names and settings of one topology.
-const MAX_TEXT_BYTES: usize = 4 << 20;
 
 impl Topology {
     /// The source, repartition and changelog topics: those whose metadata the group follows. A name may repeat.
@@ -46,58 +42,23 @@ impl Topology {
     /// # Errors
     /// A sentence for the client; the code is STREAMS_INVALID_TOPOLOGY.
     pub fn validate(&self) -> Result<(), String> {
-        self.check_size()?;
         self.check_names()?;
         if self.epoch < 0 {
             return Err("Topology epoch must be non-negative.".to_owned());
         }
         let mut ids = BTreeSet::new();
         for subtopology in &self.subtopologies {
+            if subtopology.id.len() > MAX_ID_BYTES {
+                return Err(format!(
+                    "The id of a subtopology is longer than {MAX_ID_BYTES} bytes."
+                ));
+            }
             if !ids.insert(&subtopology.id) {
                 return Err(format!("Subtopology {} is there twice.", subtopology.id));
             }
             subtopology.check()?;
         }
         super::topics::check_repartition_topics(self)
-    }
-
-    fn check_size(&self) -> Result<(), String> {
-        let (mut entries, mut bytes) = (0, 0);
-        for part in &self.subtopologies {
-            if part.id.len() > MAX_ID_BYTES {
-                return Err(format!(
-                    "The id of a subtopology is longer than {MAX_ID_BYTES} bytes."
-                ));
-            }
-            let internal = part.internal_topics().flat_map(|topic| {
-                let settings = topic.topic_configs.iter();
-                let settings = settings.map(|(key, value)| key.len() + value.len());
-                settings.chain([topic.name.len()])
-            });
-            let names = [
-                &part.source_topics,
-                &part.source_topic_regex,
-                &part.repartition_sink_topics,
-            ];
-            let names = names.into_iter().flatten().chain([&part.id]);
-            for length in names.map(|name| name.len()).chain(internal) {
-                entries += 1;
-                bytes += length;
-            }
-            for group in &part.copartition_groups {
-                entries += 1
-                    + group.source_topics.len()
-                    + group.source_topic_regex.len()
-                    + group.repartition_source_topics.len();
-            }
-        }
-        if entries > MAX_ENTRIES || bytes > MAX_TEXT_BYTES {
-            return Err(format!(
-                "The topology has {entries} subtopologies, topics and settings in {bytes} bytes; the limits are \
-                 {MAX_ENTRIES} and {MAX_TEXT_BYTES}."
-            ));
-        }
-        Ok(())
     }
 
     fn check_names(&self) -> Result<(), String> {

@@ -45,7 +45,7 @@ fn configured(text: &str, topics: &str) -> ConfiguredTopology {
     let topics = BTreeMap::from_iter(topics);
     let topology = topology(text);
     assert_eq!(topology.validate(), Ok(()), "{text}");
-    configure(&topology, |name| topics.get(name)?.parse().ok())
+    configure(&topology, 100_000, |name| topics.get(name)?.parse().ok())
 }
 
 #[test]
@@ -111,7 +111,8 @@ fn the_status_names_what_is_wrong() {
         (
             "a >r; <r:2147483647; <r:2147483647",
             2,
-            "The topology has 4294967296 tasks, and a group can have at most 100000.",
+            "The topology has 4294967296 tasks, and a group can have at most 100000. The broker's queued.max.request.bytes \
+             raises that limit.",
         ),
         ("a >r; <r +c", 3, "Internal topics are missing: c, r"),
     ] {
@@ -162,11 +163,15 @@ fn an_invalid_topology_is_refused_and_does_no_harm_when_stored() {
             }),
             "has an index",
         ),
-        (topology(&"a ".repeat(100_000)), "the limits are"),
     ] {
         let refusal = topology.validate().expect_err(reason);
         assert!(refusal.contains(reason), "{refusal}");
-        assert!(configure(&topology, |_| Some(1)).subtopologies.len() <= 2);
+        assert!(
+            configure(&topology, 100_000, |_| Some(1))
+                .subtopologies
+                .len()
+                <= 2
+        );
     }
 }
 

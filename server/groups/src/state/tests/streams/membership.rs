@@ -151,7 +151,7 @@ fn task_offsets_are_kept_only_if_the_budget_has_room() {
     let mut app = App::new();
     app.shard
         .charge
-        .begin(highwater_coordinator::StateBudget::new(4 << 20));
+        .begin(highwater_coordinator::StateBudget::new(4 << 20, 1 << 20));
     app.configure(|config| config.initial_rebalance_delay.default = 3_000);
     let id = SubtopologyId::from("1");
     let kept = [("a", 1_000), ("b", MAX_LISTED_TASKS as i32)].map(|(member_id, tasks)| {

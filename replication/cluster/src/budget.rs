@@ -17,7 +17,7 @@ const ENTRY_BYTES: usize = 512;
 /// A setting, quota or credential may be the only one of its owner, with a table of its own.
 const SETTING_BYTES: usize = 1024;
 /// An open log.
-const REPLICA_BYTES: usize = 5 * 1024;
+const REPLICA_BYTES: usize = 7 * 1024;
 /// A text is in the image, and for a moment in a snapshot's records and bytes.
 const TEXT_COPIES: usize = 3;
 /// A change up to this size that makes no partition may also use the last eighth: a full cluster still has to take a

@@ -26,6 +26,7 @@ share.sessions.max.bytes
     both    server/tests/limits/share.rs::a_dead_letter_has_a_copy_of_its_record_only_if_that_fits_its_topic
 coordinator.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back
+    both    server/tests/memory/honest.rs::classic_groups_that_complete_together_stay_within_the_budget
 producer.state.max.bytes
     both    server/tests/memory/honest.rs::a_flood_of_producers_stops_no_known_one
     both    server/tests/memory/honest.rs::a_flood_of_markers_is_written_and_stays_within_the_budget

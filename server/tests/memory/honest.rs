@@ -55,6 +55,61 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     until(|| commit(&mut client, "new", 1) == 0 && node.meter.in_use() < before + taken / 20);
 }
 
+/// Names of three bytes are the shortest of which there are many, and their hashes are larger than they are.
+#[test]
+fn classic_groups_that_complete_together_stay_within_the_budget() {
+    const TOPICS: u32 = 100_000;
+    let _turn = take_turn();
+    let node = Node::start();
+    let mut subscription = [&[0, 0][..], &TOPICS.to_be_bytes()].concat();
+    for index in 0..TOPICS {
+        subscription.extend([0, 3]);
+        subscription.extend([0, 6, 12].map(|bit| b'0' + (index >> bit & 63) as u8));
+    }
+    let join = |group: usize, metadata: &[u8]| {
+        let protocol = join_group_request::JoinGroupRequestProtocol::default()
+            .with_name(text("p"))
+            .with_metadata(metadata.to_vec().into());
+        JoinGroupRequest::default()
+            .with_group_id(text(&group.to_string()).into())
+            .with_session_timeout_ms(600_000)
+            .with_rebalance_timeout_ms(600_000)
+            .with_protocol_type(text("consumer"))
+            .with_protocols(vec![protocol])
+    };
+    let mut leader = node.connect();
+    let firsts = Vec::from_iter((0..40).map(|group| {
+        let request = join(group, &[0; 6]);
+        let member_id = leader.call(&request, 3).member_id;
+        request.with_member_id(member_id)
+    }));
+    let before = node.meter.in_use();
+    // Each second member waits for its first to join again, unless it is refused.
+    let mut seconds = Vec::new();
+    for (group, first) in firsts.iter().enumerate() {
+        let mut client = node.connect();
+        client.send(&join(group, &subscription), 3);
+        client.stream.set_nonblocking(true).unwrap();
+        let describe = DescribeGroupsRequest::default().with_groups(vec![first.group_id.clone()]);
+        until(|| {
+            client.stream.peek(&mut [0]).is_ok()
+                || leader.call(&describe, 5).groups[0].members.len() == 2
+        });
+        client.stream.set_nonblocking(false).unwrap();
+        seconds.push(client);
+    }
+    let mut joined = 0;
+    for (first, second) in firsts.iter().zip(&mut seconds) {
+        assert_eq!(leader.call(first, 3).error_code, 0);
+        joined += usize::from(second.receive::<JoinGroupRequest>(3).error_code == 0);
+    }
+    let taken = node.meter.in_use() - before;
+    assert!(
+        joined >= 8 && taken < MEMORY / 4,
+        "{joined} groups take {taken}"
+    );
+}
+
 #[test]
 fn a_flood_of_producers_stops_no_known_one() {
     use highwater_storage::record_batch::RecordBatchBuilder;

@@ -8,6 +8,7 @@ use kafka_protocol::ResponseError;
 
 use super::change::{Change, TOO_LARGE};
 use super::consumer::{ConsumerHeartbeat, JOIN, Refusal};
+use super::group::GroupState;
 use super::join::JoinRequest;
 use super::member::MemberProtocol;
 use super::offsets::CommitRequest;
@@ -26,6 +27,8 @@ const OFFSET_BYTES: usize = 192;
 const ID_COPIES: usize = 2;
 /// A part is also in the group's index, or is worked out into a form of that size.
 const PART_COPIES: usize = 3;
+/// A classic group keeps a hash of each subscribed topic, which is up to twice as large as a short name.
+const HASH_COPIES: usize = 2;
 /// How many refused heartbeats a shard remembers.
 const MAX_REFUSED: usize = 1024;
 
@@ -61,11 +64,17 @@ impl Footprint for GroupShard {
             let offsets = group.offsets.values().map(|partitions| partitions.len());
             ID_COPIES * group.id.len() * (1 + offsets.sum::<usize>())
         });
+        // The end of a rebalance makes the hashes, and cannot be refused.
+        let joining =
+            (groups.values()).filter(|group| group.state == GroupState::PreparingRebalance);
+        let protocols =
+            joining.flat_map(|group| group.members.values().flat_map(|member| &member.protocols));
         let listed = consumers.keys().chain(shares.appended.keys());
         counted
             .iter()
             .map(|part| part.heap_bytes())
             .chain(tombstones)
+            .chain(protocols.map(|protocol| HASH_COPIES * protocol.metadata.len()))
             .chain(listed.map(|id| ID_COPIES * id.len()))
             .sum()
     }
@@ -215,8 +224,7 @@ impl GroupShard {
     pub(super) fn admit_join(&mut self, request: &JoinRequest) -> Result<(), ResponseError> {
         let of = |protocols: &[MemberProtocol], texts: [&str; 2]| -> usize {
             let protocols = (protocols.iter()).map(|it| 128 + it.name.len() + it.metadata.len());
-            // The group also keeps a hash of each subscribed topic.
-            MEMBER_BYTES + 2 * protocols.chain(texts.map(str::len)).sum::<usize>()
+            MEMBER_BYTES + (1 + HASH_COPIES) * protocols.chain(texts.map(str::len)).sum::<usize>()
         };
         let group = self.groups.get(&request.group_id);
         let texts = [&*request.client_id, &request.new_member_id];

@@ -174,7 +174,10 @@ impl LogDir {
             &self.high_watermarks,
         ]
         .into_iter()
-        .try_for_each(|checkpoint| checkpoint.remove_all(partitions))
+        .map(|checkpoint| checkpoint.remove_all(partitions))
+        // All are tried: the entries that one cannot lose now go with its next write.
+        .reduce(Result::and)
+        .unwrap_or(Ok(()))
     }
 
     /// For logs that are gone. Entries that stay, as on a full disk, go when a log of that name comes here again.

@@ -257,6 +257,11 @@ impl Log {
         {
             return self.log_end_offset();
         }
+        self.offset_always_due()
+    }
+
+    /// The offset below which a sweep flushes the log, whatever `flush.ms` is.
+    pub(super) fn offset_always_due(&self) -> i64 {
         let segments = self.segments.load();
         let rolled = segments.active().map_or(0, |active| active.base_offset());
         // The recovery point follows the syncs of `flush.messages`, which leave out the indexes.

@@ -54,12 +54,11 @@ impl Log {
         let has_no_pace = (self.rewriting.try_lock())
             .is_some_and(|rewrites| rewrites.pace.recent_bytes(appended) == 0);
         let segments = self.segments.load();
-        let rolled = segments.active().map_or(0, |active| active.base_offset());
         has_none_waiting
             && has_no_pace
             && !self.is_flush_owed()
             && !self.owes_epochs.load(Acquire)
-            && self.recovery_point() >= rolled.max(self.synced_offset())
+            && self.recovery_point() >= self.offset_always_due()
             && segments.as_slice().iter().all(|it| it.needs_no_sweep())
     }
 

@@ -147,9 +147,8 @@ size of a batch after compaction
     both    server/tests/limits/batches.rs::compaction_lets_a_batch_grow_to_16_mib
 open segment and index files
     both    storage/src/log/tests/many_segments.rs::segments_share_few_descriptors_and_maps
-files with writes
     both    storage/src/log/tests/many_segments.rs::busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback
-the files of those two rows
+files with unsynced writes
     both    storage/src/log/tests/many_segments.rs::busy_logs_keep_to_their_descriptors_and_notice_a_failed_writeback
 offsets of a partition
     both    storage/src/log/tests/large_offsets.rs::a_batch_for_which_no_offsets_are_left_is_refused

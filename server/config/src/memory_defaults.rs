@@ -30,6 +30,8 @@ impl Budget {
     pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 8);
     /// The metadata, and the replicas that it gives this node.
     pub const METADATA: Self = Self::new("metadata.state.max.bytes", 3);
+    /// The windows of decoders.
+    pub const DECOMPRESSION: Self = Self::new("decompression.max.bytes", 8);
     /// Responses of the HTTP port.
     pub const HTTP: Self = Self::new("http.max.response.bytes", 8);
 

@@ -13,8 +13,7 @@ use crate::errors::{AppendError, StorageError};
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
-    BatchHeader, NO_TIMESTAMP, Turn, ValidatedBatch, ValidationRules, decoder_bytes,
-    inflating_cost, validate_produced,
+    BatchHeader, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate, validate_produced,
 };
 use crate::segment::Segment;
 use crate::types::LeaderEpoch;
@@ -63,13 +62,16 @@ impl Log {
         check: TxnCheck,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        let batch = self.validate_with(&self.config.load(), records, origin, now_ms)?;
+        let (config, mut unbounded) = (self.config.load(), usize::MAX);
+        let turn = turn_to_validate(records, &config, &mut unbounded);
+        let batch = self.validate_with(&config, records, origin, now_ms)?;
+        drop((turn, config));
         let appended = self.append_validated(&[batch], leader_epoch, origin, check, now_ms)?;
         Ok(appended[0].clone())
     }
 
     /// The first half of [`append_transactional`](Self::append_transactional), which takes no lock. The batch's
-    /// [`inflating_cost`] is taken from `effort`; if that is too little, or its decoder would have to wait for memory,
+    /// [cost](crate::record_batch::inflating_cost) is taken from `effort`; if that is too little, or its decoder would have to wait for memory,
     /// nothing is done and `None` is returned. With an effort of `usize::MAX` it waits.
     ///
     /// # Errors
@@ -83,18 +85,9 @@ impl Log {
         effort: &mut usize,
     ) -> Result<Option<ValidatedBatch>, AppendError> {
         let config = self.config.load();
-        let mut _turn = None;
-        if *effort != usize::MAX
-            && let cost @ 1.. = inflating_cost(records, &config)
-        {
-            _turn = (cost <= *effort)
-                .then(|| Turn::take(decoder_bytes(records), false))
-                .flatten();
-            if _turn.is_none() {
-                return Ok(None);
-            }
-            *effort -= cost;
-        }
+        let Some(_turn) = turn_to_validate(records, &config, effort) else {
+            return Ok(None);
+        };
         self.validate_with(&config, records, origin, now_ms)
             .map(Some)
     }

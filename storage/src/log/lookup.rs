@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::{Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
-use crate::record_batch::{BatchHeader, DecompressLimits, RecordStream, decoder_bytes};
+use crate::record_batch::{BatchHeader, DecompressLimits, RecordStream, Turn, decoder_bytes};
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 use crate::segment::scan::Found;
@@ -205,7 +205,7 @@ fn first_record(
     let corrupt =
         |error: &dyn std::fmt::Display| segment.corrupt_at(batch.position, &error.to_string());
     let epoch = batch.header.partition_leader_epoch;
-    if decoder_bytes(&bytes) > 0 {
+    if Turn::is_needed(decoder_bytes(&bytes)) {
         // So that the others do not wait for this disk.
         segment.load(batch.position, batch.end_position())?;
     }

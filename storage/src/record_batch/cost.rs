@@ -1,6 +1,6 @@
 //! How much work a produced batch can be, known before any of it is done.
 
-use super::codec::{self, Compression, CompressionCodec, size_bound};
+use super::codec::{self, Compression, CompressionCodec, Lane, Turn, size_bound};
 use super::header::{BATCH_HEADER_BYTES, BatchHeader};
 use super::validation::ValidationRules;
 use crate::log_config::LogConfig;
@@ -9,6 +9,11 @@ use crate::log_config::LogConfig;
 /// other connections.
 #[doc(hidden)]
 pub const EXPENSIVE_COST: usize = 16 << 20;
+
+/// An [`inflating_cost`] above this may take seconds. Recompressing a batch of a producer with its default settings
+/// costs less.
+#[doc(hidden)]
+pub const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 
 /// A codec takes as long to set up as it does for so many bytes, however small the batch is.
 const MIN_BYTES: usize = 8 << 10;
@@ -41,6 +46,28 @@ pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
     }
 }
 
+/// The turn at the decoders' gate for validating `records`, whose [`inflating_cost`] is taken from `effort`. `None` if that
+/// is too little, or if the gate is closed. With an effort of `usize::MAX` it waits, and there always is a turn.
+pub(crate) fn turn_to_validate(
+    records: &[u8],
+    config: &LogConfig,
+    effort: &mut usize,
+) -> Option<Turn> {
+    let (cost, may_wait) = (inflating_cost(records, config), *effort == usize::MAX);
+    let left = if may_wait {
+        *effort
+    } else {
+        effort.checked_sub(cost)?
+    };
+    let lane = match cost {
+        _ if cost > EXTREME_COST => Lane::Slow,
+        _ if cost > EXPENSIVE_COST => Lane::Expensive,
+        _ => Lane::Quick,
+    };
+    let bytes = if cost == 0 { 0 } else { decoder_bytes(records) };
+    Turn::take(lane, bytes, may_wait).inspect(|_| *effort = left)
+}
+
 /// The cost of compressing a byte.
 fn compressing(codec: CompressionCodec) -> usize {
     match (codec.compression, codec.level) {
@@ -52,7 +79,7 @@ fn compressing(codec: CompressionCodec) -> usize {
     }
 }
 
-/// The bytes with which the decoder of `batch` counts at the gate; 0 if it passes at once.
+/// About the memory that the decoder of `batch` takes.
 pub(crate) fn decoder_bytes(batch: &[u8]) -> usize {
     let of = |header: BatchHeader| {
         let payload = batch.get(BATCH_HEADER_BYTES..header.size_in_bytes())?;

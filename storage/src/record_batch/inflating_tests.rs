@@ -23,7 +23,7 @@ const RUN_BYTES: usize = 128 << 10;
 #[test]
 fn a_decoder_counts_with_as_much_of_its_window_as_it_can_fill() {
     let mib = |window, bytes| decoder_bytes(&zeros(window, &[bytes])) >> 20;
-    assert_eq!(mib(WINDOW_1_MIB, 64 << 20), 0);
+    assert_eq!(mib(WINDOW_1_MIB, 64 << 20), 1);
     assert_eq!(mib(WINDOW_128_MIB, RUN_BYTES), 0);
     assert_eq!(mib(WINDOW_128_MIB, 8 << 20), 8);
     assert_eq!(mib(WINDOW_128_MIB, 256 << 20), 128);

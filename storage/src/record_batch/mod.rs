@@ -35,7 +35,7 @@ pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
 pub use codec::{Compression, CompressionCodec, DecompressLimits, limit_decoders};
 pub use control::{ControlRecord, EndTransactionMarker};
-pub use cost::{EXPENSIVE_COST, inflating_cost};
+pub use cost::{EXPENSIVE_COST, EXTREME_COST, inflating_cost};
 pub use error::BatchError;
 pub use header::{
     BATCH_HEADER_BYTES, BatchHeader, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,
@@ -50,7 +50,7 @@ pub use varint::varint_size_in_bytes;
 pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
 
 pub(crate) use codec::Turn;
-pub(crate) use cost::decoder_bytes;
+pub(crate) use cost::{decoder_bytes, turn_to_validate};
 pub(crate) use header::decrement_sequence;
 pub(crate) use record::RawRecord;
 pub(crate) use stream::RecordStream;

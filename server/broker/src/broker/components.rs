@@ -57,7 +57,7 @@ pub(super) fn components(
         FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
             .within(budget(Budget::FETCH_SESSIONS));
     highwater_storage::producer_state::limit_producer_state(budget(Budget::PRODUCERS));
-    highwater_storage::record_batch::limit_decoders(memory_bytes / 8);
+    highwater_storage::record_batch::limit_decoders(budget(Budget::DECOMPRESSION));
     let groups = group_coordinator(&current, &replicas);
     let producer_ids = ProducerIdManager::new(
         controllers.channel("producer-ids", PRODUCER_ID_TIMEOUT),

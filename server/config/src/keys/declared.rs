@@ -50,6 +50,7 @@ settings! {
         "coordinator.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the groups, offsets, transactional ids and share state that this broker coordinates. -1 for a third of the memory. Highwater's own key.";
         "producer.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of what the partitions know of idempotent producers. -1 for an eighth of the memory. Highwater's own key.";
         "metadata.state.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the topics, settings, ACLs, quotas and credentials at the active controller, with its own replicas. -1 for a third of the memory. Highwater's own key.";
+        "decompression.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the windows through which compressed records are read. -1 for an eighth of the memory. Highwater's own key.";
         "http.max.response.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory of the console's answers that are being sent, and the largest download. Scrapes have a quarter as much. -1 for an eighth of the memory. Highwater's own key.";
         "connection.failed.authentication.delay.ms" as connection_failed_authentication_delay_ms: Int = "100", at_least(0) => "Delay before a connection is closed that failed to log in.";
         "connections.max.reauth.ms": Long = "0" => "Longest life of a login before the client must log in again; 0 for no limit. Also for one listener and mechanism.";

@@ -21,8 +21,6 @@ use crate::records::TransactionRecord;
 /// The most that an id takes besides its text, and a partition of its transaction besides the topic's name.
 const ENTRY_BYTES: usize = 1536;
 const PARTITION_BYTES: usize = 320;
-/// A marker on its way to a partition. The end of a transaction cannot be refused, so it counts from the beginning.
-const MARKER_BYTES: usize = 1536;
 /// A list of all transactions repeats their ids.
 const ID_COPIES: usize = 2;
 
@@ -112,8 +110,7 @@ impl TransactionShard {
                     (partitions.iter()).filter(|each| stored.is_none_or(|all| !all.contains(each)));
                 (
                     "AddPartitionsToTxn",
-                    new.map(|each| PARTITION_BYTES + MARKER_BYTES + each.topic.len())
-                        .sum(),
+                    new.map(|each| PARTITION_BYTES + each.topic.len()).sum(),
                 )
             }
             _ => ("", 0),
@@ -328,13 +325,6 @@ impl StateMachine for TransactionShard {
     }
 }
 
-impl Footprint for TransactionShard {
-    fn heap_bytes(&self) -> usize {
-        #[rustfmt::skip]
-        let TransactionShard {
-            entries, timers, config: _, coordinator_epoch: _, feature_level: _, expire_at_ms: _, charge: _,
-        } = self;
-        let partitions = self.all().map(|(_, metadata)| metadata.partitions.len());
-        entries.heap_bytes() + timers.heap_bytes() + MARKER_BYTES * partitions.sum::<usize>()
-    }
+highwater_coordinator::footprint! {
+    TransactionShard { entries, timers; config, coordinator_epoch, feature_level, expire_at_ms, charge }
 }

@@ -9,8 +9,8 @@ mod zstd;
 use std::io::{self, Read};
 use std::str::FromStr;
 
-pub(crate) use self::gate::Turn;
 pub use self::gate::limit_decoders;
+pub(crate) use self::gate::{Lane, Turn};
 use super::error::BatchError;
 
 /// How a batch's records are compressed. The value is Kafka's codec id.
@@ -158,7 +158,7 @@ impl<'a> Inflater<'a> {
         payload: &'a [u8],
         limits: DecompressLimits,
     ) -> Result<Self, BatchError> {
-        let _turn = Turn::take(decoder_bytes(codec, payload), true);
+        let _turn = Turn::take(Lane::Slow, decoder_bytes(codec, payload), true);
         let stream = match codec {
             Compression::None => Stream::Plain(payload),
             Compression::Gzip => Stream::Gzip(Box::new(gzip::GzipReader::new(payload))),
@@ -224,20 +224,22 @@ pub(super) fn size_bound(codec: Compression, payload: &[u8]) -> usize {
     }
 }
 
-/// About the memory that inflating takes, or 0 if the gate would not count that.
+/// About the memory that inflating takes. Reads only the heads of frames and blocks.
 pub(super) fn decoder_bytes(codec: Compression, payload: &[u8]) -> usize {
-    let window_bytes = match codec {
-        Compression::None | Compression::Gzip => return 0,
-        Compression::Snappy => snappy::window_bytes,
-        Compression::Lz4 => |payload: &[u8]| Ok(lz4::max_block_bytes(payload)),
-        Compression::Zstd => zstd::window_bytes,
-    };
-    // A decoder touches no more of its window than it fills.
-    let bytes = match size_bound(codec, payload) {
-        ..=gate::SMALL_BYTES => 0,
-        bound => bound.min(window_bytes(payload).unwrap_or(MAX_WINDOW_BYTES)),
-    };
-    if bytes > gate::SMALL_BYTES { bytes } else { 0 }
+    match codec {
+        Compression::None | Compression::Gzip => 0,
+        // How far a block refers back shows only in a walk over all of it.
+        Compression::Snappy => snappy::size_bound(payload),
+        // It keeps a block both as it is stored and inflated.
+        Compression::Lz4 => {
+            let block_bytes = lz4::max_block_bytes(payload);
+            block_bytes + block_bytes.min(payload.len())
+        }
+        // It touches no more of its window than it fills.
+        Compression::Zstd => zstd::window_bytes(payload).map_or(MAX_WINDOW_BYTES, |bytes| {
+            bytes.min(zstd::size_bound(payload))
+        }),
+    }
 }
 
 /// Checks the framing of a produced payload, where inflating accepts more than consumers do, or takes too much memory.

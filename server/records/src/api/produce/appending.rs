@@ -9,7 +9,9 @@ use highwater_network::RequestContext;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::partition::{Appended, Partition};
 use highwater_replication::state::commit::Acks;
-use highwater_storage::record_batch::{EXPENSIVE_COST, ValidatedBatch, inflating_cost};
+use highwater_storage::record_batch::{
+    EXPENSIVE_COST, EXTREME_COST, ValidatedBatch, inflating_cost,
+};
 use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ProduceRequest;
@@ -34,9 +36,6 @@ const LOG_START_OFFSET_FROM: i16 = 5;
 const RECORD_ERRORS_FROM: i16 = 8;
 /// Errors of single records in one response. A compressed batch of a hundred bytes can have a thousand.
 const MAX_RECORD_ERRORS: usize = 5_000;
-
-/// More than it takes to recompress a batch of a producer with its default settings.
-const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 
 /// A list that seldom allocates.
 type Few<T> = SmallVec<[T; 8]>;

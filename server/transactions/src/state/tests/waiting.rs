@@ -1,6 +1,6 @@
 //! Requests that overlap, appends that fail, and coordinators that change.
 
-use highwater_coordinator::{Footprint, StateMachine};
+use highwater_coordinator::StateMachine;
 use kafka_protocol::ResponseError::*;
 
 use super::harness::*;
@@ -21,15 +21,6 @@ fn the_next_transaction_waits_for_the_markers_and_takes_one_batch() {
     h.commit();
     assert_eq!(added.map(|token| h.replies[&token]), [Ok(next); 3]);
     assert_eq!(h.metadata().partitions, [1, 2, 3].map(partition).into());
-}
-
-#[test]
-fn the_markers_of_a_transaction_count_as_memory_before_it_ends() {
-    let (mut h, p) = Harness::ongoing(2, 0);
-    let before = h.shard.heap_bytes();
-    h.send(add(p, 1));
-    h.commit();
-    assert!(h.shard.heap_bytes() >= before + 1536);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use bytes::{Buf as _, BufMut as _};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ApiKey;
 
 use super::Api;
 use super::rewrite::encode_varint;
@@ -19,6 +20,10 @@ pub fn refusal(mut frame: &[u8], error: ResponseError, message: &str) -> Option<
         frame.try_get_i16().ok()?,
     );
     let correlation_id = frame.try_get_i32().ok()?;
+    // franz-go would forget all brokers: it takes them from the response before it looks at the error.
+    if api.key() == ApiKey::Metadata as i16 {
+        return None;
+    }
     let (_, shape) = REFUSALS.iter().find(|(key, _)| *key == api.key())?;
     let is_present = |(first, last, _): &&(i16, i16, Blank)| (*first..=*last).contains(&version);
     let fields = || shape.iter().filter(is_present).map(|(_, _, blank)| *blank);
@@ -53,7 +58,7 @@ pub fn refusal(mut frame: &[u8], error: ResponseError, message: &str) -> Option<
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use kafka_protocol::messages::{ApiKey, ResponseHeader, ResponseKind};
+    use kafka_protocol::messages::{ResponseHeader, ResponseKind};
     use kafka_protocol::protocol::Decodable;
 
     use super::*;
@@ -106,6 +111,6 @@ mod tests {
         let is_refused = |key, version| refused(Api::of(key as i16).unwrap(), version).is_some();
         let versions = [6, 7, 99].map(|version| is_refused(ApiKey::Fetch, version));
         assert_eq!(versions, [false, true, false]);
-        assert!(!is_refused(ApiKey::Produce, 9));
+        assert!(!is_refused(ApiKey::Produce, 9) && !is_refused(ApiKey::Metadata, 13));
     }
 }

@@ -34,6 +34,11 @@ impl StateBudget {
             has_warned,
         })
     }
+
+    /// In bytes.
+    pub fn limit(&self) -> usize {
+        self.limit
+    }
 }
 
 /// What a request does to the state. The end of the budget is kept for those who are at work, so that a flood of new

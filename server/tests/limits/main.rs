@@ -13,6 +13,7 @@ mod requests;
 mod rows;
 mod share;
 mod streams;
+mod transactions;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -128,6 +128,9 @@ active tasks of a Streams group
 what a Streams member sends
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
+markers that are on their way
+    both    server/transactions/src/actions.rs::markers_wait_for_room_and_one_that_is_stuck_holds_up_no_other
+    served  server/tests/limits/transactions.rs::a_transaction_with_more_markers_than_may_be_on_their_way_completes
 requests that wait for the previous request
     refused server/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
     served  server/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch

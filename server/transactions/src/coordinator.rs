@@ -14,7 +14,7 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerId, TopicPartition};
 use kafka_protocol::ResponseError;
 
-use crate::actions::{Actions, ProducerIdSource};
+use crate::actions::{Actions, MarkerRoom, ProducerIdSource};
 use crate::log::TransactionLog;
 use crate::markers::MarkerSender;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState};
@@ -53,6 +53,7 @@ pub struct TransactionCoordinator {
     shards: Arc<Coordinator<TransactionShard>>,
     feature_level: Arc<AtomicI16>,
     max_timeout_ms: i32,
+    marker_room: MarkerRoom,
 }
 
 impl TransactionCoordinator {
@@ -67,10 +68,12 @@ impl TransactionCoordinator {
         let log = ReplicatedLog::new(replicas, TRANSACTION_STATE_TOPIC, buffer_bytes);
         let feature_level = Arc::new(AtomicI16::new(0));
         let (settings, level) = (config.transactions(), feature_level.clone());
-        let actions = Actions {
+        let marker_room = MarkerRoom::unlimited();
+        let actions = Arc::new(Actions {
+            room: marker_room.clone(),
             markers,
             producer_ids,
-        };
+        });
         let shards = Coordinator::new(
             Arc::new(TransactionLog(log)),
             config.transaction_state_log_num_partitions,
@@ -81,6 +84,7 @@ impl TransactionCoordinator {
             shards,
             feature_level,
             max_timeout_ms: settings.max_timeout_ms,
+            marker_room,
         })
     }
 
@@ -88,6 +92,7 @@ impl TransactionCoordinator {
     #[doc(hidden)]
     pub fn set_budget(&self, budget: &Arc<StateBudget>) {
         self.shards.set_budget(budget);
+        self.marker_room.limit_to(budget.limit() / 4);
     }
 
     /// Takes up the partitions that `local_broker` leads when the broker starts.

@@ -55,6 +55,13 @@ fn active_tasks(response: &StreamsGroupHeartbeatResponse) -> usize {
     tasks.map(|tasks| tasks.partitions.len()).sum()
 }
 
+fn all_tasks(parts: Vec<Subtopology>, partitions: i32) -> Vec<TaskIds> {
+    Vec::from_iter(parts.into_iter().map(|part| TaskIds {
+        subtopology_id: part.subtopology_id,
+        partitions: (0..partitions).collect(),
+    }))
+}
+
 /// Joins, and sends heartbeats until the member has tasks. Returns its next heartbeat and the number of its tasks.
 fn run(
     client: &mut Client,
@@ -131,16 +138,19 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     };
     let node = start(128 * MIB, &[]);
     let mut client = node.connect();
-    let response = client.call(&joining("above", parts(513)), 0);
+    let response = client.call(&joining("above", parts(257)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("32832 tasks") && detail.contains("queued.max.request.bytes"));
-    assert_eq!(run(&mut client, joining("within", parts(512))).1, 32_768);
+    assert!(detail.contains("16448 tasks") && detail.contains("queued.max.request.bytes"));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(256)));
+    assert_eq!(tasks, 16_384);
+    heartbeat.active_tasks = Some(all_tasks(parts(256), 64));
+    assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
     let node = start(128 * MIB, &[("queued.max.request.bytes", "33554432")]);
-    assert_eq!(run(&mut node.connect(), joining("g", parts(513))).1, 32_832);
+    assert_eq!(run(&mut node.connect(), joining("g", parts(257))).1, 16_448);
 }
 
 #[test]
@@ -151,10 +161,7 @@ fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
     let (mut heartbeat, tasks) = run(&mut client, joining("g", parts.clone()));
     assert_eq!(tasks, 120_000);
-    let mut owned = Vec::from_iter(parts.into_iter().map(|part| TaskIds {
-        subtopology_id: part.subtopology_id,
-        partitions: (0..100).collect(),
-    }));
+    let mut owned = all_tasks(parts, 100);
     heartbeat.active_tasks = Some(owned.clone());
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
     owned[0].partitions.extend(100..500_000);

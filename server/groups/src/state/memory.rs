@@ -27,8 +27,6 @@ const OFFSET_BYTES: usize = 192;
 const ID_COPIES: usize = 2;
 /// A part is also in the group's index, or is worked out into a form of that size.
 const PART_COPIES: usize = 3;
-/// A classic group keeps a hash of each subscribed topic, which is up to twice as large as a short name.
-const HASH_COPIES: usize = 2;
 /// How many refused heartbeats a shard remembers.
 const MAX_REFUSED: usize = 1024;
 
@@ -39,6 +37,18 @@ pub(super) type Refused = HashMap<u64, Option<(usize, Growth)>>;
 
 fn group_bytes(id: &str) -> usize {
     GROUP_BYTES + (1 + ID_COPIES) * id.len()
+}
+
+/// The most that a classic member adds to its group's hashes of subscribed topics, which are of one protocol.
+fn hash_bytes(protocols: &[MemberProtocol]) -> usize {
+    // A consumer's subscription has its version, and then the number of its topics. Few names take less than 4 bytes.
+    let topics = protocols
+        .iter()
+        .filter_map(|MemberProtocol { metadata, .. }| {
+            let count = u32::from_be_bytes(*metadata.get(2..)?.first_chunk()?);
+            Some((count as usize).min(metadata.len() / 4))
+        });
+    topics.max().unwrap_or(0) * size_of::<u64>()
 }
 
 impl Footprint for GroupShard {
@@ -67,14 +77,13 @@ impl Footprint for GroupShard {
         // The end of a rebalance makes the hashes, and cannot be refused.
         let joining =
             (groups.values()).filter(|group| group.state == GroupState::PreparingRebalance);
-        let protocols =
-            joining.flat_map(|group| group.members.values().flat_map(|member| &member.protocols));
+        let joining = joining.flat_map(|group| group.members.values());
         let listed = consumers.keys().chain(shares.appended.keys());
         counted
             .iter()
             .map(|part| part.heap_bytes())
             .chain(tombstones)
-            .chain(protocols.map(|protocol| HASH_COPIES * protocol.metadata.len()))
+            .chain(joining.map(|member| hash_bytes(&member.protocols)))
             .chain(listed.map(|id| ID_COPIES * id.len()))
             .sum()
     }
@@ -223,8 +232,10 @@ impl GroupShard {
     /// For a member of a classic group.
     pub(super) fn admit_join(&mut self, request: &JoinRequest) -> Result<(), ResponseError> {
         let of = |protocols: &[MemberProtocol], texts: [&str; 2]| -> usize {
-            let protocols = (protocols.iter()).map(|it| 128 + it.name.len() + it.metadata.len());
-            MEMBER_BYTES + (1 + HASH_COPIES) * protocols.chain(texts.map(str::len)).sum::<usize>()
+            let sizes = (protocols.iter()).map(|it| 128 + it.name.len() + it.metadata.len());
+            MEMBER_BYTES
+                + hash_bytes(protocols)
+                + 2 * sizes.chain(texts.map(str::len)).sum::<usize>()
         };
         let group = self.groups.get(&request.group_id);
         let texts = [&*request.client_id, &request.new_member_id];

@@ -23,6 +23,9 @@ use crate::topology::{TaskOffsets, Topology};
 /// About the memory of a task, once a member has it.
 const TASK_BYTES: usize = 256;
 
+/// What a task may weigh in the heartbeat that acknowledges it, with the ids of its group, member and subtopology.
+const TASK_WEIGHT: usize = 1024;
+
 /// Why a target assignment is held back, and for how many milliseconds.
 #[derive(Clone, Copy)]
 pub(super) enum Delay {
@@ -31,15 +34,14 @@ pub(super) enum Delay {
 }
 
 impl GroupShard {
-    /// All tasks of a group are assigned in one step, which may take as much as one request.
+    /// All tasks of a group are assigned in one step, and may go to one member. So they are as many as one request can list.
     pub(super) fn configure(
         &self,
         topology: &Topology,
         image: &ClusterImage,
     ) -> ConfiguredTopology {
-        // A task is in the assignor's tables and in a target.
         let max_tasks =
-            (self.charge.max_weight()).map_or(MAX_LISTED_TASKS, |bytes| bytes / (2 * TASK_BYTES));
+            (self.charge.max_weight()).map_or(MAX_LISTED_TASKS, |bytes| bytes / TASK_WEIGHT);
         topics::configure(topology, max_tasks, |name| partition_count(image, name))
     }
 }

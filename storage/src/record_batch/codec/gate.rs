@@ -32,9 +32,9 @@ pub fn limit_decoders(max_bytes: usize) {
 pub(crate) enum Lane {
     /// A produced batch that takes a few milliseconds.
     Quick,
-    /// One that takes a fraction of a second.
+    /// One that takes a fraction of a second, or an ordinary stored batch, whose reader may also wait for the disk.
     Expensive,
-    /// One that takes longer, or a stored batch, whose reader may also wait for the disk.
+    /// A batch that may take longer.
     Slow,
 }
 

@@ -11,6 +11,7 @@ use std::str::FromStr;
 
 pub use self::gate::limit_decoders;
 pub(crate) use self::gate::{Lane, Turn};
+use super::cost::EXPENSIVE_COST;
 use super::error::BatchError;
 
 /// How a batch's records are compressed. The value is Kafka's codec id.
@@ -158,7 +159,15 @@ impl<'a> Inflater<'a> {
         payload: &'a [u8],
         limits: DecompressLimits,
     ) -> Result<Self, BatchError> {
-        let _turn = Turn::take(Lane::Slow, decoder_bytes(codec, payload), true);
+        let bytes = decoder_bytes(codec, payload);
+        let turn = Turn::is_needed(bytes).then(|| {
+            let is_slow = size_bound(codec, payload) > EXPENSIVE_COST;
+            Turn::take(
+                if is_slow { Lane::Slow } else { Lane::Expensive },
+                bytes,
+                true,
+            )
+        });
         let stream = match codec {
             Compression::None => Stream::Plain(payload),
             Compression::Gzip => Stream::Gzip(Box::new(gzip::GzipReader::new(payload))),
@@ -175,7 +184,7 @@ impl<'a> Inflater<'a> {
             stream,
             left_bytes: limits.max_bytes,
             limits,
-            _turn,
+            _turn: turn.flatten(),
         })
     }
 
@@ -229,7 +238,7 @@ pub(super) fn decoder_bytes(codec: Compression, payload: &[u8]) -> usize {
     match codec {
         Compression::None | Compression::Gzip => 0,
         // How far a block refers back shows only in a walk over all of it.
-        Compression::Snappy => snappy::size_bound(payload),
+        Compression::Snappy => snappy::largest_block_bytes(payload),
         // It keeps a block both as it is stored and inflated.
         Compression::Lz4 => {
             let block_bytes = lz4::max_block_bytes(payload);

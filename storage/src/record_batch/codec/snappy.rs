@@ -133,6 +133,17 @@ pub(super) fn size_bound(payload: &[u8]) -> usize {
     added.map_or(payload.len(), |()| sum)
 }
 
+/// The most that one block inflates to, as far as the payload can be read.
+pub(super) fn largest_block_bytes(payload: &[u8]) -> usize {
+    let mut largest = 0;
+    // Inflating ends at the same fault, and reports it.
+    let _ = for_each_block(payload, |_, inflated_bytes| {
+        largest = largest.max(inflated_bytes);
+        Ok(())
+    });
+    largest
+}
+
 /// The most that inflating has to remember.
 pub(super) fn window_bytes(payload: &[u8]) -> io::Result<usize> {
     let mut largest = LONG_BLOCK_BYTES;

@@ -129,7 +129,7 @@ what a Streams member sends
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
     both    server/tests/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
 markers that are on their way
-    both    server/transactions/src/actions.rs::markers_wait_for_room_and_one_that_is_stuck_holds_up_no_other
+    both    server/transactions/src/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
     served  server/tests/limits/transactions.rs::a_transaction_with_more_markers_than_may_be_on_their_way_completes
 requests that wait for the previous request
     refused server/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number

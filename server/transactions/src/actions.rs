@@ -1,5 +1,6 @@
 //! Carries out what a shard asks for, and reports back to it.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, FutureExt};
@@ -10,7 +11,7 @@ use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::markers::{MarkerSender, TxnMarker};
+use crate::markers::{MARKER_BYTES, MarkerSender, TxnMarker};
 use crate::metadata::TransactionalId;
 use crate::state::{Action, TransactionShard};
 
@@ -22,44 +23,31 @@ pub trait ProducerIdSource: Send + Sync + 'static {
     fn allocate(&self) -> BoxFuture<'static, Option<i64>>;
 }
 
-/// How many markers may be on their way. The end of a transaction cannot be refused, and all may end at once.
+/// How many markers may be on their way, besides one of each transaction. The end of a transaction cannot be refused,
+/// and all may end at once. Nobody waits for room, because markers for partitions without a leader may have all of it.
 #[derive(Clone)]
 pub(crate) struct MarkerRoom(Arc<Semaphore>);
 
 impl MarkerRoom {
-    /// The memory of a marker that is on its way.
-    const MARKER_BYTES: usize = 1536;
-    /// Markers that wait for room together. All of a large transaction could wait for one marker that is stuck.
-    const PORTION: usize = 64;
-
     pub(crate) fn unlimited() -> Self {
         Self(Arc::new(Semaphore::new(Semaphore::MAX_PERMITS)))
     }
 
     /// To be called before the first marker is sent.
     pub(crate) fn limit_to(&self, bytes: usize) {
-        let markers = (bytes / Self::MARKER_BYTES).max(2 * Self::PORTION);
-        (self.0).forget_permits(self.0.available_permits().saturating_sub(markers));
+        let excess = (self.0.available_permits()).saturating_sub(bytes / MARKER_BYTES);
+        self.0.forget_permits(excess);
     }
 
-    fn try_take(&self, markers: usize) -> Option<OwnedSemaphorePermit> {
-        let markers = u32::try_from(markers).ok()?;
-        Arc::clone(&self.0).try_acquire_many_owned(markers).ok()
-    }
-
-    /// Gives each portion of `partitions` to `send` once there is room for it.
-    async fn in_portions<P>(
+    /// Takes off `waiting` the partitions whose markers may be sent now, each with the room that it has to keep.
+    fn next_portion<P>(
         &self,
-        partitions: &[P],
-        mut send: impl FnMut(&[P], OwnedSemaphorePermit),
-    ) {
-        for portion in partitions.chunks(Self::PORTION) {
-            let room = Arc::clone(&self.0).acquire_many_owned(portion.len() as u32);
-            let Ok(room) = room.await else {
-                unreachable!("the semaphore is never closed");
-            };
-            send(portion, room);
-        }
+        waiting: &mut VecDeque<P>,
+    ) -> (Vec<P>, Vec<Option<OwnedSemaphorePermit>>) {
+        let further = std::iter::from_fn(|| Arc::clone(&self.0).try_acquire_owned().ok());
+        let rooms = std::iter::once(None).chain(further.map(Some));
+        let rooms = Vec::from_iter(rooms.take(waiting.len()));
+        (waiting.drain(..rooms.len()).collect(), rooms)
     }
 }
 
@@ -76,18 +64,7 @@ impl Actions {
                 id,
                 marker,
                 partitions,
-            } => {
-                if let Some(room) = self.room.try_take(partitions.len()) {
-                    return self.send_markers(shard, id, marker, partitions, room);
-                }
-                let (this, target) = (Arc::clone(self), shard.clone());
-                spawn_while_loaded(shard, async move {
-                    let send = |portion: &[_], room| {
-                        this.send_markers(&target, id.clone(), marker, portion.to_vec(), room);
-                    };
-                    this.room.in_portions(&partitions, send).await;
-                });
-            }
+            } => self.send_markers(shard, id, marker, partitions.into()),
             Action::AllocateProducerId { id } => {
                 let (allocated, target) = (self.producer_ids.allocate(), shard.clone());
                 spawn_while_loaded(shard, async move {
@@ -102,29 +79,24 @@ impl Actions {
 
     /// Where no marker has to be waited for, the transaction is complete before its EndTxn is answered.
     fn send_markers(
-        &self,
+        self: &Arc<Self>,
         shard: &SharedShard,
         id: TransactionalId,
         marker: TxnMarker,
-        partitions: Vec<TopicPartition>,
-        mut room: OwnedSemaphorePermit,
+        mut waiting: VecDeque<TopicPartition>,
     ) {
         let (mut written, mut later) = (Vec::new(), Vec::new());
-        let sent = self.markers.send(marker, &partitions);
-        for (partition, mut sent) in partitions.into_iter().zip(sent) {
-            match (&mut sent).now_or_never() {
-                Some(result) if is_settled(&id, &partition, result) => written.push(partition),
-                Some(_) => {}
-                None => {
-                    let own_room = room.split(1);
-                    later.push(sent.map(move |result| {
-                        drop(own_room);
-                        (partition, result)
-                    }));
+        while later.is_empty() && !waiting.is_empty() {
+            let (partitions, rooms) = self.room.next_portion(&mut waiting);
+            let sent = self.markers.send(marker, &partitions);
+            for ((partition, mut sent), room) in partitions.into_iter().zip(sent).zip(rooms) {
+                match (&mut sent).now_or_never() {
+                    Some(result) if is_settled(&id, &partition, result) => written.push(partition),
+                    Some(_) => {}
+                    None => later.push(sent.map(move |result| (partition, result, room))),
                 }
             }
         }
-        drop(room);
         if !written.is_empty() {
             report(shard, |state, now| {
                 state.on_markers_written(&id, &written, now)
@@ -133,9 +105,10 @@ impl Actions {
         if later.is_empty() {
             return;
         }
-        let (mut later, target) = (FuturesUnordered::from_iter(later), shard.clone());
+        let (this, target) = (Arc::clone(self), shard.clone());
+        let mut later = FuturesUnordered::from_iter(later);
         spawn_while_loaded(shard, async move {
-            while let Some((partition, result)) = later.next().await {
+            while let Some((partition, result, _room)) = later.next().await {
                 if !is_settled(&id, &partition, result) {
                     continue;
                 }
@@ -143,6 +116,7 @@ impl Actions {
                     state.on_markers_written(&id, &[partition], now)
                 });
             }
+            this.send_markers(&target, id, marker, waiting);
         });
     }
 }
@@ -193,23 +167,16 @@ mod tests {
     }
 
     #[test]
-    fn markers_wait_for_room_and_one_that_is_stuck_holds_up_no_other() {
+    fn markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction() {
         let room = MarkerRoom::unlimited();
-        room.limit_to(200 * MarkerRoom::MARKER_BYTES);
-        let _stuck = room.try_take(1).unwrap();
-        assert!(room.try_take(199).is_some() && room.try_take(200).is_none());
+        room.limit_to(200 * MARKER_BYTES);
+        let (sent, stuck) = room.next_portion(&mut (0..400).collect());
+        assert_eq!(sent, Vec::from_iter(0..201));
 
-        let on_their_way = std::cell::RefCell::new(Vec::new());
-        let send = |_: &[()], room| on_their_way.borrow_mut().push(room);
-        let mut sending = std::pin::pin!(room.in_portions(&[(); 400], send));
-        let rounds = [(); 3].map(|()| {
-            let is_done = sending.as_mut().now_or_never().is_some();
-            let sent = on_their_way
-                .take()
-                .into_iter()
-                .map(|room| room.num_permits());
-            (sent.sum::<usize>(), is_done)
-        });
-        assert_eq!(rounds, [(192, false), (192, false), (16, true)]);
+        let mut waiting = VecDeque::from_iter(0..4);
+        assert_eq!(room.next_portion(&mut waiting).0, [0]);
+        drop(stuck);
+        assert_eq!(room.next_portion(&mut waiting).0, [1, 2, 3]);
+        assert_eq!(room.0.available_permits(), 200);
     }
 }

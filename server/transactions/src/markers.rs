@@ -6,6 +6,9 @@ use kafka_protocol::ResponseError;
 
 use crate::metadata::ProducerIdAndEpoch;
 
+/// The memory of a marker that is on its way to one partition.
+pub(crate) const MARKER_BYTES: usize = 1536;
+
 /// The end of a transaction, as its partitions are told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TxnMarker {

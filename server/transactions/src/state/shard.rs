@@ -15,6 +15,7 @@ use kafka_protocol::ResponseError;
 use super::effects::{Action, Append, Step};
 use super::entry::Entry;
 use super::transitions::{Outcome, Request, check_producer};
+use crate::markers::MARKER_BYTES;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
 
@@ -108,9 +109,11 @@ impl TransactionShard {
                 let stored = self.metadata(id).map(|metadata| &metadata.partitions);
                 let new =
                     (partitions.iter()).filter(|each| stored.is_none_or(|all| !all.contains(each)));
+                let bytes: usize = new.map(|each| PARTITION_BYTES + each.topic.len()).sum();
+                let begins = stored.is_none_or(|all| all.is_empty());
                 (
                     "AddPartitionsToTxn",
-                    new.map(|each| PARTITION_BYTES + each.topic.len()).sum(),
+                    bytes + usize::from(begins) * MARKER_BYTES,
                 )
             }
             _ => ("", 0),
@@ -325,6 +328,14 @@ impl StateMachine for TransactionShard {
     }
 }
 
-highwater_coordinator::footprint! {
-    TransactionShard { entries, timers; config, coordinator_epoch, feature_level, expire_at_ms, charge }
+impl Footprint for TransactionShard {
+    fn heap_bytes(&self) -> usize {
+        #[rustfmt::skip]
+        let TransactionShard {
+            entries, timers, config: _, coordinator_epoch: _, feature_level: _, expire_at_ms: _, charge: _,
+        } = self;
+        // Each transaction may have one marker on its way, whatever the others have.
+        let open = self.all().filter(|(_, it)| !it.partitions.is_empty());
+        entries.heap_bytes() + timers.heap_bytes() + open.count() * MARKER_BYTES
+    }
 }

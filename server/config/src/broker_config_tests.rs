@@ -76,7 +76,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "sasl.server.max.receive.size",
         "security.inter.broker.protocol",
     ];
-    const BUDGETS: [crate::Budget; 8] = {
+    const BUDGETS: [crate::Budget; 9] = {
         use crate::Budget as B;
         [
             B::WAITING,
@@ -86,6 +86,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
             B::COORDINATORS,
             B::PRODUCERS,
             B::METADATA,
+            B::DECOMPRESSION,
             B::HTTP,
         ]
     };

@@ -78,6 +78,8 @@ pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     );
     if loses_data {
         stage.damage(node.plan, Loss::Unsynced);
+        // It may be starting, and have yet to sync the logs of its last run.
+        stage.cluster.observer.on_failed_writeback(node.plan.id);
     }
     if rng.u8(..3) == 0 {
         stop_or_kill(&node, rng);

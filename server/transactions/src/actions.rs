@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::{iter, mem};
 
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -9,7 +10,7 @@ use highwater_coordinator::{Effects, Now, Shard};
 use highwater_host::task;
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
 use crate::markers::{MARKER_BYTES, MarkerSender, TxnMarker};
 use crate::metadata::TransactionalId;
@@ -24,7 +25,8 @@ pub trait ProducerIdSource: Send + Sync + 'static {
 }
 
 /// How many markers may be on their way, besides one of each transaction. The end of a transaction cannot be refused,
-/// and all may end at once. Nobody waits for room, because markers for partitions without a leader may have all of it.
+/// and all may end at once. Markers for partitions without a leader may have all of this room, so each transaction has
+/// a place of its own.
 #[derive(Clone)]
 pub(crate) struct MarkerRoom(Arc<Semaphore>);
 
@@ -39,15 +41,44 @@ impl MarkerRoom {
         self.0.forget_permits(excess);
     }
 
-    /// Takes off `waiting` the partitions whose markers may be sent now, each with the room that it has to keep.
-    fn next_portion<P>(
-        &self,
-        waiting: &mut VecDeque<P>,
-    ) -> (Vec<P>, Vec<Option<OwnedSemaphorePermit>>) {
-        let further = std::iter::from_fn(|| Arc::clone(&self.0).try_acquire_owned().ok());
-        let rooms = std::iter::once(None).chain(further.map(Some));
-        let rooms = Vec::from_iter(rooms.take(waiting.len()));
-        (waiting.drain(..rooms.len()).collect(), rooms)
+    /// Sends the markers of one transaction as room comes free, and reports the results as they come.
+    async fn send_all<P, R>(
+        self,
+        mut waiting: VecDeque<P>,
+        send: impl Fn(&[P]) -> Vec<BoxFuture<'static, R>>,
+        report: impl Fn(Vec<(P, R)>),
+    ) {
+        let own = Arc::new(Semaphore::new(1));
+        let (mut on_their_way, mut granted, mut results) = (FuturesUnordered::new(), None, vec![]);
+        loop {
+            let free = [&own, &self.0]
+                .into_iter()
+                .flat_map(|room| iter::from_fn(|| Arc::clone(room).try_acquire_owned().ok()));
+            let places = Vec::from_iter(granted.take().into_iter().chain(free).take(waiting.len()));
+            if !places.is_empty() {
+                let partitions = Vec::from_iter(waiting.drain(..places.len()));
+                let markers = send(&partitions).into_iter().zip(partitions).zip(places);
+                on_their_way.extend(markers.map(|((marker, partition), place)| {
+                    marker.map(move |result| {
+                        drop(place);
+                        (partition, result)
+                    })
+                }));
+            }
+            results.extend(iter::from_fn(|| on_their_way.next().now_or_never()?));
+            if !results.is_empty() {
+                report(mem::take(&mut results));
+                continue;
+            }
+            if on_their_way.is_empty() {
+                return;
+            }
+            tokio::select! {
+                biased;
+                result = on_their_way.next() => results.extend(result),
+                place = Arc::clone(&self.0).acquire_owned(), if !waiting.is_empty() => granted = place.ok(),
+            }
+        }
     }
 }
 
@@ -79,45 +110,28 @@ impl Actions {
 
     /// Where no marker has to be waited for, the transaction is complete before its EndTxn is answered.
     fn send_markers(
-        self: &Arc<Self>,
+        &self,
         shard: &SharedShard,
         id: TransactionalId,
         marker: TxnMarker,
-        mut waiting: VecDeque<TopicPartition>,
+        partitions: VecDeque<TopicPartition>,
     ) {
-        let (mut written, mut later) = (Vec::new(), Vec::new());
-        while later.is_empty() && !waiting.is_empty() {
-            let (partitions, rooms) = self.room.next_portion(&mut waiting);
-            let sent = self.markers.send(marker, &partitions);
-            for ((partition, mut sent), room) in partitions.into_iter().zip(sent).zip(rooms) {
-                match (&mut sent).now_or_never() {
-                    Some(result) if is_settled(&id, &partition, result) => written.push(partition),
-                    Some(_) => {}
-                    None => later.push(sent.map(move |result| (partition, result, room))),
-                }
-            }
-        }
-        if !written.is_empty() {
-            report(shard, |state, now| {
-                state.on_markers_written(&id, &written, now)
-            });
-        }
-        if later.is_empty() {
-            return;
-        }
-        let (this, target) = (Arc::clone(self), shard.clone());
-        let mut later = FuturesUnordered::from_iter(later);
-        spawn_while_loaded(shard, async move {
-            while let Some((partition, result, _room)) = later.next().await {
-                if !is_settled(&id, &partition, result) {
-                    continue;
-                }
+        let (markers, target) = (Arc::clone(&self.markers), shard.clone());
+        let send = move |partitions: &[_]| markers.send(marker, partitions);
+        let report = move |results: Vec<(TopicPartition, _)>| {
+            let written = Vec::from_iter(results.into_iter().filter_map(|(partition, result)| {
+                is_settled(&id, &partition, result).then_some(partition)
+            }));
+            if !written.is_empty() {
                 report(&target, |state, now| {
-                    state.on_markers_written(&id, &[partition], now)
+                    state.on_markers_written(&id, &written, now)
                 });
             }
-            this.send_markers(&target, id, marker, waiting);
-        });
+        };
+        let mut all = self.room.clone().send_all(partitions, send, report).boxed();
+        if (&mut all).now_or_never().is_none() {
+            spawn_while_loaded(shard, all);
+        }
     }
 }
 
@@ -157,6 +171,10 @@ fn is_settled(
 
 #[cfg(test)]
 mod tests {
+    use std::future;
+    use std::ops::Range;
+    use std::sync::mpsc;
+
     use super::*;
 
     #[test]
@@ -166,17 +184,54 @@ mod tests {
         assert!(!settles(Err(ResponseError::TransactionCoordinatorFenced)));
     }
 
+    /// The markers of a transaction, and the partitions that have been sent one. Those of `sick` ones never arrive.
+    fn ending(
+        room: &MarkerRoom,
+        partitions: Range<u32>,
+        sick: Range<u32>,
+    ) -> (BoxFuture<'static, ()>, mpsc::Receiver<u32>) {
+        let (sender, sent) = mpsc::channel();
+        let send = move |partitions: &[u32]| {
+            Vec::from_iter(partitions.iter().map(|partition| {
+                sender.send(*partition).unwrap();
+                match sick.contains(partition) {
+                    true => future::pending().boxed(),
+                    false => future::ready(()).boxed(),
+                }
+            }))
+        };
+        let all = room.clone().send_all(partitions.collect(), send, drop);
+        (all.boxed(), sent)
+    }
+
     #[test]
     fn markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction() {
         let room = MarkerRoom::unlimited();
         room.limit_to(200 * MARKER_BYTES);
-        let (sent, stuck) = room.next_portion(&mut (0..400).collect());
-        assert_eq!(sent, Vec::from_iter(0..201));
+        let (mut stuck, sent) = ending(&room, 0..400, 0..400);
+        assert_eq!((&mut stuck).now_or_never(), None);
+        assert_eq!(sent.try_iter().count(), 201);
 
-        let mut waiting = VecDeque::from_iter(0..4);
-        assert_eq!(room.next_portion(&mut waiting).0, [0]);
+        let (healthy, sent) = ending(&room, 0..4, 0..0);
+        assert_eq!(healthy.now_or_never(), Some(()));
+        assert_eq!(Vec::from_iter(sent), [0, 1, 2, 3]);
         drop(stuck);
-        assert_eq!(room.next_portion(&mut waiting).0, [1, 2, 3]);
         assert_eq!(room.0.available_permits(), 200);
+    }
+
+    #[test]
+    fn a_stuck_marker_holds_back_the_others_of_its_transaction_only_while_there_is_no_room() {
+        let room = MarkerRoom::unlimited();
+        room.limit_to(2 * MARKER_BYTES);
+        let (mut other, _sent) = ending(&room, 0..3, 0..3);
+        assert_eq!((&mut other).now_or_never(), None);
+
+        let (mut own, sent) = ending(&room, 0..5, 0..1);
+        assert_eq!((&mut own).now_or_never(), None);
+        assert_eq!(Vec::from_iter(sent.try_iter()), [0]);
+        drop(other);
+        assert_eq!((&mut own).now_or_never(), None);
+        assert_eq!(Vec::from_iter(sent.try_iter()), [1, 2, 3, 4]);
+        assert_eq!(room.0.available_permits(), 2);
     }
 }

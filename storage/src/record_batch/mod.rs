@@ -33,7 +33,7 @@ mod varint;
 pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
-pub use codec::{Compression, CompressionCodec, DecompressLimits, limit_decoders};
+pub use codec::{Compression, CompressionCodec, DecompressLimits, decoder_waits, limit_decoders};
 pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::{EXPENSIVE_COST, EXTREME_COST, inflating_cost};
 pub use error::BatchError;

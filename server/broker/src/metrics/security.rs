@@ -36,6 +36,11 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
     ] {
         families.counter(name, help, count.load(Relaxed))?;
     }
+    families.counter(
+        "highwater_decompression_waits",
+        "Batches that waited for decompression.max.bytes.",
+        highwater_storage::record_batch::decoder_waits(),
+    )?;
     let certificates = broker.security.certificates();
     families.gauges(
         "highwater_tls_certificate_days_left",

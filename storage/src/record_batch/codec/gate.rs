@@ -27,6 +27,12 @@ pub fn limit_decoders(max_bytes: usize) {
     GATE.changed.notify_all();
 }
 
+/// How many decoders of this process have waited at the gate.
+#[doc(hidden)]
+pub fn decoder_waits() -> u64 {
+    GATE.state.lock().waits
+}
+
 /// For how long a turn may be held.
 #[derive(Clone, Copy)]
 pub(crate) enum Lane {
@@ -47,6 +53,7 @@ struct State {
     /// Of each lane.
     limit: usize,
     lanes: [Queue; LANES],
+    waits: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -68,6 +75,7 @@ impl Gate {
             state: Mutex::new(State {
                 limit,
                 lanes: [empty; LANES],
+                waits: 0,
             }),
             changed: Condvar::new(),
         }
@@ -86,6 +94,7 @@ impl Gate {
         if !may_wait && must_wait(&state) {
             return None;
         }
+        state.waits += u64::from(must_wait(&state));
         state.lanes[at].come += 1;
         self.changed
             .wait_while(&mut state, |state| must_wait(state));
@@ -166,5 +175,6 @@ mod tests {
         }
         drop((first, passed));
         assert_eq!(Vec::from_iter(order), Vec::from_iter(1..=8));
+        assert_eq!(GATE.state.lock().waits, 8);
     }
 }

@@ -9,8 +9,8 @@ mod zstd;
 use std::io::{self, Read};
 use std::str::FromStr;
 
-pub use self::gate::limit_decoders;
 pub(crate) use self::gate::{Lane, Turn};
+pub use self::gate::{decoder_waits, limit_decoders};
 use super::cost::EXPENSIVE_COST;
 use super::error::BatchError;
 

@@ -136,26 +136,31 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
         node.create_topic("t", 64, &[]);
         node
     };
-    let node = start(128 * MIB, &[]);
+    let state = ("coordinator.state.max.bytes", "67108864");
+    let node = start(64 * MIB, &[state]);
     let mut client = node.connect();
-    let response = client.call(&joining("above", parts(257)), 0);
+    let response = client.call(&joining("above", parts(1025)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("16448 tasks") && detail.contains("queued.max.request.bytes"));
-    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(256)));
-    assert_eq!(tasks, 16_384);
-    heartbeat.active_tasks = Some(all_tasks(parts(256), 64));
+    assert!(detail.contains("65600 tasks") && detail.contains("queued.max.request.bytes"));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(1024)));
+    assert_eq!(tasks, 65_536);
+    heartbeat.active_tasks = Some(all_tasks(parts(1024), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
-    let node = start(128 * MIB, &[("queued.max.request.bytes", "33554432")]);
-    assert_eq!(run(&mut node.connect(), joining("g", parts(257))).1, 16_448);
+    let node = start(64 * MIB, &[state, ("queued.max.request.bytes", "16777216")]);
+    assert_eq!(
+        run(&mut node.connect(), joining("g", parts(1025))).1,
+        65_600
+    );
 }
 
 #[test]
 fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
-    let node = roomy();
+    let largest = (8 * MIB).to_string();
+    let node = Node::within(256 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
     node.create_topic("t", 100, &[]);
     let mut client = node.connect();
     let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
@@ -168,7 +173,7 @@ fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     heartbeat.active_tasks = Some(owned);
     let refused = client.call(&heartbeat, 0);
     assert_eq!(refused.error_code, INVALID_REQUEST);
-    let expected = "StreamsGroupHeartbeat would take more than 268435456 bytes of memory, and \
+    let expected = "StreamsGroupHeartbeat would take more than 33554432 bytes of memory, and \
                     queued.max.request.bytes raises that limit";
     assert_eq!(refused.error_message.as_deref(), Some(expected));
 }

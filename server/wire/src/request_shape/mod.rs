@@ -213,7 +213,7 @@ impl<'a> Walk<'a> {
                 left_bytes: self.reader.remaining().len(),
             });
         }
-        self.weigh(|scale| scale.elements(count));
+        self.weigh(|scale| scale.elements(count, element));
         self.count(count)?;
         if let Shape::Fixed(bytes) = element {
             return self.skip(count * bytes);

@@ -5,7 +5,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use super::{Api, ShapeError, Walk};
+use super::{Api, Shape, ShapeError, Walk};
 
 /// Of the request itself.
 const BASE: usize = 512;
@@ -13,10 +13,15 @@ const BASE: usize = 512;
 const OUTER_ELEMENT: usize = 1024;
 /// Of an element within another, such as a partition, and of a tagged field.
 const INNER_ELEMENT: usize = 512;
+/// Of each field of an element that the response says nothing about.
+const UNANSWERED_FIELD: usize = 96;
 /// Handlers copy a name so often at most.
 const TEXT_COPIES: usize = 4;
 /// An invalid byte of a text becomes three, in a rewrite and again in the rewritten request.
 const INVALID_TEXT_GROWTH: usize = 6;
+
+/// ConsumerGroupHeartbeat, ShareGroupHeartbeat and StreamsGroupHeartbeat, in which a member lists all that it has.
+const HEARTBEATS: [i16; 3] = [68, 76, 88];
 
 /// Where a walk is among the arrays of a request.
 #[derive(Clone, Copy)]
@@ -33,6 +38,8 @@ pub(super) struct Scale {
     level: Level,
     /// Records are written from where they are; other bytes are copied.
     copies_binaries: bool,
+    /// Whether the response may have an entry for each element.
+    answers_elements: bool,
 }
 
 impl Scale {
@@ -40,7 +47,7 @@ impl Scale {
         let api = ApiKey::try_from(api_key);
         let element = match api {
             // Their responses have every setting of each element.
-            Ok(ApiKey::CreateTopics) => 8 * OUTER_ELEMENT,
+            Ok(ApiKey::CreateTopics) => 6 * OUTER_ELEMENT,
             Ok(ApiKey::DescribeConfigs) => 3 * OUTER_ELEMENT,
             _ => OUTER_ELEMENT,
         };
@@ -49,6 +56,7 @@ impl Scale {
             limit,
             level: Level { element, names: 0 },
             copies_binaries: api != Ok(ApiKey::Produce),
+            answers_elements: !HEARTBEATS.contains(&api_key),
         }
     }
 
@@ -74,8 +82,13 @@ impl Scale {
         self.add(1, INNER_ELEMENT);
     }
 
-    pub(super) fn elements(&mut self, count: usize) {
-        self.add(count, self.level.element + self.level.names);
+    pub(super) fn elements(&mut self, count: usize, shape: &Shape) {
+        let each = match shape {
+            _ if self.answers_elements => self.level.element + self.level.names,
+            Shape::Struct(fields) => fields.len() * UNANSWERED_FIELD,
+            _ => UNANSWERED_FIELD,
+        };
+        self.add(count, each);
     }
 
     /// Goes into an array and returns the level around it.
@@ -123,11 +136,12 @@ fn weigh(walk: &mut Walk<'_>, limit: usize) -> Result<(), ShapeError> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
     use kafka_protocol::messages::describe_producers_request::TopicRequest;
     use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
     use kafka_protocol::messages::{
-        DescribeGroupsRequest, DescribeProducersRequest, GroupId, ProduceRequest, RequestHeader,
-        TopicName,
+        ConsumerGroupHeartbeatRequest, DescribeGroupsRequest, DescribeProducersRequest, GroupId,
+        ProduceRequest, RequestHeader, TopicName,
     };
     use kafka_protocol::protocol::{Encodable, Request};
 
@@ -176,6 +190,18 @@ mod tests {
         let groups = vec![GroupId("name".into()); 1000];
         let request = DescribeGroupsRequest::default().with_groups(groups);
         assert_eq!(weight_within(&request, 0, 1000), 1000 * OUTER_ELEMENT);
+    }
+
+    #[test]
+    fn what_a_member_owns_weighs_little_whatever_its_names_are() {
+        let owned = TopicPartitions::default().with_partitions(vec![0; 1000]);
+        let request = ConsumerGroupHeartbeatRequest::default()
+            .with_group_id(GroupId("g".repeat(1000).into()))
+            .with_topic_partitions(Some(vec![owned]));
+        assert_eq!(
+            weight_of(&request, 1),
+            TEXT_COPIES * 1000 + (2 + 1000) * UNANSWERED_FIELD
+        );
     }
 
     #[test]

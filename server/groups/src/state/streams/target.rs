@@ -23,8 +23,12 @@ use crate::topology::{TaskOffsets, Topology};
 /// About the memory of a task, once a member has it.
 const TASK_BYTES: usize = 256;
 
-/// What a task may weigh in the heartbeat that acknowledges it, with the ids of its group, member and subtopology.
-const TASK_WEIGHT: usize = 1024;
+/// What a task may weigh in the heartbeat that acknowledges it.
+const TASK_WEIGHT: usize = 128;
+
+/// The shard waits about a second for the assignment of so many tasks. A group gets more only where an operator has
+/// raised the weight of a request above its largest default, and then one for each KiB.
+const TASKS_OF_A_SECOND: usize = 1 << 18;
 
 /// Why a target assignment is held back, and for how many milliseconds.
 #[derive(Clone, Copy)]
@@ -34,14 +38,15 @@ pub(super) enum Delay {
 }
 
 impl GroupShard {
-    /// All tasks of a group are assigned in one step, and may go to one member. So they are as many as one request can list.
+    /// All tasks of a group are assigned in one step, which may take as much memory and time as the heaviest request.
     pub(super) fn configure(
         &self,
         topology: &Topology,
         image: &ClusterImage,
     ) -> ConfiguredTopology {
-        let max_tasks =
-            (self.charge.max_weight()).map_or(MAX_LISTED_TASKS, |bytes| bytes / TASK_WEIGHT);
+        let max_tasks = self.charge.max_weight().map_or(MAX_LISTED_TASKS, |weight| {
+            (weight / TASK_WEIGHT).min(TASKS_OF_A_SECOND.max(weight / 1024))
+        });
         topics::configure(topology, max_tasks, |name| partition_count(image, name))
     }
 }

@@ -2,7 +2,7 @@
 //! controller.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
@@ -37,6 +37,8 @@ pub struct ReplicaContext {
     follower_throttle: Throttle,
     /// Something may have changed in where replicas lie, or whether they can be used there.
     places: Notify,
+    /// False only while no partition is out of space.
+    pub(super) may_lack_space: AtomicBool,
 }
 
 impl ReplicaContext {
@@ -57,6 +59,7 @@ impl ReplicaContext {
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
             places: Notify::new(),
+            may_lack_space: AtomicBool::new(false),
         }
     }
 

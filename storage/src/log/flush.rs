@@ -82,6 +82,7 @@ impl Log {
         if flushed.into_iter().all(|segment| current.contains(segment)) {
             let to = to.min(self.log_end_offset());
             self.recovery_point.fetch_max(to, Ordering::AcqRel);
+            self.note_use();
         }
         Ok(())
     }

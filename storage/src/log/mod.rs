@@ -57,6 +57,7 @@ pub(crate) use holes::check_complete;
 use parking_lot::{Mutex, RwLock};
 use recovery_mark::LastBatch;
 pub(crate) use recovery_mark::RECOVERY_MARK;
+pub(crate) use rest::Awake;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
@@ -273,7 +274,9 @@ impl Log {
             writer.producers.on_high_watermark_updated(clamped);
             self.publish_unstable_offset(&writer.producers, clamped);
         }
-        self.high_watermark.store(clamped, Ordering::Release);
+        if self.high_watermark.swap(clamped, Ordering::SeqCst) != clamped {
+            self.note_use();
+        }
         clamped
     }
 

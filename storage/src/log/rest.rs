@@ -1,22 +1,54 @@
-//! Logs at rest, which the flush sweep and the periodic checkpoints pass over.
+//! Logs at rest, which the periodic work does not even look at.
 //!
-//! A log comes to rest when a sweep finds that later ones would have nothing to do, and whatever gives them work ends the
-//! rest. The retention check ends it for all logs, so a file that is opened in any other way is closed after that.
+//! A log comes to rest when a sweep finds that later ones would have nothing to do. Whatever gives them work, or moves an
+//! offset that the checkpoints have, ends the rest. The retention check ends it for all logs, so a file that is opened in
+//! any other way is closed after that.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
 
 use super::Log;
+use crate::types::TopicPartition;
 
-/// No log has this offset.
-const UNKNOWN: i64 = -1;
+/// The logs of a manager that are not at rest, or have not been checkpointed since they came to rest. An append takes
+/// the lock only if it ends a rest.
+#[derive(Debug, Default)]
+pub(crate) struct Awake(Mutex<BTreeSet<TopicPartition>>);
 
-/// All that the periodic work reads of a log at rest, besides its offsets.
+impl Awake {
+    /// To be called for each log, once the manager finds it by its name.
+    pub(crate) fn adopt(self: &Arc<Self>, log: &Log) {
+        log.rest.awake.get_or_init(|| Arc::clone(self));
+        self.0.lock().insert(log.topic_partition.clone());
+    }
+
+    pub(crate) fn names(&self) -> Vec<TopicPartition> {
+        self.0.lock().iter().cloned().collect()
+    }
+
+    /// Takes a name out if `find` gives no log for it, or one at rest. It looks under the lock, since whoever ends a rest
+    /// or adopts a log adds the name afterwards.
+    pub(crate) fn forget_if_at_rest(
+        &self,
+        name: &TopicPartition,
+        find: impl FnOnce() -> Option<Arc<Log>>,
+    ) -> Option<Arc<Log>> {
+        let (mut names, log) = (self.0.lock(), find());
+        if log.as_ref().is_none_or(|log| log.is_at_rest()) {
+            names.remove(name);
+        }
+        log
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Rest {
     is_at_rest: AtomicBool,
-    /// The offsets that the checkpoints were last given during this rest. They can move without ending it.
-    checkpointed: [AtomicI64; 3],
+    awake: OnceLock<Arc<Awake>>,
 }
 
 impl Log {
@@ -24,8 +56,11 @@ impl Log {
     #[inline]
     pub(crate) fn note_use(&self) {
         // Read first: all readers of the log share this.
-        if self.is_at_rest() {
-            self.rest.is_at_rest.store(false, SeqCst);
+        if self.is_at_rest()
+            && self.rest.is_at_rest.swap(false, SeqCst)
+            && let Some(awake) = self.rest.awake.get()
+        {
+            awake.0.lock().insert(self.topic_partition.clone());
         }
     }
 
@@ -36,9 +71,6 @@ impl Log {
 
     /// To be called after a sweep that has succeeded.
     pub(crate) fn rest_if_idle(&self) {
-        for offset in &self.rest.checkpointed {
-            offset.store(UNKNOWN, SeqCst);
-        }
         // Before the look, so that a use is either seen by it or ends the rest.
         self.rest.is_at_rest.store(true, SeqCst);
         if !self.is_idle() {
@@ -57,25 +89,9 @@ impl Log {
         has_none_waiting
             && has_no_pace
             && !self.is_flush_owed()
+            && !self.has_truncated_files()
             && !self.owes_epochs.load(Acquire)
             && self.recovery_point() >= self.offset_always_due()
             && segments.as_slice().iter().all(|it| it.needs_no_sweep())
-    }
-
-    /// Whether the checkpoints may lack an offset of this log. If so, the caller has to give them the current ones.
-    pub(crate) fn take_checkpoint_due(&self) -> bool {
-        let offsets = [
-            self.recovery_point(),
-            self.high_watermark(),
-            self.log_start_offset(),
-        ];
-        let mut is_due = !self.is_at_rest();
-        for (checkpointed, offset) in self.rest.checkpointed.iter().zip(offsets) {
-            if checkpointed.load(SeqCst) != offset {
-                checkpointed.store(offset, SeqCst);
-                is_due = true;
-            }
-        }
-        is_due
     }
 }

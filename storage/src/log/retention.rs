@@ -94,6 +94,7 @@ impl Log {
         }
         if offset > self.log_start_offset() {
             self.log_start_offset.store(offset, Ordering::Release);
+            self.note_use();
             writer.producers.on_log_start_offset_incremented(offset);
             self.publish_unstable_offset(&writer.producers, high_watermark);
             self.epochs.write().truncate_from_start(offset);

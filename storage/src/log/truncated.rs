@@ -133,6 +133,7 @@ impl Log {
             "records that are cut off are set aside"
         );
         self.truncated.lock().push(file);
+        self.note_use();
     }
 
     fn remove_truncated_file(&self, file: TruncatedFile) {

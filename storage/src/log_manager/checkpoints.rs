@@ -22,7 +22,8 @@ impl LogManager {
     /// # Errors
     /// When one cannot be written; the others have been tried.
     pub fn write_checkpoints(&self) -> Result<(), StorageError> {
-        self.write_checkpoints_of(&self.logs_where(Log::take_checkpoint_due))
+        let due = |name| self.awake.forget_if_at_rest(name, || self.find(name));
+        self.write_checkpoints_of(&Vec::from_iter(self.awake.names().iter().filter_map(due)))
     }
 
     pub(super) fn write_checkpoints_of(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {

@@ -18,8 +18,7 @@ impl LogManager {
         let _changing = self.changing.lock();
         let topic_partition = second.topic_partition();
         let aside = if second_counts {
-            let mut logs = self.logs.write();
-            logs.insert(topic_partition.clone(), Arc::clone(second))
+            self.insert(second)
         } else {
             Some(Arc::clone(second))
         };

@@ -90,7 +90,9 @@ impl LogManager {
             }
         }
         drop(logs);
-        self.lower_high_watermark_checkpoints(&self.logs());
+        let logs = self.logs();
+        logs.iter().for_each(|log| self.awake.adopt(log));
+        self.lower_high_watermark_checkpoints(&logs);
         self.write_missing_recovery_points();
         second
     }
@@ -128,7 +130,7 @@ impl LogManager {
         let log = open().inspect_err(|error| {
             (self.offline.lock()).insert(topic_partition.clone(), error.clone());
         })?;
-        (self.logs.write()).insert(topic_partition.clone(), Arc::clone(&log));
+        self.insert(&log);
         self.offline.lock().remove(topic_partition);
         self.lower_high_watermark_checkpoints(&[log]);
         Ok(())

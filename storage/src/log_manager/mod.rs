@@ -39,7 +39,7 @@ pub use types::{
 pub use crate::checkpoint::MetaProperties;
 use crate::errors::StorageError;
 use crate::log::open::OpenLog;
-use crate::log::{Log, Throttle};
+use crate::log::{Awake, Log, Throttle};
 use crate::log_config::LogConfig;
 pub use crate::log_dir::is_in_use;
 use crate::log_dir::{FailureListener, LogDir};
@@ -57,6 +57,7 @@ pub struct LogManager {
     /// Those of `log.dirs` that are not among `dirs`.
     unusable: Vec<UnusableLogDir>,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
+    awake: Arc<Awake>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
@@ -127,6 +128,7 @@ impl LogManager {
             dirs,
             unusable: Vec::new(),
             logs: RwLock::default(),
+            awake: Arc::default(),
             offline: Mutex::default(),
             uncleanable: Mutex::default(),
             passes: Passes::default(),
@@ -261,9 +263,7 @@ impl LogManager {
             None => {
                 self.take_marks_off()?;
                 let log = Arc::new(self.create_or_open(topic_partition, config, now_ms)?);
-                self.logs
-                    .write()
-                    .insert(topic_partition.clone(), Arc::clone(&log));
+                self.insert(&log);
                 log
             }
         };
@@ -363,6 +363,20 @@ impl LogManager {
     /// All logs that were opened, also those that have failed since.
     pub fn logs(&self) -> Vec<Arc<Log>> {
         self.logs_where(|_| true)
+    }
+
+    /// Makes `log` that of its partition, and returns the one before.
+    fn insert(&self, log: &Arc<Log>) -> Option<Arc<Log>> {
+        let before = (self.logs.write()).insert(log.topic_partition().clone(), Arc::clone(log));
+        self.awake.adopt(log);
+        before
+    }
+
+    /// The logs that are not at rest.
+    fn awake_logs(&self) -> Vec<Arc<Log>> {
+        let logs = self.awake.names().into_iter();
+        let logs = logs.filter_map(|name| self.find(&name));
+        logs.filter(|log| !log.is_at_rest()).collect()
     }
 
     /// `is_wanted` runs under the lock of all logs, so it must not wait.

@@ -56,7 +56,8 @@ impl LogManager {
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
         }
-        let logs = self.logs_where(|log| !log.is_at_rest() && log.lies_in(log_dir));
+        let mut logs = self.awake_logs();
+        logs.retain(|log| log.lies_in(log_dir));
         // For all logs before the first flush, which may take long.
         logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
         logs.iter().for_each(|log| log.start_idle_writeback());
@@ -72,7 +73,8 @@ impl LogManager {
     /// Removes files and directories whose `file.delete.delay.ms` is over; all of them if a disk was found full. Also
     /// the records that followers have set aside, where they are too old or too many.
     pub fn delete_renamed(&self, now_ms: i64) {
-        let with_files = self.logs_where(Log::has_truncated_files);
+        let mut with_files = self.awake_logs();
+        with_files.retain(|log| log.has_truncated_files());
         for log_dir in &self.dirs {
             log_dir.unlink_deleted(now_ms);
             let mut logs = with_files.clone();

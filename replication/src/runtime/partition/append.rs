@@ -287,6 +287,7 @@ impl Partition {
         {
             let topic_partition = &self.topic_partition;
             tracing::warn!(%topic_partition, %error, "no space to lead: another in-sync replica shall, if there is one");
+            self.context.may_lack_space.store(true, Ordering::Release);
             self.context.on_places_changed();
         }
     }

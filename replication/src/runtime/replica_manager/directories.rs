@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
@@ -237,10 +238,14 @@ impl ReplicaManager {
 
     /// Takes notice of disks that were full and have space again. To be called from time to time.
     pub fn look_for_space(&self) {
+        if !self.context.may_lack_space.swap(false, Ordering::Acquire) {
+            return;
+        }
         let waiting = self.partitions_where(Partition::is_out_of_space);
         if waiting.is_empty() {
             return;
         }
+        self.context.may_lack_space.store(true, Ordering::Release);
         let has_space: BTreeMap<PathBuf, bool> = self
             .logs
             .log_dirs()

@@ -140,8 +140,10 @@ fn new_logs_begin_where_their_leaders_do_without_a_write() {
 
 #[test]
 fn whatever_gives_a_sweep_work_ends_the_rest_of_its_log_and_of_no_other() {
-    let uses: [fn(&Log); 6] = [
+    let uses: [fn(&Log); 8] = [
         append,
+        |log| _ = log.set_high_watermark(2),
+        |log| log.follow_log_start_offset(1).expect("moved"),
         |log| drop(log.read(0, 100, i64::MAX, true).expect("read")),
         |log| _ = log.offset_for_timestamp(0, i64::MAX).expect("found"),
         |log| log.truncate_to(1).expect("truncated"),
@@ -161,7 +163,7 @@ fn whatever_gives_a_sweep_work_ends_the_rest_of_its_log_and_of_no_other() {
         assert!(log.is_at_rest());
         use_it(log);
         assert!(!log.is_at_rest());
-        assert_eq!(manager.logs_where(Log::take_checkpoint_due).len(), 1);
+        assert_eq!(manager.awake.names(), [log.topic_partition().clone()]);
     }
 }
 
@@ -177,6 +179,19 @@ fn a_log_does_not_rest_while_records_wait_for_flush_ms() {
     append(&log);
     (1..=10).for_each(|period| manager.run_flush(NOW_MS + period * PERIOD_MS));
     assert_eq!(log.recovery_point(), 1);
+}
+
+#[test]
+fn a_flush_during_a_rest_is_checkpointed() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (manager, logs) = filled(dir.path());
+    append(&logs[0]);
+    bring_to_rest(&manager);
+    assert_eq!(manager.awake.names(), []);
+    logs[0].flush().expect("flushed");
+    manager.write_checkpoints().expect("written");
+    let recovery_point = in_file(dir.path(), "recovery-point-offset-checkpoint");
+    assert_eq!(recovery_point, Some(4));
 }
 
 #[test]

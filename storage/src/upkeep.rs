@@ -42,6 +42,13 @@ pub(crate) fn space_to_reserve(
     (recent >= u64::from(step_bytes(settings)) && reserved < wanted / 2).then_some(wanted)
 }
 
+/// Whether the disk is behind a log that has so many bytes whose writeback has not begun. Nothing is reserved then: the file
+/// system may have to read its map of free blocks first, behind all those writes, and holds the file's lock meanwhile.
+pub(crate) fn is_disk_behind(settings: &UpkeepSettings, waiting: u32) -> bool {
+    let beyond_a_piece = waiting.saturating_sub(settings.writeback_bytes);
+    settings.writeback_bytes > 0 && beyond_a_piece > settings.reserve_ahead_bytes
+}
+
 /// Whether a disk with `free` bytes can afford that `reserved` ones are reserved on it.
 pub(crate) fn can_reserve(free: u64, reserved: u64) -> bool {
     free / FREE_FACTOR >= reserved

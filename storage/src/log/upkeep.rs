@@ -16,7 +16,7 @@ use crate::log_dir::LogDir;
 use crate::producer_state::snapshot_file;
 use crate::segment::Segment;
 use crate::types::CLUSTER_METADATA_TOPIC;
-use crate::upkeep::{UpkeepSettings, can_reserve, space_to_reserve, step_bytes};
+use crate::upkeep::{UpkeepSettings, can_reserve, is_disk_behind, space_to_reserve, step_bytes};
 
 /// A sweep marks a log that has gone this part of the way to its next mark.
 const SWEEP_DIVISOR: u32 = 16;
@@ -95,7 +95,10 @@ impl Log {
                 return;
             };
             let recent = rewrites.pace.recent_bytes(self.appended_bytes());
-            if let Some(bytes) = space_to_reserve(&settings, recent, active.reserved_bytes()) {
+            if let Some(bytes) = space_to_reserve(&settings, recent, active.reserved_bytes())
+                && (!is_disk_behind(&settings, active.bytes_before_writeback())
+                    || log_dir.upkeep.bursts.is_resting())
+            {
                 self.reserve_ahead(log_dir, active, bytes);
             }
             if let Err(error) = active.write_pending() {

@@ -48,6 +48,8 @@ pub(crate) struct Segment {
     written_back_until: AtomicU32,
     /// Whether a job is loading what a consumer will ask for next.
     is_reading_ahead: AtomicBool,
+    /// Whether space is being reserved. The file system holds the file's lock meanwhile, and may be waiting for the disk.
+    is_reserving: AtomicBool,
     cache_id: OnceLock<Option<Box<str>>>,
     pub(crate) offset_index: OffsetIndex,
     pub(crate) time_index: TimeIndex,
@@ -79,6 +81,7 @@ impl Segment {
             reserved_until: AtomicU32::new(0),
             written_back_until: AtomicU32::new(0),
             is_reading_ahead: AtomicBool::new(false),
+            is_reserving: AtomicBool::new(false),
             cache_id: OnceLock::new(),
             offset_index: OffsetIndex::new(offsets.0, offsets.1, base_offset, index_bytes),
             time_index: TimeIndex::new(times.0, times.1, base_offset, index_bytes),
@@ -176,9 +179,12 @@ impl Segment {
         self.note_use();
         // A write behind the end of a shortened file would fill the gap with zeros.
         self.check_readable()?;
-        self.log
-            .write_at(u64::from(self.size()), parts)
-            .map_err(|error| StorageError::io("append to", self.path(), error))
+        let mut write = || self.log.write_at(u64::from(self.size()), parts);
+        let written = match self.is_reserving.load(Ordering::Relaxed) {
+            true => highwater_host::aside::run(write),
+            false => write(),
+        };
+        written.map_err(|error| StorageError::io("append to", self.path(), error))
     }
 
     /// Removes what a failed append may have left behind the published end.

@@ -26,13 +26,16 @@ impl Segment {
             .saturating_sub(self.size())
     }
 
-    /// Reserves space up to `end`. Appends go on meanwhile.
+    /// Reserves space up to `end`. An append that comes meanwhile waits, but not on a network thread.
     pub(crate) fn reserve_until(&self, end: u32) -> io::Result<()> {
         let start = self.reserved_until.load(Ordering::Relaxed).max(self.size());
         if start >= end {
             return Ok(());
         }
-        let result = fs::reserve_ahead(&*self.log.file()?, start.into()..end.into());
+        let file = self.log.file()?;
+        self.is_reserving.store(true, Ordering::Relaxed);
+        let result = fs::reserve_ahead(&file, start.into()..end.into());
+        self.is_reserving.store(false, Ordering::Relaxed);
         // A call that failed may have got a part.
         if !matches!(&result, Err(error) if error.kind() == io::ErrorKind::Unsupported) {
             self.reserved_until.store(end, Ordering::Relaxed);
@@ -70,6 +73,12 @@ impl Segment {
                 tracing::debug!(segment = %self.path().display(), %error, "cannot keep the time of a segment");
             }
         });
+    }
+
+    /// The bytes whose writeback has not been started.
+    pub(crate) fn bytes_before_writeback(&self) -> u32 {
+        let started = self.written_back_until.load(Ordering::Relaxed);
+        self.size().saturating_sub(started)
     }
 
     /// Starts the writeback of the finished pieces of this size, or of none if that is 0. Waits while the disk's queue is

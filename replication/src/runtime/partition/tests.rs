@@ -16,6 +16,7 @@ mod flushing;
 mod following;
 mod holes;
 mod leading;
+mod reserving;
 
 const ALL: &[BrokerId] = &[B1, B2, B3];
 

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use highwater_host::fs;
 
 use super::compaction::{compacted, pass};
-use super::upkeep::{Machine, Node, SETTINGS};
+use super::upkeep::{Machine, Node, SETTINGS, sequenced};
 use super::*;
 use crate::errors::StorageError;
 use crate::log_manager::MoveStep;
@@ -117,6 +117,28 @@ fn a_slow_log_reserves_nothing() {
         node.logs.run_flush(NOW_MS + 5000 * period);
     }
     assert_eq!(machine.reservations.load(Relaxed), 0);
+}
+
+#[test]
+fn nothing_is_reserved_while_the_disk_is_behind_but_in_a_burst() {
+    let (machine, _entered) = Machine::enter();
+    let node = Node::start(SETTINGS);
+    let append_without_writeback = || {
+        for _ in 0..100 {
+            append(&node.log, &sequenced(node.log.log_end_offset())).expect("appended");
+        }
+    };
+    append_without_writeback();
+    node.logs.run_upkeep(&node.queues[0]);
+    assert_eq!(machine.reservations.load(Relaxed), 0);
+    node.produce(8);
+    assert_eq!(machine.reservations.swap(0, Relaxed), 1);
+
+    let bursts = &node.log.location().log_dir.upkeep.bursts;
+    append_without_writeback();
+    bursts.on_appended(1 << 50);
+    node.logs.run_upkeep(&node.queues[0]);
+    assert_eq!(machine.reservations.load(Relaxed), 1);
 }
 
 #[test]

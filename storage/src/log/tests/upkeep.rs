@@ -70,7 +70,7 @@ impl Host for Machine {
 pub(super) struct Node {
     pub(super) log: Arc<Log>,
     pub(super) logs: LogManager,
-    queues: Vec<Arc<UpkeepQueue>>,
+    pub(super) queues: Vec<Arc<UpkeepQueue>>,
     pub(super) root: tempfile::TempDir,
 }
 

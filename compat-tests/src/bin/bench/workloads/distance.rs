@@ -27,8 +27,11 @@ const BYSTANDER_RATE: u32 = 60;
 const ADMINS: usize = 4;
 /// The least time between two topics of one client, so that the quicker product does not get more to do.
 const CREATION_INTERVAL: Duration = Duration::from_millis(200);
+/// What the partitions hold that move beside the bystander, and how often they move.
+const MOVED_BYTES: usize = 8 << 20;
+const MOVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Writes at a fixed rate to an old topic, timed alone and again while topics are created.
+/// Writes at a fixed rate to an old topic, timed alone and again while topics are created and partitions move.
 pub(crate) fn beside_new_topics(
     bench: &mut Bench,
     settings: &Settings,
@@ -38,12 +41,14 @@ pub(crate) fn beside_new_topics(
     warm(bench, settings, warm_load)?;
     let topic = bench.create_topic(BYSTANDER_PARTITIONS, &[])?;
     let bystander = || paced::threads(&topic, 1 << 10, BYSTANDER_RATE);
+    let moved = filled_on_first_broker(bench, "moved", settings.scaled(MOVED_BYTES))?.0;
     page_cache::settle()?;
     let alone = run_window(settings.length(), bystander()?, &[])?;
     let mut threads = bystander()?;
     for admin in 0..settings.scaled(ADMINS) {
         threads.push(topic_creator(topic.connect(admin)?, admin));
     }
+    threads.push(mover(moved));
     let beside = run_window(settings.length(), threads, &[])?;
 
     let [alone_us, beside_us] =
@@ -51,7 +56,7 @@ pub(crate) fn beside_new_topics(
     let added = (beside_us - alone_us) / round_trip.as_micros() as f64;
     Ok(vec![
         figure("p99 alone", "ms", alone_us / 1000.0),
-        figure("p99 beside new topics", "ms", beside_us / 1000.0),
+        figure("p99 beside changes", "ms", beside_us / 1000.0),
         figure("added to p99", "round trips", added),
         figure("topics created", "1/s", beside.requests_per_second()),
     ])
@@ -75,27 +80,46 @@ fn topic_creator(mut connection: Connection, admin: usize) -> LoadThread<'static
     })
 }
 
+/// Gives the partitions of `topic` a second replica, on brokers 2 and 3 in turn.
+fn mover(topic: Topic) -> LoadThread<'static> {
+    Box::new(move |window| {
+        let mut connection = topic.connect(0)?;
+        let brokers = [2, 3].into_iter().cycle();
+        for broker in brokers.take_while(|_| !window.is_over_at(Instant::now())) {
+            reassign(&mut connection, &topic, broker)?;
+            std::thread::sleep(MOVE_INTERVAL);
+        }
+        Ok(Samples::default())
+    })
+}
+
+/// A topic of four partitions with one replica and so many bytes in all, and the number of its batches.
+fn filled_on_first_broker(bench: &mut Bench, name: &str, bytes: usize) -> Result<(Topic, i64)> {
+    const ON_FIRST_BROKER: [&[i32]; 4] = [&[1]; 4];
+    let topic = Topic {
+        name: name.to_owned(),
+        partitions: ON_FIRST_BROKER.len(),
+        leaders: vec![bench.addresses[0]],
+        is_by_tls: false,
+    };
+    let config = [("min.insync.replicas", "1")];
+    (bench.cluster()?).create_topic(name, &ON_FIRST_BROKER, &config);
+    let batches = fill(&topic, STORED_BATCH_BYTES, bytes)?;
+    Ok((topic, batches))
+}
+
 /// Four partitions with 512 MiB in all get a second replica: the rate from the request until it is in sync.
 ///
 /// A reassignment keeps the start of a process out of the figure. Each of three topics counts as a round, so the median
 /// is that of a JVM that has done it before.
 pub(crate) fn catch_up(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
-    const ON_FIRST_BROKER: [&[i32]; 4] = [&[1]; 4];
     let mut figures = Vec::new();
     for number in 0..3 {
-        let topic = Topic {
-            name: format!("copied-{number}"),
-            partitions: ON_FIRST_BROKER.len(),
-            leaders: vec![bench.addresses[0]],
-            is_by_tls: false,
-        };
-        let cluster = bench.cluster()?;
-        let config = [("min.insync.replicas", "1")];
-        cluster.create_topic(&topic.name, &ON_FIRST_BROKER, &config);
-        let batches = fill(&topic, STORED_BATCH_BYTES, settings.scaled(512 << 20))?;
+        let name = format!("copied-{number}");
+        let (topic, batches) = filled_on_first_broker(bench, &name, settings.scaled(512 << 20))?;
         page_cache::settle()?;
         let began = Instant::now();
-        copy_to_second_broker(cluster, &topic)?;
+        copy_to_second_broker(bench.cluster()?, &topic)?;
         let seconds = began.elapsed().as_secs_f64();
         let bytes = batches as f64 * STORED_BATCH_BYTES as f64;
         figures.push(figure("throughput", "MB/s", bytes / 1e6 / seconds));
@@ -104,12 +128,12 @@ pub(crate) fn catch_up(bench: &mut Bench, settings: &Settings) -> Result<Vec<Fig
     Ok(figures)
 }
 
-/// Reassigns all partitions to brokers 1 and 2, and waits until both are in sync.
-fn copy_to_second_broker(cluster: &Cluster, topic: &Topic) -> Result<()> {
+/// Reassigns all partitions to broker 1 and `second`.
+fn reassign(connection: &mut Connection, topic: &Topic, second: i32) -> Result<()> {
     let partitions = (0..topic.partitions as i32).map(|index| {
         ReassignablePartition::default()
             .with_partition_index(index)
-            .with_replicas(Some(vec![BrokerId(1), BrokerId(2)]))
+            .with_replicas(Some(vec![BrokerId(1), BrokerId(second)]))
     });
     let reassigned = ReassignableTopic::default()
         .with_name(topic_name(&topic.name))
@@ -117,12 +141,18 @@ fn copy_to_second_broker(cluster: &Cluster, topic: &Topic) -> Result<()> {
     let request = AlterPartitionReassignmentsRequest::default()
         .with_topics(vec![reassigned])
         .with_timeout_ms(60_000);
-    let reply = cluster.connect(1)?.call(0, &request)?;
+    let reply = connection.call(0, &request)?;
     let mut partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
     ensure!(
         reply.error_code == 0 && partitions.all(|partition| partition.error_code == 0),
         "reassign: {reply:?}"
     );
+    Ok(())
+}
+
+/// Reassigns all partitions to brokers 1 and 2, and waits until both are in sync.
+fn copy_to_second_broker(cluster: &Cluster, topic: &Topic) -> Result<()> {
+    reassign(&mut cluster.connect(1)?, topic, 2)?;
     (0..topic.partitions as i32).try_for_each(|partition| {
         wait_until("the new replica is in sync", || {
             Ok(cluster.partition(1, &topic.name, partition)?.isr == [1, 2])

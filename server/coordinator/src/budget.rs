@@ -59,6 +59,8 @@ pub enum Growth {
 pub struct Charge {
     budget: Option<Arc<StateBudget>>,
     measured: usize,
+    /// What the operation under way has [set aside](Self::set_aside).
+    working: usize,
     /// The estimates since then.
     changed: usize,
     /// When to measure in any case, since what ends by itself has no estimate.
@@ -76,7 +78,8 @@ impl Charge {
                 Growth::Addition if bytes <= budget.limit / 256 => 6,
                 _ => 5,
             };
-            bytes == 0 || budget.used.load(Relaxed) + bytes <= budget.limit / 8 * eighths
+            let used = budget.used.load(Relaxed) - self.working;
+            bytes == 0 || used + bytes <= budget.limit / 8 * eighths
         })
     }
 
@@ -93,7 +96,7 @@ impl Charge {
             self.note(bytes);
             return Ok(());
         };
-        let (limit, used) = (budget.limit, budget.used.load(Relaxed));
+        let (limit, used) = (budget.limit, budget.used.load(Relaxed) - self.working);
         let message = format!(
             "{api} needs {bytes} bytes, but the coordinators hold {used} of coordinator.state.max.bytes={limit}, \
              of which three eighths are kept for members and ids that they know."
@@ -104,6 +107,30 @@ impl Charge {
             );
         }
         Err(message)
+    }
+
+    /// The most that an operation can [set aside](Self::set_aside); `None` without a budget.
+    pub fn max_working_bytes(&self) -> Option<usize> {
+        self.budget.as_ref().map(|budget| budget.limit / 8 * 5)
+    }
+
+    /// Counts so many bytes until the end of this operation, which is about to work something out in them. Small amounts
+    /// always pass. False if they do not fit beside the state and the work of the other shards.
+    ///
+    /// Both may exceed the limit by an eighth, so that the largest result that was admitted can be worked out again.
+    pub fn set_aside(&mut self, bytes: usize) -> bool {
+        let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
+        else {
+            return true;
+        };
+        let add = |used| Some(used + bytes).filter(|all| *all <= budget.limit / 8 * 9);
+        let fits = Some(bytes) <= self.max_working_bytes()
+            && budget.used.fetch_update(Relaxed, Relaxed, add).is_ok();
+        if fits {
+            // That has the shard measured at the end of the operation.
+            (self.working, self.changed) = (self.working + bytes, usize::MAX);
+        }
+        fits
     }
 
     /// The memory that one request may take while it is worked on; `None` without a budget.
@@ -142,7 +169,7 @@ impl Charge {
 
     pub(crate) fn set(&mut self, bytes: usize) {
         if let Some(budget) = &self.budget {
-            let change = bytes.wrapping_sub(self.measured);
+            let change = bytes.wrapping_sub(self.measured + std::mem::take(&mut self.working));
             if budget.used.fetch_add(change, Relaxed).wrapping_add(change) < budget.limit / 2 {
                 budget.has_warned.store(false, Relaxed);
             }
@@ -191,6 +218,20 @@ mod tests {
         assert!(own.has_room(0, Growth::New) && !own.has_room(1, Growth::Change));
         drop(other);
         assert!(own.has_room(39 * MIB, Growth::New));
+    }
+
+    #[test]
+    fn large_work_takes_turns_and_does_not_count_against_its_own_result() {
+        let budget = StateBudget::new(64 * MIB, MIB);
+        let (mut own, mut other) = (charge_of(&budget, MIB), charge_of(&budget, MIB));
+        assert!(!own.set_aside(41 * MIB) && own.set_aside(40 * MIB));
+        assert!(own.has_room(30 * MIB, Growth::New));
+        assert!(!other.set_aside(40 * MIB) && other.set_aside(1000));
+        assert!(own.is_due(0));
+        own.set(31 * MIB);
+        assert!(other.set_aside(40 * MIB));
+        drop((own, other));
+        assert_eq!(budget.used.load(Relaxed), 0);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The topologies, tasks and members of Streams groups.
 
 use highwater_wire::messages::streams_group_heartbeat_request::{
-    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TopicInfo, Topology,
+    CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
 use highwater_wire::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
@@ -126,6 +126,24 @@ fn a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes() {
     let too_large = ResponseError::UnknownServerError.code();
     assert_eq!(error("above", with_settings(8 * MIB)), too_large);
     assert_eq!(error("within", with_settings(7 * MIB)), 0);
+
+    let owning = |bytes| StreamsGroupHeartbeatRequest {
+        member_epoch: 1,
+        topology: None,
+        active_tasks: Some(all_tasks(vec![with_id(bytes)], 1)),
+        ..joining("unknown", Vec::new())
+    };
+    let errors = [256, 255].map(|bytes| client.call(&owning(bytes), 0).error_code);
+    assert_eq!(
+        errors,
+        [INVALID_REQUEST, ResponseError::GroupIdNotFound.code()]
+    );
+    let mut reporting = owning(1);
+    reporting.task_offsets = Some(vec![TaskOffset {
+        subtopology_id: letters(256),
+        ..Default::default()
+    }]);
+    assert_eq!(client.call(&reporting, 0).error_code, INVALID_REQUEST);
 }
 
 #[test]
@@ -136,25 +154,54 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
         node.create_topic("t", 64, &[]);
         node
     };
-    let state = ("coordinator.state.max.bytes", "67108864");
-    let node = start(64 * MIB, &[state]);
+    let node = start(64 * MIB, &[]);
     let mut client = node.connect();
-    let response = client.call(&joining("above", parts(1025)), 0);
+    let response = client.call(&joining("above", parts(854)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("65600 tasks") && detail.contains("queued.max.request.bytes"));
-    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(1024)));
-    assert_eq!(tasks, 65_536);
-    heartbeat.active_tasks = Some(all_tasks(parts(1024), 64));
+    assert!(detail.contains("54656 tasks") && detail.contains("coordinator.state.max.bytes"));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(512)));
+    assert_eq!(tasks, 32_768);
+    heartbeat.active_tasks = Some(all_tasks(parts(512), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
-    let node = start(64 * MIB, &[state, ("queued.max.request.bytes", "16777216")]);
-    assert_eq!(
-        run(&mut node.connect(), joining("g", parts(1025))).1,
-        65_600
-    );
+    let node = start(64 * MIB, &[("coordinator.state.max.bytes", "67108864")]);
+    assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
+}
+
+#[test]
+fn an_assignment_whose_standbys_take_too_much_memory_waits_and_says_why() {
+    let node = Node::within(64 * MIB, &[("group.streams.num.standby.replicas", "1")]);
+    let node = node.with_coordinators();
+    node.create_topic("t", 64, &[]);
+    node.create_topic("changelog", 64, &[]);
+    let stateful = |id: usize| Subtopology {
+        state_changelog_topics: vec![TopicInfo {
+            name: text("changelog"),
+            ..Default::default()
+        }],
+        ..reading(&id.to_string(), "t")
+    };
+    let mut client = node.connect();
+    let first = joining("g", (0..500).map(stateful).collect());
+    assert_eq!(run(&mut client, first.clone()).1, 32_000);
+    let mut second = StreamsGroupHeartbeatRequest {
+        member_id: text("second"),
+        process_id: Some(text("second")),
+        ..first
+    };
+    until(|| {
+        let response = client.call(&second, 0);
+        assert_eq!(response.error_code, 0);
+        (second.member_epoch, second.topology) = (response.member_epoch, None);
+        let mut statuses = response.status.iter().flatten();
+        statuses.any(|it| {
+            it.status_detail
+                .contains("coordinator.state.max.bytes has room for 24576000")
+        })
+    });
 }
 
 #[test]

@@ -61,10 +61,10 @@ pub(crate) use share::{Call, Intent, Outcome, Round, ShareCommon};
 pub(crate) use streams::StreamsCommon;
 #[doc(hidden)]
 pub use streams::{
-    CopartitionGroup, EndpointPartitions, MAX_LISTED_TASKS, ReportedOffsets,
-    StreamsGroupDescription, StreamsHeartbeat, StreamsMemberDescription, StreamsReply,
-    StreamsStatus, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo, Topology,
-    by_subtopology,
+    CopartitionGroup, EndpointPartitions, MAX_LISTED_TASKS, MAX_SUBTOPOLOGY_ID_BYTES,
+    ReportedOffsets, StreamsGroupDescription, StreamsHeartbeat, StreamsMemberDescription,
+    StreamsReply, StreamsStatus, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo,
+    Topology, by_subtopology,
 };
 pub use sync::SyncRequest;
 pub use timers::{Now, TimerKey};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use highwater_authorizer::Resource;
 use highwater_groups::state::{
-    ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, Refusal, StreamsHeartbeat,
-    StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks, TasksByRole, TopicInfo, Topology,
-    by_subtopology,
+    ConsumerHeartbeat, CopartitionGroup, Endpoint, EndpointPartitions, MAX_SUBTOPOLOGY_ID_BYTES,
+    Refusal, StreamsHeartbeat, StreamsReply, StreamsStatus, Subtopology, TaskOffsets, Tasks,
+    TasksByRole, TopicInfo, Topology, by_subtopology,
 };
 use highwater_network::RequestContext;
 use highwater_wire::messages::{
@@ -86,9 +86,9 @@ fn heartbeat(
     ];
     let owned_tasks = match lists {
         [Some(active), Some(standby), Some(warmup)] => Some(TasksByRole {
-            active: tasks(active),
-            standby: tasks(standby),
-            warmup: tasks(warmup),
+            active: tasks(active)?,
+            standby: tasks(standby)?,
+            warmup: tasks(warmup)?,
         }),
         _ => None,
     };
@@ -129,19 +129,30 @@ fn invalid(message: String) -> Refusal {
     }
 }
 
-fn tasks(list: &[sent::TaskIds]) -> Tasks {
-    let each = list.iter().flat_map(|ids| {
-        let id = owned(&ids.subtopology_id);
-        ids.partitions.iter().map(move |index| (id.clone(), *index))
-    });
-    each.collect()
+/// Tasks are sorted by this id, so each byte of it is compared many times for each of them.
+fn subtopology_id(id: &str) -> Result<Arc<str>, Refusal> {
+    if id.len() > MAX_SUBTOPOLOGY_ID_BYTES {
+        return Err(invalid(format!(
+            "A task has a subtopology id of more than {MAX_SUBTOPOLOGY_ID_BYTES} bytes."
+        )));
+    }
+    Ok(owned(id))
+}
+
+fn tasks(list: &[sent::TaskIds]) -> Result<Tasks, Refusal> {
+    let mut tasks = Vec::new();
+    for ids in list {
+        let id = subtopology_id(&ids.subtopology_id)?;
+        tasks.extend(ids.partitions.iter().map(|index| (id.clone(), *index)));
+    }
+    Ok(Tasks::from_iter(tasks))
 }
 
 fn task_offsets(list: &[sent::TaskOffset]) -> Result<Arc<TaskOffsets>, Refusal> {
     let mut offsets = TaskOffsets::new();
     for each in list {
         let (id, partition) = (each.subtopology_id.as_str(), each.partition);
-        if (offsets.insert((owned(id), partition), each.offset)).is_some() {
+        if (offsets.insert((subtopology_id(id)?, partition), each.offset)).is_some() {
             return Err(invalid(format!(
                 "Task offsets contain a duplicate entry for subtopology {id} and partition {partition}."
             )));

@@ -54,7 +54,7 @@ impl Change<'_> {
     }
 
     /// In how long the next target assignment may be made, if the group needs one.
-    pub(super) fn assignment_due_in_ms(&self, timing: &GroupTiming) -> Option<i64> {
+    pub(in crate::state) fn assignment_due_in_ms(&self, timing: &GroupTiming) -> Option<i64> {
         let stored = &self.group.stored;
         let interval_ms = i64::from(timing.assignment_interval_ms);
         let age_ms = match stored.assignment_timestamp_ms() {

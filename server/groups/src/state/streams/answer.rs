@@ -105,7 +105,10 @@ impl Change<'_> {
             heartbeat_interval_ms: if is_taking_up || misses_source {
                 timing.heartbeat_interval_ms
             } else {
-                let due_in_ms = delay.map(|(Delay::Initial(ms) | Delay::Interval(ms))| ms);
+                let due_in_ms = delay.map(|delay| match delay {
+                    Delay::Initial(ms) | Delay::Interval(ms) => ms,
+                    Delay::Memory(_) => timing.heartbeat_interval_ms.into(),
+                });
                 self.heartbeat_interval_ms(timing, due_in_ms)
             },
             full_heartbeat_interval_ms: timing.heartbeat_interval_ms,
@@ -141,11 +144,13 @@ impl Change<'_> {
         }
         if let Some(delay) = delay {
             let cause = match delay {
-                Delay::Initial(_) => "initial rebalance delay",
-                Delay::Interval(_) => "assignment interval",
+                Delay::Initial(_) => "due to the configured initial rebalance delay",
+                Delay::Interval(_) => "due to the configured assignment interval",
+                Delay::Memory(bytes) => {
+                    &format!("until coordinator.state.max.bytes has room for {bytes} bytes")
+                }
             };
-            let detail = format!("Assignment delayed due to the configured {cause}.");
-            add(ASSIGNMENT_DELAYED, detail);
+            add(ASSIGNMENT_DELAYED, format!("Assignment delayed {cause}."));
         }
         if let Some(problem) = &configured.problem {
             add(problem.status, problem.detail.clone());

@@ -36,6 +36,7 @@ pub(super) use self::live::Live;
 pub use self::live::ReportedOffsets;
 pub use self::request::{MAX_LISTED_TASKS, StreamsHeartbeat};
 pub(super) use self::stored::StreamsParts;
+pub use self::topology::MAX_SUBTOPOLOGY_ID_BYTES;
 use super::GroupShard;
 use super::change::Change;
 pub use crate::topology::{

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use kafka_protocol::ResponseError;
 
-use super::topology::MAX_ID_BYTES;
 use crate::records::streams::{Endpoint, TasksByRole};
 use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
 use crate::state::{ConsumerHeartbeat, Refusal};
@@ -106,8 +105,6 @@ impl StreamsHeartbeat {
         let tags = || self.tags.iter().flatten();
         let tag_bytes: usize = tags().map(|(key, value)| key.len() + value.len()).sum();
         let is_long = |name: &str| name.len() > MAX_NAME_BYTES;
-        let reported = self.task_offsets.iter().chain(&self.task_end_offsets);
-        let mut reported_tasks = reported.flat_map(|offsets| offsets.keys());
         if self.process_id.as_deref().is_some_and(is_long) {
             Some(format!("ProcessId is longer than {MAX_NAME_BYTES} bytes."))
         } else if self.endpoint.as_ref().is_some_and(|at| is_long(&at.host)) {
@@ -117,10 +114,6 @@ impl StreamsHeartbeat {
         } else if tags().count() > MAX_TAGS || tag_bytes > MAX_TAG_BYTES {
             Some(format!(
                 "ClientTags has more than {MAX_TAGS} tags or {MAX_TAG_BYTES} bytes."
-            ))
-        } else if reported_tasks.any(|(id, _)| id.len() > MAX_ID_BYTES) {
-            Some(format!(
-                "A task offset has a subtopology id of more than {MAX_ID_BYTES} bytes."
             ))
         } else {
             None

@@ -23,30 +23,35 @@ use crate::topology::{TaskOffsets, Topology};
 /// About the memory of a task, once a member has it.
 const TASK_BYTES: usize = 256;
 
-/// What a task may weigh in the heartbeat that acknowledges it.
-const TASK_WEIGHT: usize = 128;
+/// About the memory of a task while it is assigned, written to records and handed out.
+const WORKING_TASK_BYTES: usize = 384;
 
 /// The shard waits about a second for the assignment of so many tasks. A group gets more only where an operator has
 /// raised the weight of a request above its largest default, and then one for each KiB.
 const TASKS_OF_A_SECOND: usize = 1 << 18;
 
-/// Why a target assignment is held back, and for how many milliseconds.
+/// Why a target assignment is held back: for so many milliseconds, or for memory.
 #[derive(Clone, Copy)]
 pub(super) enum Delay {
     Initial(i64),
     Interval(i64),
+    /// It takes so many bytes to work out, which are not free.
+    Memory(usize),
 }
 
 impl GroupShard {
-    /// All tasks of a group are assigned in one step, which may take as much memory and time as the heaviest request.
+    /// All tasks of a group are assigned in one step, so its memory and its time bound them.
     pub(super) fn configure(
         &self,
         topology: &Topology,
         image: &ClusterImage,
     ) -> ConfiguredTopology {
-        let max_tasks = self.charge.max_weight().map_or(MAX_LISTED_TASKS, |weight| {
-            (weight / TASK_WEIGHT).min(TASKS_OF_A_SECOND.max(weight / 1024))
-        });
+        let max_tasks = match (self.charge.max_working_bytes(), self.charge.max_weight()) {
+            (Some(bytes), Some(weight)) => {
+                (bytes / WORKING_TASK_BYTES).min(TASKS_OF_A_SECOND.max(weight / 1024))
+            }
+            _ => MAX_LISTED_TASKS,
+        };
         topics::configure(topology, max_tasks, |name| partition_count(image, name))
     }
 }
@@ -162,16 +167,8 @@ impl Change<'_> {
             let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
             self.update_epoch(false, topology.epoch, &topics, &settings);
             // Otherwise the next heartbeat makes it, and is told why it is refused.
-            let tasks = topics
-                .configured
-                .subtopologies
-                .values()
-                .map(|part| part.tasks as usize);
-            if self
-                .shard
-                .charge
-                .has_room(tasks.sum::<usize>() * TASK_BYTES, Growth::New)
-            {
+            let bytes = self.tasks_to_assign(&settings) * TASK_BYTES;
+            if self.shard.charge.has_room(bytes, Growth::New) {
                 self.update_task_target(&settings);
             }
         }
@@ -179,10 +176,28 @@ impl Change<'_> {
 
     /// Makes a new target assignment if one is due, of the topics that were checked last.
     pub(super) fn update_task_target(&mut self, settings: &StreamsGroupSettings) -> Option<Delay> {
-        match self.initial_delay_left_ms() {
-            Some(left_ms) => Some(Delay::Initial(left_ms)),
-            None => self.update_target(&settings.timing).map(Delay::Interval),
+        if let Some(left_ms) = self.initial_delay_left_ms() {
+            return Some(Delay::Initial(left_ms));
         }
+        if self.assignment_due_in_ms(&settings.timing) == Some(0) {
+            let bytes = self.tasks_to_assign(settings) * WORKING_TASK_BYTES;
+            if !self.shard.charge.set_aside(bytes) {
+                return Some(Delay::Memory(bytes));
+            }
+        }
+        self.update_target(&settings.timing).map(Delay::Interval)
+    }
+
+    /// The most active and standby tasks that the next target has.
+    fn tasks_to_assign(&self, settings: &StreamsGroupSettings) -> usize {
+        let Some(others) = self.group.stored.members.len().checked_sub(1) else {
+            return 0;
+        };
+        let standbys = others.min(usize::try_from(settings.standby_replicas).unwrap_or(0));
+        let topics = self.group.live.topics.iter();
+        let parts = topics.flat_map(|topics| topics.configured.subtopologies.values());
+        let copies = |is_stateful| if is_stateful { 1 + standbys } else { 1 };
+        (parts.map(|part| part.tasks as usize * copies(part.is_stateful))).sum()
     }
 
     /// The targets that differ from the stored ones. While the topics are not ready, nobody has a task.

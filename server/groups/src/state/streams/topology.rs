@@ -8,7 +8,7 @@ use highwater_replication::cluster::topic_name;
 use crate::topology::{CopartitionGroup, Subtopology, TopicInfo, Topology};
 
 /// The longest id of a subtopology. Kafka Streams numbers them, and tasks are compared by them.
-pub(super) const MAX_ID_BYTES: usize = 255;
+pub const MAX_SUBTOPOLOGY_ID_BYTES: usize = 255;
 
 impl Topology {
     /// The source, repartition and changelog topics: those whose metadata the group follows. A name may repeat.
@@ -48,9 +48,9 @@ impl Topology {
         }
         let mut ids = BTreeSet::new();
         for subtopology in &self.subtopologies {
-            if subtopology.id.len() > MAX_ID_BYTES {
+            if subtopology.id.len() > MAX_SUBTOPOLOGY_ID_BYTES {
                 return Err(format!(
-                    "The id of a subtopology is longer than {MAX_ID_BYTES} bytes."
+                    "The id of a subtopology is longer than {MAX_SUBTOPOLOGY_ID_BYTES} bytes."
                 ));
             }
             if !ids.insert(&subtopology.id) {

@@ -175,7 +175,7 @@ fn bad_requests_are_refused_and_leave_nothing() {
     fn long() -> Arc<str> {
         "x".repeat(20_000).into()
     }
-    let cases: [(Spoil, i16, &str); 15] = [
+    let cases: [(Spoil, i16, &str); 14] = [
         (|r| r.member.member_id = " ".into(), 42, "MemberId can't"),
         (
             |r| r.member.rebalance_timeout_ms = None,
@@ -213,11 +213,6 @@ fn bad_requests_are_refused_and_leave_nothing() {
             |r| r.tags = Some([(long(), long())].into()),
             42,
             "ClientTags has more",
-        ),
-        (
-            |r| r.task_offsets = Some(Arc::new([((long(), 0), 0)].into())),
-            42,
-            "A task offset",
         ),
     ];
     let mut app = App::new();

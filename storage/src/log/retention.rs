@@ -223,7 +223,7 @@ impl Log {
     pub(crate) fn save_last_deleted_epoch(&self) {
         if self.recovery_point() < self.log_start_offset() {
             let _rewriting = self.rewriting.lock();
-            if self.check_open().is_ok() {
+            if self.check_open().is_ok() && self.epochs.read().is_flush_due() {
                 self.flush_epochs_or_warn();
             }
         }

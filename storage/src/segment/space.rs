@@ -75,10 +75,10 @@ impl Segment {
         });
     }
 
-    /// The bytes whose writeback has not been started.
+    /// The bytes that this process has appended and whose writeback has not been started.
     pub(crate) fn bytes_before_writeback(&self) -> u32 {
         let started = self.written_back_until.load(Ordering::Relaxed);
-        self.size().saturating_sub(started)
+        self.size().saturating_sub(started.max(self.appended_from))
     }
 
     /// Starts the writeback of the finished pieces of this size, or of none if that is 0. Waits while the disk's queue is

@@ -195,6 +195,18 @@ fn a_flush_during_a_rest_is_checkpointed() {
 }
 
 #[test]
+fn a_log_whose_unflushed_records_were_deleted_comes_to_rest() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (manager, logs) = filled(dir.path());
+    append(&logs[0]);
+    logs[0].set_high_watermark(4);
+    logs[0].follow_log_start_offset(4).expect("moved");
+    manager.write_checkpoints().expect("written");
+    bring_to_rest(&manager);
+    assert_eq!(manager.awake.names(), []);
+}
+
+#[test]
 fn offsets_that_move_during_a_rest_are_checkpointed() {
     let dir = tempfile::tempdir().expect("a directory");
     let (manager, logs) = filled(dir.path());

@@ -20,17 +20,20 @@ pub struct StateBudget {
     limit: usize,
     max_weight: usize,
     used: AtomicUsize,
+    /// What the shards have [set aside](Charge::set_aside).
+    working: AtomicUsize,
     has_warned: AtomicBool,
 }
 
 impl StateBudget {
     /// A budget of `limit` bytes, on a broker where one request may have `max_weight`.
     pub fn new(limit: usize, max_weight: usize) -> Arc<Self> {
-        let (used, has_warned) = Default::default();
+        let (used, working, has_warned) = Default::default();
         Arc::new(StateBudget {
             limit,
             max_weight,
             used,
+            working,
             has_warned,
         })
     }
@@ -59,10 +62,10 @@ pub enum Growth {
 pub struct Charge {
     budget: Option<Arc<StateBudget>>,
     measured: usize,
-    /// What the operation under way has [set aside](Self::set_aside).
-    working: usize,
     /// The estimates since then.
     changed: usize,
+    /// What the operation under way has [set aside](Self::set_aside).
+    working: usize,
     /// When to measure in any case, since what ends by itself has no estimate.
     measure_at_ms: Option<i64>,
 }
@@ -78,8 +81,7 @@ impl Charge {
                 Growth::Addition if bytes <= budget.limit / 256 => 6,
                 _ => 5,
             };
-            let used = budget.used.load(Relaxed) - self.working;
-            bytes == 0 || used + bytes <= budget.limit / 8 * eighths
+            bytes == 0 || budget.used.load(Relaxed) + bytes <= budget.limit / 8 * eighths
         })
     }
 
@@ -96,7 +98,7 @@ impl Charge {
             self.note(bytes);
             return Ok(());
         };
-        let (limit, used) = (budget.limit, budget.used.load(Relaxed) - self.working);
+        let (limit, used) = (budget.limit, budget.used.load(Relaxed));
         let message = format!(
             "{api} needs {bytes} bytes, but the coordinators hold {used} of coordinator.state.max.bytes={limit}, \
              of which three eighths are kept for members and ids that they know."
@@ -109,28 +111,30 @@ impl Charge {
         Err(message)
     }
 
-    /// The most that an operation can [set aside](Self::set_aside); `None` without a budget.
+    /// The most that an operation should [set aside](Self::set_aside); `None` without a budget.
     pub fn max_working_bytes(&self) -> Option<usize> {
         self.budget.as_ref().map(|budget| budget.limit / 8 * 5)
     }
 
-    /// Counts so many bytes until the end of this operation, which is about to work something out in them. Small amounts
-    /// always pass. False if they do not fit beside the state and the work of the other shards.
-    ///
-    /// Both may exceed the limit by an eighth, so that the largest result that was admitted can be worked out again.
+    /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if other
+    /// shards are at such work and there is no room beside it. So one always gets on, however large the state is.
     pub fn set_aside(&mut self, bytes: usize) -> bool {
         let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
         else {
             return true;
         };
-        let add = |used| Some(used + bytes).filter(|all| *all <= budget.limit / 8 * 9);
-        let fits = Some(bytes) <= self.max_working_bytes()
-            && budget.used.fetch_update(Relaxed, Relaxed, add).is_ok();
-        if fits {
-            // That has the shard measured at the end of the operation.
-            (self.working, self.changed) = (self.working + bytes, usize::MAX);
-        }
+        let free = budget.limit.saturating_sub(budget.used.load(Relaxed));
+        let add = |all| (all == self.working || all + bytes <= free).then_some(all + bytes);
+        let fits = budget.working.fetch_update(Relaxed, Relaxed, add).is_ok();
+        self.working += if fits { bytes } else { 0 };
         fits
+    }
+
+    /// Gives back what was set aside.
+    fn end_operation(&mut self) {
+        if let Some(budget) = self.budget.as_ref().filter(|_| self.working > 0) {
+            (budget.working).fetch_sub(std::mem::take(&mut self.working), Relaxed);
+        }
     }
 
     /// The memory that one request may take while it is worked on; `None` without a budget.
@@ -143,8 +147,9 @@ impl Charge {
         self.changed = self.changed.saturating_add(bytes);
     }
 
-    /// Whether the state is to be measured, after an operation.
+    /// To be called after each operation. Whether the state is to be measured.
     pub(crate) fn is_due(&mut self, now_ms: i64) -> bool {
+        self.end_operation();
         let Some(budget) = &self.budget else {
             return false;
         };
@@ -169,7 +174,7 @@ impl Charge {
 
     pub(crate) fn set(&mut self, bytes: usize) {
         if let Some(budget) = &self.budget {
-            let change = bytes.wrapping_sub(self.measured + std::mem::take(&mut self.working));
+            let change = bytes.wrapping_sub(self.measured);
             if budget.used.fetch_add(change, Relaxed).wrapping_add(change) < budget.limit / 2 {
                 budget.has_warned.store(false, Relaxed);
             }
@@ -180,6 +185,7 @@ impl Charge {
 
 impl Drop for Charge {
     fn drop(&mut self) {
+        self.end_operation();
         self.set(0);
     }
 }
@@ -221,17 +227,16 @@ mod tests {
     }
 
     #[test]
-    fn large_work_takes_turns_and_does_not_count_against_its_own_result() {
+    fn large_work_takes_turns_and_stops_no_request() {
         let budget = StateBudget::new(64 * MIB, MIB);
-        let (mut own, mut other) = (charge_of(&budget, MIB), charge_of(&budget, MIB));
-        assert!(!own.set_aside(41 * MIB) && own.set_aside(40 * MIB));
-        assert!(own.has_room(30 * MIB, Growth::New));
-        assert!(!other.set_aside(40 * MIB) && other.set_aside(1000));
-        assert!(own.is_due(0));
-        own.set(31 * MIB);
-        assert!(other.set_aside(40 * MIB));
+        let (mut own, mut other) = (charge_of(&budget, 30 * MIB), charge_of(&budget, MIB));
+        assert!(own.set_aside(40 * MIB));
+        assert!(other.has_room(MIB, Growth::New));
+        assert!(!other.set_aside(MIB) && other.set_aside(1000));
+        own.is_due(0);
+        assert!(other.set_aside(20 * MIB) && own.set_aside(10 * MIB));
         drop((own, other));
-        assert_eq!(budget.used.load(Relaxed), 0);
+        assert_eq!(budget.working.load(Relaxed), 0);
     }
 
     #[test]

@@ -123,7 +123,8 @@ group.share.max.share.sessions
 share.partition.max.record.locks
     both    server/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
     both    server/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
-active tasks of a Streams group
+tasks of a Streams group
+    both    server/tests/limits/streams.rs::standbys_that_would_be_too_many_tasks_are_left_out
     both    server/tests/limits/streams.rs::the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them
 what a Streams member sends
     both    server/tests/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits

@@ -3,7 +3,9 @@
 use highwater_wire::messages::streams_group_heartbeat_request::{
     CopartitionGroup, Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
-use highwater_wire::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use highwater_wire::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+};
 
 use super::*;
 
@@ -161,7 +163,7 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     let status = &response.status.unwrap()[0];
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
-    assert!(detail.contains("54656 tasks") && detail.contains("coordinator.state.max.bytes"));
+    assert!(detail.contains("54656 tasks") && detail.contains("queued.max.request.bytes"));
     let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(512)));
     assert_eq!(tasks, 32_768);
     heartbeat.active_tasks = Some(all_tasks(parts(512), 64));
@@ -172,9 +174,13 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
 }
 
 #[test]
-fn an_assignment_whose_standbys_take_too_much_memory_waits_and_says_why() {
-    let node = Node::within(64 * MIB, &[("group.streams.num.standby.replicas", "1")]);
-    let node = node.with_coordinators();
+fn standbys_that_would_be_too_many_tasks_are_left_out() {
+    let settings = [
+        ("group.streams.num.standby.replicas", "1"),
+        ("group.streams.initial.rebalance.delay.ms", "0"),
+        ("group.streams.assignment.interval.ms", "0"),
+    ];
+    let node = Node::within(64 * MIB, &settings).with_coordinators();
     node.create_topic("t", 64, &[]);
     node.create_topic("changelog", 64, &[]);
     let stateful = |id: usize| Subtopology {
@@ -185,23 +191,30 @@ fn an_assignment_whose_standbys_take_too_much_memory_waits_and_says_why() {
         ..reading(&id.to_string(), "t")
     };
     let mut client = node.connect();
-    let first = joining("g", (0..500).map(stateful).collect());
-    assert_eq!(run(&mut client, first.clone()).1, 32_000);
-    let mut second = StreamsGroupHeartbeatRequest {
-        member_id: text("second"),
-        process_id: Some(text("second")),
-        ..first
-    };
-    until(|| {
-        let response = client.call(&second, 0);
-        assert_eq!(response.error_code, 0);
-        (second.member_epoch, second.topology) = (response.member_epoch, None);
-        let mut statuses = response.status.iter().flatten();
-        statuses.any(|it| {
-            it.status_detail
-                .contains("coordinator.state.max.bytes has room for 24576000")
-        })
-    });
+    for (subtopologies, expected) in [(500, [16_000, 0]), (100, [3200, 3200])] {
+        let group = subtopologies.to_string();
+        let first = joining(&group, (0..subtopologies).map(stateful).collect());
+        let second = StreamsGroupHeartbeatRequest {
+            member_id: text("second"),
+            process_id: Some(text("second")),
+            ..first.clone()
+        };
+        for member in [first, second] {
+            assert_eq!(client.call(&member, 0).error_code, 0);
+        }
+        let describe = StreamsGroupDescribeRequest {
+            group_ids: vec![text(&group)],
+            ..Default::default()
+        };
+        until(|| {
+            let members = client.call(&describe, 0).groups.remove(0).members;
+            let target = &members[1].target_assignment;
+            let counts = [&target.active_tasks, &target.standby_tasks]
+                .map(|tasks| tasks.iter().map(|it| it.partitions.len()).sum::<usize>());
+            assert!(counts == expected || counts == [0, 0], "{counts:?}");
+            counts == expected
+        });
+    }
 }
 
 #[test]

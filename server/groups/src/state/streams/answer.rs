@@ -107,7 +107,7 @@ impl Change<'_> {
             } else {
                 let due_in_ms = delay.map(|delay| match delay {
                     Delay::Initial(ms) | Delay::Interval(ms) => ms,
-                    Delay::Memory(_) => timing.heartbeat_interval_ms.into(),
+                    Delay::Memory => timing.heartbeat_interval_ms.into(),
                 });
                 self.heartbeat_interval_ms(timing, due_in_ms)
             },
@@ -144,13 +144,12 @@ impl Change<'_> {
         }
         if let Some(delay) = delay {
             let cause = match delay {
-                Delay::Initial(_) => "due to the configured initial rebalance delay",
-                Delay::Interval(_) => "due to the configured assignment interval",
-                Delay::Memory(bytes) => {
-                    &format!("until coordinator.state.max.bytes has room for {bytes} bytes")
-                }
+                Delay::Initial(_) => "initial rebalance delay",
+                Delay::Interval(_) => "assignment interval",
+                Delay::Memory => "coordinator.state.max.bytes",
             };
-            add(ASSIGNMENT_DELAYED, format!("Assignment delayed {cause}."));
+            let detail = format!("Assignment delayed due to the configured {cause}.");
+            add(ASSIGNMENT_DELAYED, detail);
         }
         if let Some(problem) = &configured.problem {
             add(problem.status, problem.detail.clone());

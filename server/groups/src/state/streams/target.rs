@@ -26,8 +26,7 @@ const TASK_BYTES: usize = 256;
 /// About the memory of a task while it is assigned, written to records and handed out.
 const WORKING_TASK_BYTES: usize = 384;
 
-/// The shard waits about a second for the assignment of so many tasks. A group gets more only where an operator has
-/// raised the weight of a request above its largest default, and then one for each KiB.
+/// The shard waits about a second for the assignment of so many tasks.
 const TASKS_OF_A_SECOND: usize = 1 << 18;
 
 /// Why a target assignment is held back: for so many milliseconds, or for memory.
@@ -35,24 +34,40 @@ const TASKS_OF_A_SECOND: usize = 1 << 18;
 pub(super) enum Delay {
     Initial(i64),
     Interval(i64),
-    /// It takes so many bytes to work out, which are not free.
-    Memory(usize),
+    /// Other groups have the memory in which it is worked out.
+    Memory,
+}
+
+/// The most that the next target has.
+struct TaskCounts {
+    /// Active and standby tasks.
+    all: usize,
+    /// Of each stateful task.
+    standbys: usize,
+    /// More standbys would be too many tasks.
+    lacks_standbys: bool,
 }
 
 impl GroupShard {
-    /// All tasks of a group are assigned in one step, so its memory and its time bound them.
+    /// All tasks of a group are assigned in one step, so its memory and its time bound them. An operator who lets requests
+    /// weigh more has accepted that much of both.
+    fn max_tasks(&self) -> usize {
+        match (self.charge.max_working_bytes(), self.charge.max_weight()) {
+            (Some(bytes), Some(weight)) => (bytes / WORKING_TASK_BYTES)
+                .min(TASKS_OF_A_SECOND)
+                .max(weight / 1024),
+            _ => MAX_LISTED_TASKS,
+        }
+    }
+
     pub(super) fn configure(
         &self,
         topology: &Topology,
         image: &ClusterImage,
     ) -> ConfiguredTopology {
-        let max_tasks = match (self.charge.max_working_bytes(), self.charge.max_weight()) {
-            (Some(bytes), Some(weight)) => {
-                (bytes / WORKING_TASK_BYTES).min(TASKS_OF_A_SECOND.max(weight / 1024))
-            }
-            _ => MAX_LISTED_TASKS,
-        };
-        topics::configure(topology, max_tasks, |name| partition_count(image, name))
+        topics::configure(topology, self.max_tasks(), |name| {
+            partition_count(image, name)
+        })
     }
 }
 
@@ -167,7 +182,7 @@ impl Change<'_> {
             let (topics, settings) = (self.check_topics(&topology), self.streams_settings());
             self.update_epoch(false, topology.epoch, &topics, &settings);
             // Otherwise the next heartbeat makes it, and is told why it is refused.
-            let bytes = self.tasks_to_assign(&settings) * TASK_BYTES;
+            let bytes = self.tasks_to_assign(&settings).all * TASK_BYTES;
             if self.shard.charge.has_room(bytes, Growth::New) {
                 self.update_task_target(&settings);
             }
@@ -180,24 +195,38 @@ impl Change<'_> {
             return Some(Delay::Initial(left_ms));
         }
         if self.assignment_due_in_ms(&settings.timing) == Some(0) {
-            let bytes = self.tasks_to_assign(settings) * WORKING_TASK_BYTES;
-            if !self.shard.charge.set_aside(bytes) {
-                return Some(Delay::Memory(bytes));
+            let tasks = self.tasks_to_assign(settings);
+            if !self.shard.charge.set_aside(tasks.all * WORKING_TASK_BYTES) {
+                return Some(Delay::Memory);
+            }
+            if tasks.lacks_standbys {
+                self.note(format!(
+                    "a task gets only {} standbys, since a group can have {} tasks in all. queued.max.request.bytes raises that limit",
+                    tasks.standbys,
+                    self.shard.max_tasks()
+                ));
             }
         }
         self.update_target(&settings.timing).map(Delay::Interval)
     }
 
-    /// The most active and standby tasks that the next target has.
-    fn tasks_to_assign(&self, settings: &StreamsGroupSettings) -> usize {
-        let Some(others) = self.group.stored.members.len().checked_sub(1) else {
-            return 0;
-        };
-        let standbys = others.min(usize::try_from(settings.standby_replicas).unwrap_or(0));
-        let topics = self.group.live.topics.iter();
-        let parts = topics.flat_map(|topics| topics.configured.subtopologies.values());
-        let copies = |is_stateful| if is_stateful { 1 + standbys } else { 1 };
-        (parts.map(|part| part.tasks as usize * copies(part.is_stateful))).sum()
+    fn tasks_to_assign(&self, settings: &StreamsGroupSettings) -> TaskCounts {
+        let (mut active, mut stateful) = (0, 0);
+        let members = self.group.stored.members.len();
+        let topics = self.group.live.topics.iter().filter(|_| members > 0);
+        for part in topics.flat_map(|topics| topics.configured.subtopologies.values()) {
+            active += part.tasks as usize;
+            stateful += part.tasks as usize * usize::from(part.is_stateful);
+        }
+        let wanted = usize::try_from(settings.standby_replicas).unwrap_or(0);
+        let wanted = wanted.min(members.saturating_sub(1));
+        let room = self.shard.max_tasks().saturating_sub(active);
+        let standbys = wanted.min(room.checked_div(stateful).unwrap_or(wanted));
+        TaskCounts {
+            all: active + stateful * standbys,
+            standbys,
+            lacks_standbys: standbys < wanted,
+        }
     }
 
     /// The targets that differ from the stored ones. While the topics are not ready, nobody has a task.
@@ -213,8 +242,8 @@ impl Change<'_> {
         let configured = live.topics.as_ref().map(|topics| &topics.configured);
         let assigned = match configured.filter(|configured| configured.problem.is_none()) {
             Some(configured) => {
-                let standbys = self.streams_settings().standby_replicas;
-                sticky::assign(&configured.subtopologies, &candidates, standbys)
+                let standbys = self.tasks_to_assign(&self.streams_settings()).standbys;
+                sticky::assign(&configured.subtopologies, &candidates, standbys as i32)
             }
             None => vec![sticky::Assigned::default(); candidates.len()],
         };

@@ -121,7 +121,7 @@ fn configure_with_sources(
     if all_tasks > max_tasks as i64 {
         return Err(format!(
             "The topology has {all_tasks} tasks, and a group can have at most {max_tasks}. The broker's \
-             coordinator.state.max.bytes and queued.max.request.bytes raise that limit."
+             queued.max.request.bytes raises that limit."
         ));
     }
     let mut missing = Vec::new();

@@ -111,8 +111,8 @@ fn the_status_names_what_is_wrong() {
         (
             "a >r; <r:2147483647; <r:2147483647",
             2,
-            "The topology has 4294967296 tasks, and a group can have at most 100000. The broker's \
-             coordinator.state.max.bytes and queued.max.request.bytes raise that limit.",
+            "The topology has 4294967296 tasks, and a group can have at most 100000. The broker's queued.max.request.bytes \
+             raises that limit.",
         ),
         ("a >r; <r +c", 3, "Internal topics are missing: c, r"),
     ] {

@@ -25,9 +25,9 @@ impl Budget {
     /// Share sessions, and share partitions on their leader.
     pub const SHARE_SESSIONS: Self = Self::new("share.sessions.max.bytes", 8);
     /// The state of the three coordinators.
-    pub const COORDINATORS: Self = Self::new("coordinator.state.max.bytes", 2);
+    pub const COORDINATORS: Self = Self::new("coordinator.state.max.bytes", 3);
     /// The state of idempotent producers.
-    pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 3);
+    pub const PRODUCERS: Self = Self::new("producer.state.max.bytes", 8);
     /// The metadata, and the replicas that it gives this node.
     pub const METADATA: Self = Self::new("metadata.state.max.bytes", 3);
     /// The windows of decoders.

@@ -111,20 +111,23 @@ impl Charge {
         Err(message)
     }
 
-    /// The most that an operation should [set aside](Self::set_aside); `None` without a budget.
+    /// The most that an operation should [set aside](Self::set_aside), so that its result leaves most of the room to
+    /// others. `None` without a budget.
     pub fn max_working_bytes(&self) -> Option<usize> {
-        self.budget.as_ref().map(|budget| budget.limit / 8 * 5)
+        self.budget.as_ref().map(|budget| budget.limit / 4)
     }
 
-    /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if other
-    /// shards are at such work and there is no room beside it. So one always gets on, however large the state is.
-    pub fn set_aside(&mut self, bytes: usize) -> bool {
+    /// Counts so many bytes until the end of this operation, which is about to work something out in them. False if there
+    /// is no room. A [change](Growth::Change) needs none while no other shard is at such work, so it gets its turn however
+    /// large the state is.
+    pub fn set_aside(&mut self, bytes: usize, growth: Growth) -> bool {
         let Some(budget) = (self.budget.as_ref()).filter(|budget| bytes > budget.limit / 256)
         else {
             return true;
         };
         let free = budget.limit.saturating_sub(budget.used.load(Relaxed));
-        let add = |all| (all == self.working || all + bytes <= free).then_some(all + bytes);
+        let has_turn = |all| growth == Growth::Change && all == self.working;
+        let add = |all| (has_turn(all) || all + bytes <= free).then_some(all + bytes);
         let fits = budget.working.fetch_update(Relaxed, Relaxed, add).is_ok();
         self.working += if fits { bytes } else { 0 };
         fits
@@ -230,11 +233,11 @@ mod tests {
     fn large_work_takes_turns_and_stops_no_request() {
         let budget = StateBudget::new(64 * MIB, MIB);
         let (mut own, mut other) = (charge_of(&budget, 30 * MIB), charge_of(&budget, MIB));
-        assert!(own.set_aside(40 * MIB));
+        assert!(!own.set_aside(40 * MIB, Growth::New) && own.set_aside(40 * MIB, Growth::Change));
         assert!(other.has_room(MIB, Growth::New));
-        assert!(!other.set_aside(MIB) && other.set_aside(1000));
+        assert!(!other.set_aside(MIB, Growth::Change) && other.set_aside(1000, Growth::New));
         own.is_due(0);
-        assert!(other.set_aside(20 * MIB) && own.set_aside(10 * MIB));
+        assert!(other.set_aside(20 * MIB, Growth::New) && own.set_aside(10 * MIB, Growth::New));
         drop((own, other));
         assert_eq!(budget.working.load(Relaxed), 0);
     }

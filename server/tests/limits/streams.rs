@@ -156,7 +156,7 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
         node.create_topic("t", 64, &[]);
         node
     };
-    let node = start(64 * MIB, &[]);
+    let node = start(240 * MIB, &[]);
     let mut client = node.connect();
     let response = client.call(&joining("above", parts(854)), 0);
     assert_eq!((response.error_code, active_tasks(&response)), (0, 0));
@@ -164,12 +164,12 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     assert_eq!(status.status_code, INCORRECTLY_PARTITIONED_TOPICS);
     let detail = &status.status_detail;
     assert!(detail.contains("54656 tasks") && detail.contains("queued.max.request.bytes"));
-    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(512)));
-    assert_eq!(tasks, 32_768);
-    heartbeat.active_tasks = Some(all_tasks(parts(512), 64));
+    let (mut heartbeat, tasks) = run(&mut client, joining(&"g".repeat(249), parts(853)));
+    assert_eq!(tasks, 54_592);
+    heartbeat.active_tasks = Some(all_tasks(parts(853), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
-    let node = start(64 * MIB, &[("coordinator.state.max.bytes", "67108864")]);
+    let node = start(240 * MIB, &[("coordinator.state.max.bytes", "134217728")]);
     assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
 }
 
@@ -180,7 +180,7 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
         ("group.streams.initial.rebalance.delay.ms", "0"),
         ("group.streams.assignment.interval.ms", "0"),
     ];
-    let node = Node::within(64 * MIB, &settings).with_coordinators();
+    let node = Node::within(240 * MIB, &settings).with_coordinators();
     node.create_topic("t", 64, &[]);
     node.create_topic("changelog", 64, &[]);
     let stateful = |id: usize| Subtopology {
@@ -220,20 +220,20 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
 #[test]
 fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     let largest = (8 * MIB).to_string();
-    let node = Node::within(256 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
+    let node = Node::within(512 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
     node.create_topic("t", 100, &[]);
     let mut client = node.connect();
-    let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
+    let parts = Vec::from_iter((0..1100).map(|id| reading(&id.to_string(), "t")));
     let (mut heartbeat, tasks) = run(&mut client, joining("g", parts.clone()));
-    assert_eq!(tasks, 120_000);
+    assert_eq!(tasks, 110_000);
     let mut owned = all_tasks(parts, 100);
     heartbeat.active_tasks = Some(owned.clone());
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
-    owned[0].partitions.extend(100..500_000);
+    owned[0].partitions.extend(100..800_000);
     heartbeat.active_tasks = Some(owned);
     let refused = client.call(&heartbeat, 0);
     assert_eq!(refused.error_code, INVALID_REQUEST);
-    let expected = "StreamsGroupHeartbeat would take more than 33554432 bytes of memory, and \
+    let expected = "StreamsGroupHeartbeat would take more than 67108864 bytes of memory, and \
                     queued.max.request.bytes raises that limit";
     assert_eq!(refused.error_message.as_deref(), Some(expected));
 }

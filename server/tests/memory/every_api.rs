@@ -14,7 +14,7 @@ use crate::requests::{Maker, Series};
 /// So little that each budget fills within seconds.
 const MEMORY: usize = 16 * MIB;
 /// The largest budget of what stays, and a broker without clients.
-const MAX_KEPT: usize = MEMORY / 2 + 3 * MIB / 2;
+const MAX_KEPT: usize = MEMORY / 3 + 3 * MIB / 2;
 /// A list begins with so many elements, and is halved until the request is not too heavy.
 const MOST: usize = 1 << 11;
 /// These have to fill a budget. Otherwise their requests have not got far enough to test anything.

@@ -34,7 +34,7 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let flood = Vec::from_iter(names.take_while(|name| commit(&mut client, name, 1) == 0));
     let taken = node.meter.in_use() - before;
     assert!(
-        taken > MEMORY / 5,
+        taken > MEMORY / 8,
         "refused while most of the budget is free: {taken}"
     );
 
@@ -43,7 +43,7 @@ fn a_flood_of_groups_stops_no_known_one_and_its_memory_comes_back() {
     let message = refused.error_message.unwrap();
     assert!(
         message.contains("ConsumerGroupHeartbeat")
-            && message.contains("coordinator.state.max.bytes=33554432")
+            && message.contains("coordinator.state.max.bytes=22369621")
     );
     assert_eq!(commit(&mut client, "known", PARTITIONS), 0);
     assert_eq!(join(&mut client, "consumers", "second").error_code, 0);
@@ -78,7 +78,7 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
             .with_protocols(vec![protocol])
     };
     let mut leader = node.connect();
-    let firsts = Vec::from_iter((0..60).map(|group| {
+    let firsts = Vec::from_iter((0..40).map(|group| {
         let request = join(group, &[0; 6]);
         let member_id = leader.call(&request, 3).member_id;
         request.with_member_id(member_id)
@@ -105,7 +105,7 @@ fn classic_groups_that_complete_together_stay_within_the_budget() {
     }
     let taken = node.meter.in_use() - before;
     assert!(
-        joined >= 8 && taken < MEMORY * 3 / 8,
+        joined >= 8 && taken < MEMORY / 4,
         "{joined} groups take {taken}"
     );
 }
@@ -143,12 +143,12 @@ fn a_flood_of_producers_stops_no_known_one() {
         .map(|id| (id, produce(id, 0)))
         .find(|(_, answer)| answer.error_code != 0);
     let (served, refused) = refused.unwrap();
-    assert!(served * i64::from(PARTITIONS) > 55_000);
+    assert!(served * i64::from(PARTITIONS) > 20_000);
     assert!(
         refused
             .error_message
             .unwrap()
-            .contains("producer.state.max.bytes=22369621")
+            .contains("producer.state.max.bytes=8388608")
     );
     assert_eq!(produce(0, 1).error_code, 0);
 }
@@ -170,10 +170,10 @@ fn a_flood_of_markers_is_written_and_stays_within_the_budget() {
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
         client.call(&request, 1).markers[0].topics[0].partitions[0].error_code
     };
-    // The budget has room for 873 producers in each partition.
-    (0..1000).for_each(|id| assert_eq!(abort(id), 0));
+    // The budget has room for 328 producers in each partition.
+    (0..400).for_each(|id| assert_eq!(abort(id), 0));
     let kept = highwater_storage::producer_state::producer_state_bytes();
-    assert!(kept.abs_diff(MEMORY / 3) < 1000, "{kept}");
+    assert!(kept.abs_diff(MEMORY / 8) < 1000, "{kept}");
 }
 
 #[test]

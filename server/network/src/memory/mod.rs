@@ -21,10 +21,8 @@ use highwater_wire::API_KEYS;
 pub(crate) use self::pool::{Grant, Pool, Reservation};
 
 const MIB: usize = 1024 * 1024;
-/// Memory that is set aside for each connection: its task, and what it holds without reporting it.
-const CONNECTION_BYTES: usize = 16 * 1024;
-/// As much again is for its TLS session and login.
-const SECURE_CONNECTION_BYTES: usize = 2 * CONNECTION_BYTES;
+/// Memory that is set aside for each connection: its task, its TLS session and what it holds without reporting it.
+const CONNECTION_BYTES: usize = 32 * 1024;
 /// A TLS handshake may hold 128 KiB, and all of a listener together a quarter of the memory.
 const MEMORY_PER_HANDSHAKE: usize = MIB / 2;
 /// So much of each kind is not reported, so that ordinary requests touch nothing that all connections share.
@@ -148,9 +146,8 @@ impl Memory {
     /// `max.connections`, whose default follows the memory.
     pub(crate) fn max_connections(&self, config: &NetworkConfig) -> usize {
         match config.max_connections {
-            set if set < i32::MAX as usize => set,
-            _ if config.secure_listeners.is_empty() => self.bytes / CONNECTION_BYTES,
-            _ => self.bytes / SECURE_CONNECTION_BYTES,
+            default if default >= i32::MAX as usize => self.bytes / CONNECTION_BYTES,
+            set => set,
         }
     }
 }
@@ -167,8 +164,6 @@ mod tests {
             let logins = [true, false].map(|has_tls| memory.max_logins(config, has_tls));
             (memory.max_weight, logins, memory.max_connections(config))
         };
-        assert_eq!(limits(256 * MIB, &config).2, 16_384);
-        config.secure_listeners.insert("SSL".to_owned());
         assert_eq!(limits(256 * MIB, &config), (32 * MIB, [512, 4_096], 8_192));
         assert_eq!(
             limits(8192 * MIB, &config),

@@ -34,7 +34,7 @@ const TASKS_OF_A_SECOND: usize = 1 << 18;
 pub(super) enum Delay {
     Initial(i64),
     Interval(i64),
-    /// Other groups have the memory in which it is worked out.
+    /// There is no room to work it out in.
     Memory,
 }
 
@@ -196,7 +196,16 @@ impl Change<'_> {
         }
         if self.assignment_due_in_ms(&settings.timing) == Some(0) {
             let tasks = self.tasks_to_assign(settings);
-            if !self.shard.charge.set_aside(tasks.all * WORKING_TASK_BYTES) {
+            let mut targets = self.group.stored.streams().targets.values();
+            let growth = match targets.any(|target| !target.active.is_empty()) {
+                true => Growth::Change,
+                false => Growth::New,
+            };
+            if !self
+                .shard
+                .charge
+                .set_aside(tasks.all * WORKING_TASK_BYTES, growth)
+            {
                 return Some(Delay::Memory);
             }
             if tasks.lacks_standbys {

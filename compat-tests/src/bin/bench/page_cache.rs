@@ -1,7 +1,7 @@
 //! Puts the page cache into a known state, without changing a setting of the machine.
 
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -26,7 +26,11 @@ pub(crate) fn files_in(dir: &Path) -> Result<Vec<PathBuf>> {
 /// Takes the files of a partition out of the cache. Pages that a process has mapped stay.
 pub(crate) fn evict(dir: &Path) -> Result<()> {
     for path in files_in(dir)? {
-        let file = File::open(path)?;
+        let file = match File::open(path) {
+            // The broker replaces its small files through temporary ones.
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            file => file?,
+        };
         file.sync_all()?;
         rustix::fs::fadvise(&file, 0, None, Advice::DontNeed)?;
     }

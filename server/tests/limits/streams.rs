@@ -145,7 +145,10 @@ fn a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes() {
         subtopology_id: letters(256),
         ..Default::default()
     }]);
-    assert_eq!(client.call(&reporting, 0).error_code, INVALID_REQUEST);
+    let refused = client.call(&reporting, 0);
+    assert_eq!(refused.error_code, INVALID_REQUEST);
+    let expected = "A task has a subtopology id of more than 255 bytes.";
+    assert_eq!(refused.error_message.as_deref(), Some(expected));
 }
 
 #[test]
@@ -169,8 +172,10 @@ fn the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them() {
     heartbeat.active_tasks = Some(all_tasks(parts(853), 64));
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
 
-    let node = start(240 * MIB, &[("coordinator.state.max.bytes", "134217728")]);
-    assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
+    for key in ["queued.max.request.bytes", "coordinator.state.max.bytes"] {
+        let node = start(240 * MIB, &[(key, "134217728")]);
+        assert_eq!(run(&mut node.connect(), joining("g", parts(854))).1, 54_656);
+    }
 }
 
 #[test]
@@ -220,12 +225,12 @@ fn standbys_that_would_be_too_many_tasks_are_left_out() {
 #[test]
 fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     let largest = (8 * MIB).to_string();
-    let node = Node::within(512 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
+    let node = Node::within(560 * MIB, &[("message.max.bytes", &largest)]).with_coordinators();
     node.create_topic("t", 100, &[]);
     let mut client = node.connect();
-    let parts = Vec::from_iter((0..1100).map(|id| reading(&id.to_string(), "t")));
+    let parts = Vec::from_iter((0..1200).map(|id| reading(&id.to_string(), "t")));
     let (mut heartbeat, tasks) = run(&mut client, joining("g", parts.clone()));
-    assert_eq!(tasks, 110_000);
+    assert_eq!(tasks, 120_000);
     let mut owned = all_tasks(parts, 100);
     heartbeat.active_tasks = Some(owned.clone());
     assert_eq!(client.call(&heartbeat, 0).error_code, 0);
@@ -233,7 +238,7 @@ fn a_member_may_list_as_many_tasks_as_its_request_may_weigh() {
     heartbeat.active_tasks = Some(owned);
     let refused = client.call(&heartbeat, 0);
     assert_eq!(refused.error_code, INVALID_REQUEST);
-    let expected = "StreamsGroupHeartbeat would take more than 67108864 bytes of memory, and \
+    let expected = "StreamsGroupHeartbeat would take more than 73400320 bytes of memory, and \
                     queued.max.request.bytes raises that limit";
     assert_eq!(refused.error_message.as_deref(), Some(expected));
 }

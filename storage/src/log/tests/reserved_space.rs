@@ -122,23 +122,21 @@ fn a_slow_log_reserves_nothing() {
 #[test]
 fn nothing_is_reserved_while_the_disk_is_behind_but_in_a_burst() {
     let (machine, _entered) = Machine::enter();
-    let node = Node::start(SETTINGS);
-    let append_without_writeback = || {
+    let reservations_behind_the_disk = |node: &Node, burst_bytes| {
         for _ in 0..100 {
             append(&node.log, &sequenced(node.log.log_end_offset())).expect("appended");
         }
+        let bursts = &node.log.location().log_dir.upkeep.bursts;
+        bursts.on_appended(burst_bytes);
+        node.logs.run_upkeep(&node.queues[0]);
+        machine.reservations.swap(0, Relaxed)
     };
-    append_without_writeback();
-    node.logs.run_upkeep(&node.queues[0]);
-    assert_eq!(machine.reservations.load(Relaxed), 0);
-    node.produce(8);
+    // Two nodes, since a file system that cannot reserve is asked only once.
+    let [steady, bursting] = [(); 2].map(|()| Node::start(SETTINGS));
+    assert_eq!(reservations_behind_the_disk(&steady, 0), 0);
+    steady.produce(8);
     assert_eq!(machine.reservations.swap(0, Relaxed), 1);
-
-    let bursts = &node.log.location().log_dir.upkeep.bursts;
-    append_without_writeback();
-    bursts.on_appended(1 << 50);
-    node.logs.run_upkeep(&node.queues[0]);
-    assert_eq!(machine.reservations.load(Relaxed), 1);
+    assert_eq!(reservations_behind_the_disk(&bursting, 1 << 50), 1);
 }
 
 #[test]

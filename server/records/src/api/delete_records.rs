@@ -16,11 +16,19 @@ use kafka_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use tokio::task::JoinError;
 use tokio::time::Instant;
 
 use super::partitions;
 use super::pending::{EntryIndex, settle_each};
 use crate::part::RecordsPart;
+
+/// Beginning a deletion may sync a file of its partition, and a disk serves many syncs at once.
+const MAX_THREADS: usize = 8;
+const MIN_PARTITIONS_PER_THREAD: usize = 8;
+
+/// A partition and the offset before which its records go, or why they stay.
+type Deletion = Result<(Arc<Partition>, i64), ResponseError>;
 
 /// Handles a DeleteRecords request.
 pub async fn handle(
@@ -31,9 +39,10 @@ pub async fn handle(
     let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
     let deadline = clock::now() + timeout;
     // The new log start is on disk before it is answered.
-    let context = ctx.clone();
-    let part = Arc::clone(part);
-    let deleted = task::spawn_blocking(move || delete_all(&part, &context, request));
+    let deleted = async {
+        let (begun, ctx) = (begin_all(part, &ctx, &request).await?, ctx.clone());
+        task::spawn_blocking(move || finish_all(&ctx, request, begun)).await
+    };
     match deleted.await {
         Ok((response, waits)) if waits.is_empty() => Reply::Ready(ctx.encode(&response)),
         Ok((response, waits)) => {
@@ -46,24 +55,56 @@ pub async fn handle(
     }
 }
 
-fn delete_all(
+/// Begins the deletions in the order of the request. Since none is finished yet, they share one write of the checkpoint.
+async fn begin_all(
     part: &RecordsPart,
     ctx: &RequestContext,
-    request: DeleteRecordsRequest,
-) -> (DeleteRecordsResponse, Vec<(EntryIndex, LowWatermarkWait)>) {
-    // All are begun before any is finished, so that they share one write of the checkpoint.
-    let mut begun = Vec::with_capacity(request.topics.len());
+    request: &DeleteRecordsRequest,
+) -> Result<Vec<Deletion>, JoinError> {
+    let mut asked = Vec::<Deletion>::new();
     for topic in &request.topics {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
-        begun.push(Vec::from_iter(topic.partitions.iter().map(|asked| {
-            allowed.and_then(|()| begin(part, &topic.name, asked.partition_index, asked.offset))
-        })));
+        asked.extend(topic.partitions.iter().map(|asked| {
+            allowed?;
+            if topic_name::is_internal(&topic.name) {
+                return Err(ResponseError::InvalidTopicException);
+            }
+            let partition = partitions::by_name(part, &topic.name, asked.partition_index)?;
+            Ok((partition, asked.offset))
+        }));
     }
+    let begin = |deletion: Deletion| -> Deletion {
+        let (partition, offset) = deletion?;
+        let begun = partition.begin_deleting_records(offset);
+        Ok((partition, begun.map_err(|error| error.error_code())?))
+    };
+    let per_thread = asked
+        .len()
+        .div_ceil(MAX_THREADS)
+        .max(MIN_PARTITIONS_PER_THREAD);
+    let jobs = Vec::from_iter(asked.chunks(per_thread).map(|some| {
+        let some = some.to_vec();
+        task::spawn_blocking(move || Vec::from_iter(some.into_iter().map(begin)))
+    }));
+    asked.clear();
+    for job in jobs {
+        asked.extend(job.await?);
+    }
+    Ok(asked)
+}
+
+fn finish_all(
+    ctx: &RequestContext,
+    request: DeleteRecordsRequest,
+    begun: Vec<Deletion>,
+) -> (DeleteRecordsResponse, Vec<(EntryIndex, LowWatermarkWait)>) {
+    let mut begun = begun.into_iter();
     let mut waits = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    for (topic_entry, (topic, begun)) in request.topics.into_iter().zip(begun).enumerate() {
+    for (topic_entry, topic) in request.topics.into_iter().enumerate() {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for (partition_entry, (asked, begun)) in topic.partitions.iter().zip(begun).enumerate() {
+        for (partition_entry, (asked, begun)) in topic.partitions.iter().zip(&mut begun).enumerate()
+        {
             let answer =
                 DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
             let deleted = begun.and_then(|(partition, offset)| {
@@ -119,19 +160,4 @@ async fn answer_when_done(
     })
     .await;
     ctx.encode(&response)
-}
-
-/// Returns the partition, and the offset before which its records go.
-fn begin(
-    part: &RecordsPart,
-    topic: &str,
-    index: i32,
-    offset: i64,
-) -> Result<(Arc<Partition>, i64), ResponseError> {
-    if topic_name::is_internal(topic) {
-        return Err(ResponseError::InvalidTopicException);
-    }
-    let partition = partitions::by_name(part, topic, index)?;
-    let begun = partition.begin_deleting_records(offset);
-    Ok((partition, begun.map_err(|error| error.error_code())?))
 }

@@ -242,7 +242,7 @@ impl RecordBatchBuilder {
             }
         }
         deflater.write(&self.records)?;
-        self.with_payload(self.codec.compression, &deflater.finish()?)
+        self.with_payload(self.codec.compression, deflater.finish()?)
     }
 
     fn place(&mut self, timestamp: i64, offset_delta: i32) -> (i64, i32) {
@@ -271,18 +271,24 @@ impl RecordBatchBuilder {
     ///
     /// # Errors
     /// What the codec reports, and [`BatchError::InvalidLength`] above 2 GiB.
-    pub fn build(self) -> Result<Bytes, BatchError> {
+    pub fn build(mut self) -> Result<Bytes, BatchError> {
+        let records = std::mem::take(&mut self.records);
         // A batch without records has nothing to compress.
         match self.codec.compression {
             codec if codec != Compression::None && self.records_count > 0 => {
-                self.with_payload(codec, &compress(self.codec, &self.records)?)
+                self.with_payload(codec, compress(self.codec, &records)?)
             }
-            _ => self.with_payload(Compression::None, &self.records),
+            _ => self.with_payload(Compression::None, records),
         }
     }
 
-    fn with_payload(&self, compression: Compression, payload: &[u8]) -> Result<Bytes, BatchError> {
-        let batch_length = BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES + payload.len();
+    /// Puts the header in front of `batch`, its payload. A coordinator's batch may be too large to have twice.
+    fn with_payload(
+        &self,
+        compression: Compression,
+        mut batch: Vec<u8>,
+    ) -> Result<Bytes, BatchError> {
+        let batch_length = BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES + batch.len();
         let header = BatchHeader {
             base_offset: self.base_offset,
             batch_length: i32::try_from(batch_length)
@@ -311,9 +317,8 @@ impl RecordBatchBuilder {
             base_sequence: self.base_sequence,
             records_count: self.records_count,
         };
-        let mut batch = Vec::with_capacity(BATCH_HEADER_BYTES + payload.len());
-        batch.extend_from_slice(&header.to_bytes());
-        batch.extend_from_slice(payload);
+        batch.reserve_exact(BATCH_HEADER_BYTES);
+        batch.splice(..0, header.to_bytes());
         let crc = compute_crc(&batch);
         batch[17..21].copy_from_slice(&crc.to_be_bytes());
         Ok(Bytes::from(batch))

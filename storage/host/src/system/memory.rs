@@ -7,12 +7,12 @@ use std::os::unix::fs::OpenOptionsExt as _;
 
 use rustix::mm::Advice;
 
-/// For jemalloc: few arenas, and memory goes back a second after its last use. A thread sees to that while the process is
+/// For jemalloc: few arenas, and memory goes back a tenth of a second after its last use. A thread sees to that while the process is
 /// idle, but on macOS jemalloc has none and fails to start when it is asked for one.
 pub const ALLOCATOR_OPTIONS: &CStr = if cfg!(target_os = "linux") {
-    c"background_thread:true,narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0"
+    c"background_thread:true,narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0"
 } else {
-    c"narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0"
+    c"narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0"
 };
 
 /// Bytes in a page of memory. Makes no system call.
